@@ -1,9 +1,11 @@
 -- Tells our own samples, and the wrong signatures with which a provider tests a URL, from the
--- provider's webhooks. 1.1.0 keeps working.
+-- provider's webhooks, and gives subscriptions a timeout. 1.1.0 keeps working.
 
 insert into hooks_relay.schema_versions (version, oldest_build) values (9, 8);
 
-select hooks_relay.lock_for_migration('hooks_relay.source_heads', 'hooks_relay.rejected_requests');
+select hooks_relay.lock_for_migration(
+    'hooks_relay.source_heads', 'hooks_relay.rejected_requests', 'hooks_relay.push_subscriptions'
+);
 
 -- A batch that ends with a sample of `hooksctl send` sets these. Read them through `provider_heads`.
 alter table hooks_relay.source_heads
@@ -23,3 +25,7 @@ create table hooks_relay.signature_checks (
     excused int not null default 0,
     primary key (source, at)
 );
+
+-- Null means `push.attempt_timeout`. Workers of 1.1.0 ignore it.
+alter table hooks_relay.push_subscriptions
+    add column timeout interval check (timeout between '1 second' and '1 hour');

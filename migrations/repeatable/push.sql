@@ -16,6 +16,7 @@ select
     subscription.id, subscription.source,
     to_jsonb(subscription) - '{secret, previous_secret, encrypted_settings, filter}'::text[]
         || jsonb_build_object('latest_only', hooks_relay.duration_text(subscription.latest_only))
+        || jsonb_build_object('timeout', hooks_relay.duration_text(subscription.timeout))
         as settings,
     subscription.secret,
     case

@@ -123,6 +123,7 @@ fn signed(preset: &str, body: &[u8], now: OffsetDateTime) -> OwnedRequest {
     let message = Message {
         method: "POST",
         url,
+        headers: &[],
         body,
         id: "msg_1",
         event_type: Some("deploy_ended"),

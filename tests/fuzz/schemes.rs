@@ -277,6 +277,7 @@ pub fn round_trip(random: &mut Random) {
     let message = Message {
         method: "POST",
         url,
+        headers: &[],
         body: &body,
         id: &id,
         event_type: None,

@@ -3,7 +3,7 @@
 use hooks_core::config::{Config, ReadConfig, Table};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_inspector_api::config::InspectorSettings;
-use hooks_push_api::config::DeliverySettings;
+use hooks_push_api::config::{DeliverySettings, TimeLimits};
 use hooks_push_api::retention;
 use parking_lot::RwLock;
 use std::sync::Arc;
@@ -21,15 +21,19 @@ pub struct InspectorConfig {
     pub inspector: InspectorSettings,
     /// The section `push`.
     pub push: DeliverySettings,
+    /// The keys of `push` that limit timeouts.
+    pub time_limits: TimeLimits,
     /// The names under `outboxes`.
     pub outboxes: Vec<String>,
 }
 
 impl ReadConfig for InspectorConfig {
     fn read(common: Config, root: &Table<'_>) -> Self {
+        let push = root.table("push");
         Self {
             inspector: InspectorSettings::read(root.table("inspector"), common.service),
-            push: DeliverySettings::read(&root.table("push")),
+            push: DeliverySettings::read(&push),
+            time_limits: TimeLimits::read_available(&push),
             outboxes: root
                 .table("outboxes")
                 .raw_entries()

@@ -123,7 +123,7 @@ impl service::RunningService for Running {
     async fn stop(self) {
         self.skeleton.begin_shutdown();
 
-        let limit = self.worker_config.borrow().push.drain;
+        let limit = self.worker_config.borrow().push.limits.drain;
         self.delivery_tasks.drain(limit).await;
 
         self.dependencies.spans.clone().stop().await;
@@ -196,7 +196,7 @@ pub async fn build(
             runner: Runner::new(),
             metrics: metrics.clone(),
         },
-        windows: Windows::new(config.push.attempt_timeout),
+        windows: Windows::default(),
         keyring,
         sources,
         pool,

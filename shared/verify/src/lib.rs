@@ -10,6 +10,7 @@
 mod config;
 pub mod doctor;
 mod error;
+mod handler;
 mod handshake;
 mod keys;
 pub mod mask;
@@ -28,6 +29,7 @@ pub use config::responses::{Ack, is_active_content};
 pub use config::scheme_type::is_published;
 pub use config::settings::VerifierSettings;
 pub use error::{CertificateError, RecordError, SettingsError, SignError};
+pub use handler::{HANDSHAKE_NOTE, SignatureObstacle, has_handshakes, signs_forms, signs_url};
 pub use keys::certificate::Certificate;
 pub use keys::store::{
     Fetch, FetchError, FetchFuture, FetchRequest, KeyRequest, KeyStore, PlaidAccount,
@@ -43,6 +45,7 @@ pub use presets::{
 pub use renewal::Renewer;
 pub use request::recorded::{OwnedRequest, RecordedRequest};
 pub use request::{Header, Request};
+pub use schemes::expiry::{ExpiredSignature, signature_lifetime};
 pub use schemes::renewable::{NotRenewable, Renewable, RenewedSignature};
 pub use secrecy::{ExposeSecret, SecretString as Secret};
 pub use setup::mistaken_secrets;

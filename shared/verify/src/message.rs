@@ -1,11 +1,11 @@
 //! A request to sign, and the changes that signing makes to it.
 
 use crate::SignError;
-use crate::request::form;
 use crate::request::selector::Selector;
-use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
-use serde_json::Value;
+use crate::request::{Header, Request, RequestView, address, edit, form, media_type};
 use time::OffsetDateTime;
+
+const URL_ENCODED: &str = "application/x-www-form-urlencoded";
 
 /// A request to sign.
 #[derive(Debug, Clone, Copy)]
@@ -14,6 +14,8 @@ pub struct Message<'a> {
     pub method: &'a str,
     /// The absolute URL that the receiver expects, for schemes that sign it.
     pub url: &'a str,
+    /// The headers that the request already has. A new signature takes the form of an earlier one.
+    pub headers: &'a [Header],
     /// The body to send. Some schemes replace it; see [`SigningChanges::body`].
     pub body: &'a [u8],
     /// The id of this delivery, for schemes that send one.
@@ -22,6 +24,32 @@ pub struct Message<'a> {
     pub event_type: Option<&'a str>,
     /// The time to sign at.
     pub now: OffsetDateTime,
+}
+
+impl<'a> Message<'a> {
+    /// The request before it is signed.
+    pub(super) fn view(&self) -> RequestView<'a> {
+        RequestView::new(Request {
+            method: self.method,
+            target: address::path_and_query(self.url),
+            headers: self.headers,
+            body: self.body,
+            remote_addr: None,
+        })
+    }
+
+    /// Whether the body is a form, even if it is URL-encoded and the content type doesn't say so.
+    pub(super) fn has_form(&self) -> bool {
+        let is_url_encoded = self.body.first().is_some_and(u8::is_ascii_alphanumeric)
+            && self.body.contains(&b'=')
+            && self.body.trim_ascii().iter().all(u8::is_ascii_graphic);
+        is_url_encoded || form::delimiter(self.content_type()).is_some()
+    }
+
+    fn content_type(&self) -> &'a [u8] {
+        let value = self.view().header_lines("content-type").next();
+        value.unwrap_or_default()
+    }
 }
 
 /// The changes that signing makes to a request.
@@ -65,6 +93,7 @@ impl SigningChanges {
     /// Adds a default value for the first header among the selectors, if there is one.
     pub(super) fn add_default(&mut self, selectors: &[Selector], value: &str) {
         if let Some(name) = selectors.iter().find_map(Selector::header) {
+            let name = classic_spelling(name, selectors).unwrap_or(name);
             self.defaults.push((name.to_owned(), value.to_owned()));
         }
     }
@@ -86,21 +115,8 @@ impl SigningChanges {
                     .retain(|(existing_name, _)| existing_name != name);
                 self.query.push((name.clone(), value.to_owned()));
             }
-            Selector::Json(pointer) => {
-                let mut root: Value = serde_json::from_slice(body).map_err(|_| {
-                    SignError::UnsupportedBody(
-                        "this scheme signs inside a JSON body, and the body is not JSON",
-                    )
-                })?;
-                pointer.set_in(&mut root, value)?;
-                self.body = Some(root.to_string().into_bytes());
-            }
-            Selector::Form(name) => {
-                let mut pairs = form::pairs(body);
-                pairs.retain(|(key, _)| key != name.as_bytes());
-                pairs.push((name.as_bytes().to_vec(), value.as_bytes().to_vec()));
-                self.set_form(&pairs);
-            }
+            Selector::Json(pointer) => self.body = Some(pointer.set_in(body, value)?),
+            Selector::Form(name) => self.set_form_field(name, value, message)?,
             Selector::Claim(_) => {
                 return Err(SignError::UnsupportedScheme(
                     "a claim cannot be set by itself",
@@ -110,20 +126,21 @@ impl SigningChanges {
         Ok(())
     }
 
-    /// Sets a value in all headers of a list, because a receiver may read any of them. If the list
-    /// has no headers, sets it in the first selector.
+    /// Sets a value in those places of a list that the request already uses, or else in the
+    /// [`usual_places`].
     pub(super) fn put_all(
         &mut self,
         selectors: &[Selector],
         value: &str,
         message: &Message<'_>,
     ) -> Result<(), SignError> {
+        let view = message.view();
         let mut targets: Vec<&Selector> = selectors
             .iter()
-            .filter(|selector| matches!(selector, Selector::Header(_)))
+            .filter(|selector| selector.is_in(&view))
             .collect();
         if targets.is_empty() {
-            targets.extend(selectors.first());
+            targets = usual_places(selectors);
         }
 
         targets
@@ -131,17 +148,92 @@ impl SigningChanges {
             .try_for_each(|selector| self.put(selector, value, message))
     }
 
+    /// The headers of a message after these changes.
+    pub(super) fn resulting_headers(&self, message: &Message<'_>) -> Vec<Header> {
+        let mut headers = message.headers.to_vec();
+        for name in &self.replaces {
+            headers.retain(|(other, _)| !other.eq_ignore_ascii_case(name.as_bytes()));
+        }
+
+        for (name, value) in self.headers.iter().chain(&self.defaults) {
+            let name = name.as_bytes();
+            if !headers
+                .iter()
+                .any(|(other, _)| other.eq_ignore_ascii_case(name))
+            {
+                headers.push((name.to_vec(), value.as_bytes().to_vec()));
+            }
+        }
+        headers
+    }
+
+    /// Sets a field, and keeps the rest of the form. Any other body becomes a URL-encoded form.
+    pub(super) fn set_form_field(
+        &mut self,
+        name: &str,
+        value: &str,
+        message: &Message<'_>,
+    ) -> Result<(), SignError> {
+        let body = self.body.as_deref().unwrap_or(message.body);
+        let content_type = message.content_type();
+
+        if form::delimiter(content_type).is_some() {
+            let edited = edit::set_multipart(content_type, body, name, value).ok_or(
+                SignError::UnsupportedBody("the body is not a valid multipart form"),
+            )?;
+            self.body = Some(edited);
+            return Ok(());
+        }
+
+        let edited = edit::set_url_encoded(body, name, value);
+        if media_type(content_type).eq_ignore_ascii_case(URL_ENCODED.as_bytes()) {
+            self.body = Some(edited);
+        } else {
+            self.set_form(&form::pairs(&edited));
+        }
+        Ok(())
+    }
+
     /// Replaces the body with a form. Also sets the content type, without which no field is read.
     pub(super) fn set_form(&mut self, pairs: &[form::Pair]) {
-        let encode = |bytes: &[u8]| percent_encode(bytes, NON_ALPHANUMERIC).to_string();
         let pieces: Vec<String> = pairs
             .iter()
-            .map(|(name, value)| format!("{}={}", encode(name), encode(value)))
+            .map(|(name, value)| form::encode_pair(name, value))
             .collect();
 
         self.body = Some(pieces.join("&").into_bytes());
-        self.set_header("content-type", "application/x-www-form-urlencoded");
+        self.set_header("content-type", URL_ENCODED);
     }
+}
+
+/// Where a new value goes: into one spelling of each header, because a receiver may read any of
+/// them. If the list has no headers, into its first place.
+fn usual_places(selectors: &[Selector]) -> Vec<&Selector> {
+    let mut places = Vec::new();
+    for selector in selectors {
+        if let Some(name) = selector.header()
+            && classic_spelling(name, selectors).is_none()
+        {
+            places.push(selector);
+        }
+    }
+
+    if places.is_empty() {
+        places.extend(selectors.first());
+    }
+    places
+}
+
+/// The same header with the prefix `X-`, if the list has that too.
+///
+/// The two spellings belong to different generations of a provider's events. If Shopify's library
+/// finds a signature without the prefix, it requires all other headers of the newer generation.
+fn classic_spelling<'s>(name: &str, selectors: &'s [Selector]) -> Option<&'s str> {
+    let prefixed = format!("x-{name}");
+    selectors
+        .iter()
+        .filter_map(Selector::header)
+        .find(|other| other.eq_ignore_ascii_case(&prefixed))
 }
 
 /// Returns the key to sign with, which is the first one.

@@ -4,7 +4,8 @@
 //! facts. Texts are complete sentences, with code between backticks and no other markup.
 
 use crate::config::fields::ValidationReport;
-use crate::config::plan::{self, Table};
+use crate::config::plan;
+use crate::handler::{HANDSHAKE_NOTE, SignatureObstacle, has_handshakes};
 use crate::presets::{ExtraKey, Level, Setup};
 use crate::{ExposeSecret as _, Preset, Secret, SettingsError, VerifierSettings, preset, schemes};
 use serde_json::Value;
@@ -20,24 +21,19 @@ impl Preset {
 
     /// The provider's limits and common surprises, for its page.
     pub fn notes(&self) -> Vec<String> {
-        let Some(setup) = self.setup else {
-            return Vec::new();
-        };
+        let mut notes = Vec::new();
+        if let Some(obstacle) = SignatureObstacle::of(&self.name.into()) {
+            notes.push(obstacle.note() + ".");
+        }
 
-        let mut notes = Vec::from_iter(setup.unsigned.clone());
-        notes.extend(setup.search.clone());
-        notes.extend_from_slice(&setup.notes);
+        if let Some(setup) = self.setup {
+            notes.extend(setup.unsigned.clone());
+            notes.extend(setup.search.clone());
+            notes.extend_from_slice(&setup.notes);
+        }
 
-        if plan::tables(self.verifier)
-            .iter()
-            .any(Table::has_handshakes)
-        {
-            notes.push(
-                "Ingest responds to the provider's check of the URL itself, so your handler never \
-                 gets that request. If your library waits for it before it accepts events, turn \
-                 that off."
-                    .to_owned(),
-            );
+        if has_handshakes(self.verifier) {
+            notes.push(HANDSHAKE_NOTE.to_owned());
         }
         notes
     }

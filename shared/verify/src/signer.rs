@@ -3,9 +3,10 @@
 
 use crate::SettingsError;
 use crate::config::fields::ValidationReport;
-use crate::config::plan::{self, Table};
+use crate::config::plan::{self, SchemeTree, Table};
 use crate::config::scheme_type::{SchemeType, SignatureType};
 use crate::config::settings::VerifierSettings;
+use crate::mask::locations::Locations;
 use crate::message::{Message, SigningChanges};
 use crate::request::{Request, RequestView};
 use crate::schemes::{self, Scheme};
@@ -22,6 +23,7 @@ use serde_json::{Value, json};
 /// let signed = signer.sign(&Message {
 ///     method: "POST",
 ///     url: "https://shop.example.com/webhooks",
+///     headers: &[],
 ///     body: b"Hello, World!",
 ///     id: "72d3162e-cc78-11e3-81ab-4c9367dc0958",
 ///     event_type: Some("push"),
@@ -33,7 +35,12 @@ use serde_json::{Value, json};
 /// ```
 #[derive(Debug)]
 pub struct Signer {
+    /// Signs the requests that no alternative fits.
     scheme: Scheme,
+    /// The forms that the provider's requests can have, if there are several.
+    alternatives: Vec<Scheme>,
+    /// See [`Locations::scheme_headers`].
+    scheme_headers: Vec<String>,
     /// Makes the second signature that GitHub sends. See [`sha1_table`].
     sha1_scheme: Option<Scheme>,
 }
@@ -104,28 +111,93 @@ impl Signer {
         match scheme {
             Some(scheme) if errors.is_empty() => Ok(Self {
                 scheme,
+                alternatives: compile_alternatives(settings, &table),
+                scheme_headers: Locations::from_verifier(&settings.verifier).scheme_headers,
                 sha1_scheme,
             }),
             _ => Err(errors),
         }
     }
 
-    /// Returns the changes that make the request valid.
+    /// Returns the changes that make the request valid. A request that was signed before keeps its
+    /// form.
     ///
     /// # Errors
     /// When the scheme cannot sign a body of this format.
     pub fn sign(&self, message: &Message<'_>) -> Result<SigningChanges, SignError> {
-        let mut changes = self.scheme.sign(message)?;
+        let mut changes = self.scheme_for(message).sign(message)?;
         if let Some(sha1_scheme) = &self.sha1_scheme {
             sha1_scheme.check.sign(message, &mut changes)?;
         }
         Ok(changes)
     }
 
+    /// Whether events of a source with these locations can already be in this signer's format.
+    ///
+    /// They cannot if the source is known to use another scheme, even if it shares some headers.
+    pub fn fits(&self, source: &Locations) -> bool {
+        let known = &source.scheme_headers;
+        known.is_empty() || self.scheme_headers.iter().all(|name| known.contains(name))
+    }
+
     /// Reads the type of a request's event, without verifying the request.
     pub fn event_type(&self, request: &Request<'_>) -> Option<String> {
-        self.scheme.event_type(&RequestView::new(*request))
+        let view = RequestView::new(*request);
+        self.used_alternative(&view)
+            .unwrap_or(&self.scheme)
+            .event_type(&view)
     }
+
+    /// The alternative whose signature a request has.
+    fn used_alternative(&self, view: &RequestView<'_>) -> Option<&Scheme> {
+        self.alternatives
+            .iter()
+            .find(|scheme| scheme.applies(view) == Ok(true) && scheme.check.recognizes(view))
+    }
+
+    /// The alternative that has signed the message before, or else one that suits its body.
+    fn scheme_for(&self, message: &Message<'_>) -> &Scheme {
+        let view = message.view();
+        if let Some(scheme) = self.used_alternative(&view) {
+            return scheme;
+        }
+
+        // A form may need an alternative that can write into it, as Mailgun's do.
+        self.alternatives
+            .iter()
+            .filter(|scheme| scheme.applies(&view) == Ok(true))
+            .find(|scheme| !message.has_form() || scheme.sign(message).is_ok())
+            .unwrap_or(&self.scheme)
+    }
+}
+
+/// Compiles the alternatives of a verifier that has several.
+///
+/// They must have the type of the `usual` table, so that no request can make a signer send the
+/// secret itself in place of a signature.
+fn compile_alternatives(settings: &VerifierSettings, usual: &Table) -> Vec<Scheme> {
+    let Ok(plan) = plan::resolve(&settings.verifier) else {
+        return Vec::new();
+    };
+    let tables = plan.leaves();
+    if tables.len() == 1 || matches!(plan, SchemeTree::All(_)) {
+        return Vec::new();
+    }
+
+    let mut alternatives = Vec::new();
+    for table in tables {
+        if table.scheme_type() != usual.scheme_type() || !has_shared_secret(table) {
+            continue;
+        }
+
+        let report = ValidationReport::default();
+        let scheme = Scheme::compile(table.fields(&report), settings);
+        let (errors, _) = report.into_parts();
+        if errors.is_empty() {
+            alternatives.extend(scheme);
+        }
+    }
+    alternatives
 }
 
 /// For GitHub's scheme, the table of the older header `X-Hub-Signature`.

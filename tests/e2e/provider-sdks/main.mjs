@@ -52,6 +52,14 @@ async function replayLate(source) {
   await hooksctl("replay", `${source}/1`, "--subscription", source);
 }
 
+/** Checks that the SDK accepts the source's event with a signature that knows only preset and secret. */
+async function checkSigningAgain(preset, sdk) {
+  const { url, requests } = await receiver();
+  const signing = `${preset}:@${write(`${preset}-secret`, sdk.secret)}`;
+  await hooksctl("replay", `${preset}/1`, "--to", url, "--sign-with", signing);
+  await checkWithSdk(sdk, requests[0]);
+}
+
 async function checkPreset(preset, sdk) {
   const requests = await connect(preset, sdk);
 
@@ -59,6 +67,8 @@ async function checkPreset(preset, sdk) {
   await hooksctl("send", preset);
   const first = await until("the delivery", () => requests[0]);
   await checkWithSdk(sdk, first);
+  await sdk.parse?.(first.body);
+  await checkSigningAgain(preset, sdk);
   if (!sdk.timedSignature) return;
 
   await replayLate(preset);

@@ -3,19 +3,22 @@ import assert from "node:assert/strict";
 import { ElevenLabsClient } from "@elevenlabs/elevenlabs-js";
 import { validateSignature as validateLineSignature } from "@line/bot-sdk";
 import Mux from "@mux/mux-node";
+import { Paddle } from "@paddle/paddle-node-sdk";
 // Polar's SDK asks for Node.js 22, but its verifier also runs on 20. Earlier versions accept only the older secrets.
 import { webhooks as polar } from "@polar-sh/sdk/2026-10";
 import { assertValidRequest as assertValidSanityRequest } from "@sanity/webhook";
 import { verifySignature as verifyVonageSignature } from "@vonage/jwt";
 import { WorkOS } from "@workos-inc/node";
-import { basicAuthValidator } from "chargebee";
+import Chargebee, { basicAuthValidator } from "chargebee";
 import { v2 as cloudinary } from "cloudinary";
 import { parse as parseGoCardless } from "gocardless-nodejs/webhooks";
 import { WebhookReceiver as LiveKitReceiver } from "livekit-server-sdk";
 import { SignatureValidator as MollieValidator } from "mollie-api-typescript";
+import { entityWebhookEventFromJSON as parseMollie } from "mollie-api-typescript/models";
 import Pusher from "pusher";
 import { validateWebhook as validateReplicateWebhook } from "replicate";
 import { WebflowClient } from "webflow-api";
+import webflowTypes from "webflow-api/serialization/index.js";
 
 /** The clients need an API key, although verification does not use it. */
 const API_KEY = "unused";
@@ -27,6 +30,7 @@ const base64 = (text) => Buffer.from(text).toString("base64");
  *
  * - `secret`: a secret in the provider's format.
  * - `verify({ headers, body }, secret)`: throws unless the SDK accepts the request.
+ * - `parse(body)`: throws unless the SDK can read the event, if it has a parser that `verify` does not call.
  * - `timedSignature`: the header with the signature, if that covers a time.
  * - `usesAuthorization`: whether the SDK reads that header, which push sends only on request.
  * - `ignoresBody`: whether the SDK accepts the header with any body.
@@ -40,6 +44,10 @@ export const sdks = {
     // The SDK reads the header, and leaves the comparison to the handler.
     verify: ({ headers }, secret) =>
       basicAuthValidator((user, password) => `${user}:${password}` === secret)(headers),
+    parse(body) {
+      const { webhooks } = new Chargebee({ site: "example", apiKey: API_KEY });
+      return webhooks.createHandler().handle({ body });
+    },
   },
   cloudinary: {
     secret: "secret-of-cloudinary",
@@ -82,11 +90,18 @@ export const sdks = {
     secret: "secret-of-mollie",
     verify: async ({ headers, body }, secret) =>
       assert(await MollieValidator.validate(body, secret, headers["x-mollie-signature"])),
+    parse: (body) => assert.equal(parseMollie(body).value?.embedded?.entity.mode, "test"),
   },
   mux: {
     secret: "secret-of-mux-for-tests",
     timedSignature: "mux-signature",
     verify: ({ headers, body }, secret) => new Mux().webhooks.unwrap(body, headers, secret),
+  },
+  paddle: {
+    secret: "pdl_ntfset_secret-of-paddle",
+    timedSignature: "paddle-signature",
+    verify: ({ headers, body }, secret) =>
+      new Paddle(API_KEY).webhooks.unmarshal(body, secret, headers["paddle-signature"]),
   },
   polar: {
     secret: `whsec_${base64("the-secret-of-polar-for-tests")}`,
@@ -131,6 +146,7 @@ export const sdks = {
       const { webhooks } = new WebflowClient({ accessToken: API_KEY });
       assert(await webhooks.verifySignature({ headers, body, secret }));
     },
+    parse: (body) => webflowTypes.FormSubmissionTrigger.parseOrThrow(JSON.parse(body)),
   },
   workos: {
     secret: "secret-of-workos",

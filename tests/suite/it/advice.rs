@@ -11,7 +11,7 @@ const SHOP: &str = "  shop: {verifier: generic_api_key, secret: KEY}";
 const JSON: [(&str, &str); 1] = [("Content-Type", "application/json")];
 
 /// Waits for a problem of this kind, and returns its advice.
-async fn advice(relay: &Relay, kind: &str) -> String {
+pub async fn advice(relay: &Relay, kind: &str) -> String {
     until(TIMEOUT, kind, async || {
         let list = relay.get(ADMIN, "/api/problems").await.json();
         let mut problems = list["items"].as_array()?.iter();
@@ -21,7 +21,7 @@ async fn advice(relay: &Relay, kind: &str) -> String {
     .await
 }
 
-async fn expect_states(relay: &Relay, states: &str) {
+pub async fn expect_states(relay: &Relay, states: &str) {
     let sql = "select string_agg(state, ' ' order by sequence) from deliveries";
     relay.db.wait_for(sql, states).await;
 }
@@ -40,6 +40,7 @@ async fn redirect_to_a_sign_in_page_is_never_offered_as_a_success() {
     let test = test.split_whitespace().collect::<Vec<_>>().join(" ");
     for text in [advice(&relay, "failing").await, test] {
         assert!(text.contains("exempt the webhook's path"), "{text}");
+        assert!(text.contains("X-Forwarded-Proto: https"), "{text}");
         assert!(!text.contains("success"), "{text}");
     }
 
@@ -66,6 +67,7 @@ async fn retrying_comes_before_cancelling_which_says_what_it_costs() {
     store_event(&relay, "shop", &JSON, b"2").await;
 
     let text = advice(&relay, "retrying").await;
+    assert!(text.contains("--max-in-flight"), "{text}");
     let (before, cost) = text.split_once("cancel").expect(&text);
     assert!(
         before.contains("retried") && cost.contains("never gets that event"),
@@ -285,6 +287,73 @@ async fn page_of_a_provider_says_that_handlers_never_get_its_handshake() {
             "{provider}"
         );
     }
+}
+
+#[tokio::test]
+async fn preset_without_a_page_also_says_that_handlers_never_get_its_handshake() {
+    let relay = push_relay(SHOP).await;
+
+    let added = relay.ctl(&["sources", "add", "asana"]).await.stderr;
+    let page = relay.get(ADMIN, "/sources/asana").await.text();
+
+    for text in [added, page] {
+        assert!(text.contains("never gets that request"), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn removed_password_is_named_and_its_advice_delivers_the_event() {
+    const PASSWORD: &str = "Basic YTpi";
+    let relay = push_relay("  hub: {verifier: github, secret: KEY}").await;
+    relay.receiver.respond_with("/app", |request| {
+        let is_known = request.header("authorization") == Some(PASSWORD);
+        Script::status(if is_known { 200 } else { 400 })
+    });
+    relay.push_add("hub", "app", &["--retry", "1h"]).await;
+
+    let signed = sign::github(KEY, "1", "push", b"{}");
+    let mut headers = sign::borrowed(&signed);
+    headers.push(("Authorization", PASSWORD));
+    relay.post("hub", &headers, b"{}").await;
+
+    let problem = advice(&relay, "failing").await;
+    assert!(problem.starts_with("Read the receiver's"), "{problem}");
+    let delivery = relay.ctl(&["deliveries", "show", "hub/1"]).await.stdout;
+    for text in [problem, delivery] {
+        assert!(text.contains("--basic-auth"), "{text}");
+    }
+
+    let update = ["push", "update", "app", "--basic-auth", "a:b"];
+    relay.ctl(&update).await;
+    relay.ctl(&["deliveries", "retry", "hub/1"]).await;
+    expect_states(&relay, "delivered").await;
+}
+
+#[tokio::test]
+async fn signing_is_advised_until_it_is_set_and_a_given_secret_is_not_printed() {
+    let sources = "  twilio: {verifier: twilio, secret: KEY, public_url: 'https://r.example/in'}
+  mailgun: {verifier: mailgun, secret: KEY}";
+    let relay = push_relay(sources).await;
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(file.path(), KEY).expect("a written secret");
+    let path = file.path().to_str().expect("a path");
+
+    for name in ["twilio", "mailgun"] {
+        let option = format!("--signing {name}");
+        let plain = relay.push_add(name, &format!("plain-{name}"), &[]).await;
+        assert!(plain.stderr.contains(&option), "{plain:?}");
+
+        let options = ["--signing", name, "--secret-file", path];
+        let signed = relay.push_add(name, name, &options).await;
+        assert_eq!(signed.stdout, "");
+        for unwanted in [KEY, option.as_str(), "push test"] {
+            assert!(!signed.stderr.contains(unwanted), "{signed:?}");
+        }
+    }
+
+    relay.receiver.respond("/twilio", Script::status(403));
+    let test = relay.try_ctl_with(&["push", "test", "twilio"], &[]).await;
+    assert!(test.stdout.contains("A test request is JSON"), "{test:?}");
 }
 
 #[tokio::test]

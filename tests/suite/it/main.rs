@@ -59,5 +59,6 @@ mod sso;
 mod store_problems;
 mod support;
 mod tenants;
+mod timeouts;
 mod traces;
 mod unauthenticated;

@@ -164,13 +164,18 @@ pub fn invalid_source(
 
 /// Reads the type of a request where the signer's scheme has it, as ingest does.
 pub fn event_type(signer: &Signer, request: &Request) -> Option<String> {
-    signer.event_type(&hooks_verify::Request {
+    signer.event_type(&as_received(request))
+}
+
+/// A request as its receiver's verifier sees it.
+pub fn as_received(request: &Request) -> hooks_verify::Request<'_> {
+    hooks_verify::Request {
         method: &request.method,
         target: &request.target,
         headers: &request.headers,
         body: &request.body,
         remote_addr: None,
-    })
+    }
 }
 
 impl Signing {
@@ -206,6 +211,7 @@ impl Signing {
         let message = hooks_verify::Message {
             method: &request.method,
             url: self.address.as_deref().unwrap_or(target.url().as_str()),
+            headers: &request.headers,
             body: &request.body,
             id,
             event_type,

@@ -12,6 +12,7 @@ use hooks_core::event::SAMPLE_HEADER;
 use hooks_http1::{Request, forwarded_headers};
 use hooks_outgoing::script::{Outcome, Runner};
 use hooks_outgoing::{Draft, FinishError, RequestPlan, Script, SendReason, Signing, probe};
+use hooks_verify::ExpiredSignature;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
@@ -30,6 +31,8 @@ pub struct Attempt {
     pub logs: Vec<String>,
     /// The headers that the request lacked. See [`masked_headers`].
     pub masked: Vec<String>,
+    /// Set if the request had a signature that had already expired.
+    pub expired: Option<ExpiredSignature>,
     /// The path and query of the request, which can contain a secret. Empty if nothing was sent.
     #[debug(skip)]
     pub request_target: String,
@@ -115,6 +118,14 @@ impl Forwarder {
         self.plan.signing.is_some()
     }
 
+    /// The provider's signature in a request, if it has expired and the target gets no fresh one.
+    pub fn expired_signature(&self, request: &Request) -> Option<ExpiredSignature> {
+        if self.signs() {
+            return None;
+        }
+        ExpiredSignature::find(&signing::as_received(request), OffsetDateTime::now_utc())
+    }
+
     /// True if a connection to the target can be opened.
     pub async fn reach(&mut self) -> bool {
         self.client.reach().await.is_ok()
@@ -175,6 +186,7 @@ impl Forwarder {
                     took: Duration::ZERO,
                     logs,
                     masked: Vec::new(),
+                    expired: None,
                     request_target: String::new(),
                 });
             }
@@ -184,6 +196,7 @@ impl Forwarder {
             request.add(SAMPLE_HEADER, "1");
         }
 
+        let expired = self.expired_signature(&request);
         let started = Instant::now();
         let outcome = match self.send(&request, message).await {
             Ok(response) if response.is_success() => AttemptResult::Delivered(response.head.status),
@@ -200,6 +213,7 @@ impl Forwarder {
             took: started.elapsed(),
             logs,
             masked: masked_headers(message, &request),
+            expired,
             request_target: request.target,
         })
     }

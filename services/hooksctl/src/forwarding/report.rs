@@ -1,7 +1,7 @@
 //! Prints what `forward` and `replay` do: in columns, or as JSON.
 
 use super::NextStep;
-use super::suggestion::{FreshSignature, ReplayOptions};
+use super::suggestion::{FreshSignature, ReplayOptions, expiry_warning};
 use super::{Attempt, AttemptResult};
 use crate::client::receiver::TargetError;
 use crate::client::stream::Message;
@@ -31,6 +31,7 @@ pub struct AttemptPrinter {
     lines: LineFormatter,
     /// The masked headers that were reported, in lower case.
     masked: RefCell<HashSet<String>>,
+    has_warned_of_expiry: Cell<bool>,
 }
 
 impl AttemptPrinter {
@@ -56,6 +57,7 @@ impl AttemptPrinter {
             options,
             lines,
             masked: RefCell::default(),
+            has_warned_of_expiry: Cell::default(),
         }
     }
 
@@ -89,6 +91,7 @@ impl AttemptPrinter {
         for name in &attempt.masked {
             self.warn_of_masked_header(name);
         }
+        self.warn_of_expiry(message, attempt);
 
         if self.screen.json {
             let json = serde_json::to_string(&AttemptJson::new(message, attempt, next))?;
@@ -120,6 +123,20 @@ impl AttemptPrinter {
         Ok(())
     }
 
+    /// Explains the first expired signature that reaches the target.
+    fn warn_of_expiry(&self, message: &Message, attempt: &Attempt) {
+        let Some(expired) = &attempt.expired else {
+            return;
+        };
+        if attempt.status().is_none() || self.has_warned_of_expiry.replace(true) {
+            return;
+        }
+
+        let source = printable(&message.source);
+        let text = format!("{source}/{}: {}", message.sequence, expiry_warning(expired));
+        self.message(Mark::Warning, &text);
+    }
+
     /// Says once that requests lack a header, and how to supply it.
     fn warn_of_masked_header(&self, name: &str) {
         if !self.masked.borrow_mut().insert(name.to_ascii_lowercase()) {
@@ -130,8 +147,8 @@ impl AttemptPrinter {
         let name = printable(name);
         if is_signature {
             let text = format!(
-                "{name} is masked and not sent. If your handler checks it, use a token with the \
-                 scope `credentials`"
+                "{name} is masked and not sent. If your handler checks it, add --sign-with, or use \
+                 a token with the scope `credentials`"
             );
             self.message(Mark::Warning, &text);
             return;
@@ -228,7 +245,11 @@ impl LineFormatter {
             NextStep::Cancelled => Mark::Warning,
             _ => Mark::Bad,
         };
-        let reason = attempt.outcome.reason().unwrap_or_default();
+        let reason = if next == NextStep::Done && attempt.expired.is_some() {
+            "signature expired".to_owned()
+        } else {
+            attempt.outcome.reason().unwrap_or_default()
+        };
         let took = duration(attempt.took.as_secs_f64());
 
         let text = match (attempt.status(), &attempt.outcome, next) {
@@ -318,6 +339,8 @@ struct AttemptJson<'a> {
     error: Option<String>,
     took_ms: f64,
     bytes: u64,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    signature_expired: bool,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     logs: &'a [String],
 }
@@ -337,6 +360,7 @@ impl<'a> AttemptJson<'a> {
             // Rounded to a tenth of a millisecond.
             took_ms: (attempt.took.as_secs_f64() * 10_000.0).round() / 10.0,
             bytes: message.body_bytes(),
+            signature_expired: attempt.expired.is_some(),
             logs: &attempt.logs,
         }
     }
@@ -370,6 +394,7 @@ mod tests {
             took: Duration::from_millis(3),
             logs: Vec::new(),
             masked: Vec::new(),
+            expired: None,
             request_target: String::new(),
         }
     }

@@ -55,6 +55,10 @@ impl AttemptResult {
     /// What to do if another attempt would fail for the same reason.
     pub fn advice(&self) -> Option<&'static str> {
         match self {
+            AttemptResult::Rejected(response) if is_redirect_to_https(response) => Some(
+                "forward does not follow redirects: if your application has no TLS, add --header \
+                 'X-Forwarded-Proto: https'; otherwise give the final URL with --to",
+            ),
             AttemptResult::Rejected(response) if is_redirect(response) => {
                 Some("forward does not follow redirects: give the final URL with --to")
             }
@@ -73,6 +77,11 @@ impl AttemptResult {
 
 fn is_redirect(response: &TargetResponse) -> bool {
     (300..400).contains(&response.head.status)
+}
+
+fn is_redirect_to_https(response: &TargetResponse) -> bool {
+    let location = response.head.header("location").unwrap_or_default();
+    is_redirect(response) && location.starts_with("https://")
 }
 
 /// Describes a response by the target of its redirect, the text of its HTML page, or else the

@@ -3,8 +3,9 @@
 
 use super::Attempt;
 use crate::client::stream::Message;
+use crate::output::duration;
 use hooks_core::event::header;
-use hooks_verify::{Locations, Preset, can_sign, presets};
+use hooks_verify::{ExpiredSignature, Locations, Preset, can_sign, presets, signs_url};
 use time::{Duration, OffsetDateTime};
 
 /// The age from which the SDKs of Stripe, Slack and Standard Webhooks reject a signature.
@@ -64,10 +65,18 @@ impl FreshSignature {
         }
     }
 
-    /// Finds the preset after a failed attempt. `None` if the signature's age is an unlikely cause.
+    /// Finds the preset after a failed attempt. `None` if a fresh signature is unlikely to help.
     pub fn for_failed_attempt(attempt: &Attempt, message: &Message) -> Option<Self> {
+        let is_rejected = matches!(attempt.status(), Some(400 | 401 | 403));
+        if is_rejected
+            && let Self::Preset(name) = Self::for_event(message)
+            && signs_url(&name.into())
+        {
+            return Some(Self::Preset(name));
+        }
+
         let age = OffsetDateTime::now_utc() - message.signed_at?.0;
-        if age > USUAL_TOLERANCE || matches!(attempt.status(), Some(400 | 401 | 403)) {
+        if age > USUAL_TOLERANCE || is_rejected {
             return Some(Self::for_event(message));
         }
         None
@@ -99,6 +108,32 @@ impl FreshSignature {
             }
         }
     }
+}
+
+/// Says that a signature had expired when it was sent, and how to get a fresh one.
+pub fn expiry_warning(expired: &ExpiredSignature) -> String {
+    let lifetime = duration(expired.lifetime.as_secs_f64());
+    let problem = format!(
+        "the signature had expired, because it is valid for only {lifetime}. The provider's SDK \
+         may reject such events, even if your handler then responds with 200."
+    );
+
+    let is_signable = expired.presets.iter().any(|name| can_sign(&(*name).into()));
+    if !is_signable {
+        return format!("{problem} Only the provider can sign again.");
+    }
+
+    let signature = match expired.presets[..] {
+        [only] => FreshSignature::Preset(only),
+        _ if expired.presets.contains(&"standard_webhooks") => {
+            FreshSignature::Preset("standard_webhooks")
+        }
+        _ => FreshSignature::UnknownPreset,
+    };
+    format!(
+        "{problem} For fresh signatures, set WEBHOOK_SECRET to your handler's secret and add{}",
+        signature.option()
+    )
 }
 
 fn reads_same_headers(preset: &Preset, message: &Message) -> bool {

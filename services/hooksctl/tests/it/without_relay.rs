@@ -291,3 +291,24 @@ async fn github_gets_both_signatures_in_place_of_old_ones() {
         assert_eq!(head.header_all("x-hub-signature-256"), [sha256.as_bytes()]);
     }
 }
+
+#[tokio::test]
+async fn expired_signature_is_explained_once_although_the_handler_responds_with_200() {
+    let receiver = Receiver::start().await;
+    let signature = format!("ts=1700000000;h1={}", "0".repeat(64));
+    let changes = json!({"headers": [["Paddle-Signature", signature]]});
+    let file = [line(1, &changes), line(2, &changes)].concat();
+
+    let old = ctl(&receiver, "replay --file -", &file).await;
+    assert_says(&old, 0, &["only 5 s", "--sign-with paddle:env:"]);
+    assert_eq!(old.stderr.matches("had expired").count(), 1);
+
+    let fresh = ctl(
+        &receiver,
+        "replay --file - --sign-with paddle:env:KEY",
+        &file,
+    )
+    .await;
+    assert_says(&fresh, 0, &["2 delivered"]);
+    assert!(!fresh.stderr.contains("expired"), "{}", fresh.stderr);
+}

@@ -73,6 +73,7 @@ fn signed_request(
     let message = Message {
         method: "POST",
         url: &url,
+        headers: &[],
         body: &body,
         id: "",
         event_type: None,

@@ -123,6 +123,11 @@ text_enum! {
         CertificateUnreadable = "certificate_unreadable",
         /// Late deliveries keep an old signature. Ends when ingest hands over the secret.
         SignatureNotRenewed = "signature_not_renewed",
+        /// A signature can expire while its request waits at the receiver. Ends when the
+        /// subscription gets a `timeout`.
+        TimeoutNeeded = "timeout_needed",
+        /// The subscription's `timeout` no longer fits into `push.lease`. Ends when it does.
+        TimeoutShortened = "timeout_shortened",
         /// The filter has excluded, or the script has cancelled, ten or more events in a row. Ends
         /// when one passes, or with a new filter or script.
         NoMatches = "no_matches",

@@ -154,7 +154,8 @@ pub fn describe(kind: ProblemKind) -> Description {
         ProblemKind::BackingOff => Description {
             alerting: LATER,
             sentence: "Events wait, because the receiver is overloaded.",
-            advice: "Check the receiver's load, or set a rate limit.",
+            advice: "Check the receiver's load, or limit the requests with `--max-in-flight` or \
+                     `--rate`.",
             end: "The receiver recovers, or no event waits.",
         },
         ProblemKind::CertificateExpiring => Description {
@@ -172,8 +173,24 @@ pub fn describe(kind: ProblemKind) -> Description {
         ProblemKind::SignatureNotRenewed => Description {
             alerting: SOON,
             sentence: "Late deliveries keep the provider's old signature.",
-            advice: "Run ingest with this source and with `HOOKS_SECRET_KEYS`.",
-            end: "Ingest hands over the secret.",
+            advice: "Run ingest with this source and with `HOOKS_SECRET_KEYS`. If this is only a \
+                     notice, `resign` is off for a signature that expires within seconds.",
+            end: "Ingest hands over the secret, or `resign` is turned on.",
+        },
+        ProblemKind::TimeoutNeeded => Description {
+            alerting: Alerting::Never,
+            sentence: "A signature as short-lived as Paddle's can expire while its request waits at \
+                       the receiver, and some handlers then respond with 200 and drop the event.",
+            advice: "Run `hooksctl push update` with `--timeout 3s`. If your handler responds to \
+                     an invalid signature with an error, you can choose a longer timeout.",
+            end: "The subscription has its own `timeout`.",
+        },
+        ProblemKind::TimeoutShortened => Description {
+            alerting: Alerting::Never,
+            sentence: "The subscription's `timeout` no longer fits into `push.lease`, so requests \
+                       time out earlier.",
+            advice: "Raise `push.lease`, or lower the timeout.",
+            end: "The timeout fits.",
         },
         ProblemKind::NoMatches => Description {
             alerting: Alerting::Never,

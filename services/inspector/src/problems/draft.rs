@@ -228,6 +228,8 @@ fn usual_label(kind: ProblemKind) -> &'static str {
         ProblemKind::CertificateExpiring => "Certificate expires",
         ProblemKind::CertificateUnreadable => "Certificate unreadable",
         ProblemKind::SignatureNotRenewed => "Old signatures",
+        ProblemKind::TimeoutNeeded => "Needs a timeout",
+        ProblemKind::TimeoutShortened => "Timeout shortened",
         ProblemKind::NoMatches => "No matches",
         ProblemKind::TypeNotSent => "Type not sent",
         ProblemKind::SourceInvalid => "Invalid",

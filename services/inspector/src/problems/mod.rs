@@ -72,7 +72,8 @@ impl Problems {
 
         let mut subscriptions = Vec::new();
         if let Some(query) = query {
-            subscriptions = store::subscriptions(&db, query, visible.names()).await?;
+            subscriptions =
+                store::subscriptions(&context.state, &db, query, visible.names()).await?;
         }
 
         let mut findings = examiner.examine(sources, &subscriptions).await?;
@@ -126,7 +127,8 @@ impl Survey {
             max_keys: 0,
         };
 
-        let (subscriptions, unreadable_sources) = readable_subscriptions(db, sources).await?;
+        let (subscriptions, unreadable_sources) =
+            readable_subscriptions(state, db, sources).await?;
         let findings = examiner.examine(sources, &subscriptions).await?;
         Ok(Self {
             findings,
@@ -137,11 +139,12 @@ impl Survey {
 
 /// Reads all subscriptions, if need be source by source. Also returns the sources that fail.
 async fn readable_subscriptions(
+    state: &State,
     db: &Connection,
     sources: &[Source],
 ) -> Result<(Vec<SubscriptionFacts>, Vec<String>), Error> {
     let mut query = ProblemQuery::default();
-    if let Ok(all) = store::subscriptions(db, &query, None).await {
+    if let Ok(all) = store::subscriptions(state, db, &query, None).await {
         return Ok((all, Vec::new()));
     }
 
@@ -149,7 +152,7 @@ async fn readable_subscriptions(
     let mut unreadable = Vec::new();
     for source in sources {
         query.source = Some(source.name.clone());
-        match store::subscriptions(db, &query, None).await {
+        match store::subscriptions(state, db, &query, None).await {
             Ok(facts) => subscriptions.extend(facts),
             Err(error) => {
                 log::warn!("cannot check the subscriptions of {}: {error}", source.name);
@@ -326,6 +329,7 @@ impl Examiner<'_> {
                 key_values,
                 source: state.source(&facts.source),
                 has_worker: self.relay.has_worker(),
+                time_limits: state.config.time_limits,
                 keyring: state.keyring.as_ref(),
             };
             let subject = rules.subject();

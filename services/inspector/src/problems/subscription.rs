@@ -11,11 +11,15 @@ use hooks_http1::certificate_expiry;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
 use hooks_inspector_api::push::{DISABLED_BY_WORKER, MIN_UNMATCHED, REDIRECT_ADVICE, window};
 use hooks_inspector_api::shell::name_or_id;
+use hooks_push_api::config::TimeLimits;
+use hooks_push_api::rejection::{COMMON_CAUSES, READ_FIRST, signature_advice};
 use hooks_push_api::settings::SubscriptionSettings;
+use hooks_push_api::timeout::{self, ShortLivedSignature, Timeout};
 use hooks_push_api::{
-    LatestOnly, RemovedCredential, SignatureRenewal, SubscriptionState, WindowReason,
+    LatestOnly, Outcome, RemovedCredential, SignatureRenewal, SubscriptionState, WindowReason,
     encrypted_settings,
 };
+use hooks_verify::signature_lifetime;
 use time::{Duration, OffsetDateTime};
 use tokio_postgres::types::Json;
 
@@ -34,6 +38,11 @@ const MAX_BLOCKED_KEYS: usize = 20;
 const MANY_MORE: i64 = 5;
 /// Advice names cancelling only after retrying, and only with this.
 const CANCEL_COST: &str = "If you cancel it instead, the receiver never gets that event.";
+/// Some receivers fail quickly under load instead of slowing down, so the window does not shrink.
+const LOAD_ADVICE: &str = "If the receiver fails only under load, for example because its database \
+    is locked, limit the concurrent requests, as with `--max-in-flight 1`.";
+const OVERLOAD_ADVICE: &str =
+    "Check the receiver's load, or limit the requests with `--max-in-flight` or `--rate`.";
 
 /// A subscription with everything else that its rules depend on.
 #[derive(Debug)]
@@ -44,6 +53,7 @@ pub struct Rules<'a> {
     /// The settings of its source, unless that is built in, deleted or invalid.
     pub source: Option<&'a Source>,
     pub has_worker: bool,
+    pub time_limits: TimeLimits,
     pub keyring: Option<&'a Keyring>,
 }
 
@@ -78,7 +88,9 @@ impl Rules<'_> {
 
         drafts.extend(self.failed_deliveries());
         drafts.extend(self.certificates());
-        drafts.extend(self.old_signatures());
+        drafts.extend(self.old_signatures().or_else(|| self.renewal_turned_off()));
+        drafts.extend(self.timeout_needed());
+        drafts.extend(self.timeout_shortened());
         drafts.extend(self.types_not_sent());
         drafts
     }
@@ -280,10 +292,15 @@ impl Rules<'_> {
         let cause = failure_cause(facts.last_status, facts.last_error.as_deref());
         let backlog = phrases::pending(&facts.lag);
         let message = format!("Failing for {}{cause}. {backlog}.", self.age(since));
-        let advice = match self.credential_advice(facts.last_status) {
-            Some(advice) => format!("{advice} If it checks a signature instead, check its secret."),
-            None => self.failure_advice(facts.last_status).to_owned(),
-        };
+        let mut advice = self.failure_advice(facts.last_status).to_owned();
+        if let Some(causes) = self.likely_causes(facts.last_status) {
+            advice += &format!(" {causes}");
+        }
+        if facts.last_status.is_none()
+            && let Some(remedies) = self.timeout_advice(facts.open_example.as_ref())
+        {
+            advice = format!("Check that the receiver runs. {remedies}");
+        }
 
         // A receiver that comes and goes has one outage.
         let is_relapse = facts
@@ -308,23 +325,37 @@ impl Rules<'_> {
                 "Check the format, and that the chat's webhook still exists."
             }
             Some(300..400) => REDIRECT_ADVICE,
-            Some(400 | 401 | 403) => {
-                "Check the secret with which the receiver verifies signatures."
-            }
+            Some(400 | 401 | 403) => READ_FIRST,
             Some(404 | 405) => "Check the path of the URL.",
-            Some(429) => "Set a rate limit.",
+            Some(429) => OVERLOAD_ADVICE,
             Some(_) => "Look at the receiver's log.",
             None if has_script => "Check the script, the URL, and that the receiver runs.",
             None => "Check the URL, and that the receiver runs.",
         }
     }
 
-    /// Names the credential that the subscription removes, if that can explain this status.
-    fn credential_advice(&self, status: Option<i32>) -> Option<String> {
+    /// What can make an application respond with this status.
+    fn likely_causes(&self, status: Option<i32>) -> Option<String> {
+        let facts = self.facts;
+        let source = self.source?;
+        if status == Some(500) {
+            return Some(LOAD_ADVICE.to_owned());
+        }
         if !RemovedCredential::may_cause(status) {
             return None;
         }
+        if let Some(advice) = self.credential_advice() {
+            return Some(advice);
+        }
 
+        match signature_advice(&source.verifier, &facts.signing, &facts.id, facts.declared) {
+            Some(advice) => Some(format!("{COMMON_CAUSES} {advice}.")),
+            None => Some(COMMON_CAUSES.to_owned()),
+        }
+    }
+
+    /// Names the credential that the subscription removes.
+    fn credential_advice(&self) -> Option<String> {
         let facts = self.facts;
         let mut settings = SubscriptionSettings {
             url: facts.url.clone(),
@@ -344,10 +375,13 @@ impl Rules<'_> {
         Some(removed.advice(&facts.id, facts.declared) + ".")
     }
 
-    /// Appends [`Self::credential_advice`] for the last try of a delivery.
-    fn with_credential_advice(&self, mut draft: Draft, example: Option<&Json<LastTry>>) -> Draft {
+    /// Appends [`Self::likely_causes`] for the last try of a delivery.
+    fn with_likely_causes(&self, mut draft: Draft, example: Option<&Json<LastTry>>) -> Draft {
         let status = example.and_then(|Json(last)| last.status);
-        if let Some(advice) = self.credential_advice(status) {
+        if let Some(advice) = self
+            .timeout_advice(example)
+            .or_else(|| self.likely_causes(status))
+        {
             draft.next_step.advice += &format!(" {advice}");
         }
         draft
@@ -409,14 +443,14 @@ impl Rules<'_> {
             let advice = "Look at the receiver's log. Newer events replace a failing delivery, \
                           unless it is a replay.";
             let draft = with_example(draft.advice(advice), example);
-            return Some(self.with_credential_advice(draft, example));
+            return Some(self.with_likely_causes(draft, example));
         }
 
         let draft = draft.delivery(facts.blockers.first()).advice(format!(
             "Later events wait for the failing delivery, so fix the receiver and retry it. \
                  {CANCEL_COST}"
         ));
-        Some(self.with_credential_advice(draft, facts.open_example.as_ref()))
+        Some(self.with_likely_causes(draft, facts.open_example.as_ref()))
     }
 
     /// Reports the delivery that has been failing longest, even if others succeed.
@@ -453,7 +487,7 @@ impl Rules<'_> {
                 "A failing delivery is retried automatically, so read the receiver's log and fix \
                  the cause. {CANCEL_COST}"
             ));
-        Some(self.with_credential_advice(with_example(draft, example), example))
+        Some(self.with_likely_causes(with_example(draft, example), example))
     }
 
     fn retrying_alert(&self, event: &str, since: OffsetDateTime, status: Option<i32>) -> String {
@@ -491,10 +525,10 @@ impl Rules<'_> {
         let pending = phrases::pending(&facts.lag);
         let draft = Draft::new(ProblemKind::BackingOff, Severity::Warning, message).alert(format!(
             "The receiver of subscription {} is overloaded, so hooks sends it less. {pending}. \
-                 Check the receiver's load, or set a rate limit.",
+             {OVERLOAD_ADVICE}",
             facts.name
         ));
-        Some(draft.advice("Check the receiver's load, or set a rate limit."))
+        Some(draft.advice(OVERLOAD_ADVICE))
     }
 
     fn lagging(&self) -> Option<Draft> {
@@ -567,7 +601,7 @@ impl Rules<'_> {
         if facts.is_latest_only {
             draft.next_step.advice += &format!(" {}", LatestOnly::BULK_RETRY_NOTE);
         }
-        Some(self.with_credential_advice(draft, example))
+        Some(self.with_likely_causes(draft, example))
     }
 
     fn certificates(&self) -> Vec<Draft> {
@@ -637,6 +671,78 @@ impl Rules<'_> {
         );
         let advice = "Check the spelling, or add the type to the webhook's events at the provider.";
         Some(Draft::new(ProblemKind::TypeNotSent, Severity::Notice, message).advice(advice))
+    }
+
+    fn short_lived_signature(&self) -> Option<ShortLivedSignature> {
+        ShortLivedSignature::find(self.source, &self.facts.signing, self.facts.resign)
+    }
+
+    /// What to do if the last try of a delivery has timed out.
+    fn timeout_advice(&self, example: Option<&Json<LastTry>>) -> Option<String> {
+        let Json(last) = example?;
+        if last.outcome != Some(Outcome::Timeout) {
+            return None;
+        }
+
+        let current = self.time_limits.timeout(self.facts.timeout());
+        Some(timeout::advice(current, self.short_lived_signature()))
+    }
+
+    /// Asks for a timeout where the default can lose events, until somebody has chosen any.
+    fn timeout_needed(&self) -> Option<Draft> {
+        let facts = self.facts;
+        if facts.timeout().is_some() {
+            return None;
+        }
+        let signature = self.short_lived_signature()?;
+        let needed = signature.needed_timeout(&self.time_limits)?;
+
+        let message = format!(
+            "It waits {} for a response, so an event whose signature expires meanwhile can count \
+             as delivered.",
+            Timeout(self.time_limits.attempt_timeout)
+        );
+        let change = if facts.declared {
+            format!("Set `timeout: {needed}` in hooks.yaml and apply it")
+        } else {
+            let argument = name_or_id(&facts.name, facts.id.as_str());
+            format!("Run `hooksctl push update {argument} --timeout {needed}`")
+        };
+
+        let draft = Draft::new(ProblemKind::TimeoutNeeded, Severity::Warning, message);
+        Some(draft.advice(format!("{change}. {}.", signature.explanation())))
+    }
+
+    fn timeout_shortened(&self) -> Option<Draft> {
+        let chosen = self.facts.timeout()?;
+        let current = Timeout(self.time_limits.timeout(Some(chosen)));
+        if current == chosen {
+            return None;
+        }
+
+        let message = format!(
+            "Requests time out after {current} instead of {chosen}, because `push.lease` is too short."
+        );
+        let lease = self.time_limits.lease_for(chosen);
+        let draft = Draft::new(ProblemKind::TimeoutShortened, Severity::Warning, message);
+        Some(draft.advice(format!(
+            "Raise `push.lease` to {lease}, or lower the timeout."
+        )))
+    }
+
+    /// Mentions a short-lived signature that is not renewed, because any delay lets it expire.
+    fn renewal_turned_off(&self) -> Option<Draft> {
+        let source = self.source?;
+        let is_renewed = self.facts.resign && source.resign;
+        if is_renewed || !self.facts.signing.keeps_provider_signature() {
+            return None;
+        }
+        ShortLivedSignature::with_lifetime(signature_lifetime(&source.verifier)?)?;
+
+        let message = "The provider's signature expires within seconds and is not renewed, so a \
+                       handler can drop late events although it responds with 200.";
+        let draft = Draft::new(ProblemKind::SignatureNotRenewed, Severity::Notice, message);
+        Some(draft.advice("Turn `resign` on, unless your handler doesn't check that signature."))
     }
 
     fn old_signatures(&self) -> Option<Draft> {

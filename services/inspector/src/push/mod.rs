@@ -11,6 +11,7 @@ pub mod pages;
 pub mod rights;
 pub mod script_preview;
 pub mod status;
+pub mod timeout;
 
 pub use hooks_actions::push::{
     OperatorError, SettingsContext, cause, deliveries, encrypted, event_replay, secrets, store,
@@ -34,6 +35,7 @@ pub(crate) fn settings_context(context: &RequestContext) -> Result<SettingsConte
         actor: context.actor(),
         keyring,
         policy: context.state.policy.read().clone(),
+        time_limits: context.state.config.time_limits,
         resolver: context.state.resolver.clone(),
         scripts: context.state.scripts.clone(),
     })

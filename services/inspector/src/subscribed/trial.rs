@@ -98,6 +98,9 @@ fn result(
 
     match detail.delivery.state {
         _ if has_failed(detail) => failure(context, subscription, detail).render(),
+        DeliveryState::Delivered if detail.stale_signature_seconds.is_some() => {
+            line(Tone::Busy, &detail.status_message)
+        }
         DeliveryState::Delivered => {
             html! { div.accepted { (line(Tone::Good, "Your handler accepted it.")) } }
         }

@@ -3,11 +3,10 @@
 use crate::http::RequestContext;
 use crate::push::api::subscriptions::{forwards_signature, notes, signing_provider};
 use crate::push::credential;
-use crate::sources::pages::guide::signs_url;
 use crate::ui::fields::copyable;
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::sentence;
-use crate::ui::words::{prose, sentence_case};
+use crate::ui::words::prose;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::SigningScheme;
@@ -132,13 +131,7 @@ fn kept_signature(
         text += ", even on a late retry";
     }
 
-    if signs_url(&source.verifier) {
-        text += &format!(
-            ". {} also signs the URL, so your handler must verify against the address that you \
-             entered there, rather than its own.",
-            sentence_case(provider)
-        );
-    } else if is_all {
+    if is_all {
         text += ". If your handler already checks that, there’s nothing to change.";
     } else {
         text += ".";

@@ -131,6 +131,7 @@ async fn every_setting_is_stored_and_returned() {
         resign: false,
         max_in_flight: 3,
         rate: Some(2.5),
+        timeout: "12s".parse().ok(),
         ordered: true,
         // These conflict with `ordered`. `ordering.rs` and `latest_only_setting.rs` store them.
         ordering_key: None,

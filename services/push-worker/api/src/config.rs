@@ -22,16 +22,10 @@ const DEFAULT_CONNECTIONS: usize = 8;
 /// The section `push`. `shared/docs/reference/configuration.md` describes its keys for users.
 #[derive(Debug, Clone)]
 pub struct PushSettings {
-    /// How long a worker owns a claim.
-    pub lease: Duration,
-    /// The limit for a whole attempt, from resolving the name to the end of the body.
-    pub attempt_timeout: Duration,
+    /// The lease, and the times that must fit into it.
+    pub limits: TimeLimits,
     /// The limit for connecting, with TLS and the proxy.
     pub connect_timeout: Duration,
-    /// The time reserved for recording a result before the lease ends.
-    pub margin: Duration,
-    /// How long open requests may take after SIGTERM.
-    pub drain: Duration,
     /// How many deliveries one worker may have claimed at the same time.
     pub concurrency: usize,
     /// How many database connections one process opens at most.
@@ -65,11 +59,8 @@ impl PushSettings {
         table.reject_unquoted_secrets("subscriptions");
 
         let settings = Self {
-            lease: duration_or("lease", 60 * SECOND),
-            attempt_timeout: duration_or("attempt_timeout", 30 * SECOND),
+            limits: TimeLimits::read(|key| table.duration(key)),
             connect_timeout: duration_or("connect_timeout", 10 * SECOND),
-            margin: duration_or("margin", 10 * SECOND),
-            drain: duration_or("drain", 30 * SECOND),
             concurrency: table.count("concurrency", 1, 100_000).unwrap_or(1024) as usize,
             max_connections: table.max_connections(MIN_CONNECTIONS, DEFAULT_CONNECTIONS),
             delivery: DeliverySettings::read(&table),
@@ -95,43 +86,84 @@ impl PushSettings {
     /// Checks the invariant "send only under a valid claim": the lease must be longer than an
     /// attempt and its recording, and a drain must end before the lease.
     fn check(&self, table: &Table<'_>) {
-        if self.attempt_timeout.is_zero() || self.connect_timeout.is_zero() {
+        let limits = &self.limits;
+        if limits.attempt_timeout.is_zero() || self.connect_timeout.is_zero() {
             table.reject(
                 "attempt_timeout",
                 "must be longer than zero, and so must push.connect_timeout",
             );
         }
 
-        if self.lease <= self.attempt_timeout + self.margin {
+        if limits.lease <= limits.attempt_timeout + limits.margin {
             table.reject(
                 "lease",
                 format!(
                     "must be longer than push.attempt_timeout ({:?}) plus push.margin ({:?}), but \
                      is {:?}: another worker would take over deliveries while their requests are \
                      still open",
-                    self.attempt_timeout, self.margin, self.lease
+                    limits.attempt_timeout, limits.margin, limits.lease
                 ),
             );
         }
 
-        if self.drain > self.lease {
+        if limits.drain > limits.lease {
             table.reject(
                 "drain",
                 format!(
                     "must not be longer than push.lease ({:?}), but is {:?}: claims would expire \
                      while the worker is still finishing its requests",
-                    self.lease, self.drain
+                    limits.lease, limits.drain
                 ),
             );
         }
 
-        if self.connect_timeout > self.attempt_timeout {
+        if self.connect_timeout > limits.attempt_timeout {
             table.reject(
                 "connect_timeout",
                 "must not be longer than push.attempt_timeout, which includes the time for \
                  connecting",
             );
         }
+    }
+}
+
+/// The keys of `push` that limit a subscription's `timeout`.
+#[derive(Debug, Clone, Copy)]
+pub struct TimeLimits {
+    /// How long a worker owns a claim.
+    pub lease: Duration,
+    /// The limit for a whole attempt, from resolving the name to the end of the body, if the
+    /// subscription has no `timeout`.
+    pub attempt_timeout: Duration,
+    /// The time reserved for recording a result before the lease ends.
+    pub margin: Duration,
+    /// How long open requests may take after SIGTERM.
+    pub drain: Duration,
+}
+
+impl TimeLimits {
+    fn read(duration: impl Fn(&'static str) -> Option<Duration>) -> Self {
+        Self {
+            lease: duration("lease").unwrap_or(60 * SECOND),
+            attempt_timeout: duration("attempt_timeout").unwrap_or(30 * SECOND),
+            margin: duration("margin").unwrap_or(10 * SECOND),
+            drain: duration("drain").unwrap_or(30 * SECOND),
+        }
+    }
+
+    /// Reads the keys for the inspector. A key whose variable is not set has its default, because
+    /// until 1.1.0 only the workers needed these variables.
+    pub fn read_available(table: &Table<'_>) -> Self {
+        Self::read(|key| {
+            table.resolve(table.raw(key)?).ok()?;
+            table.duration(key)
+        })
+    }
+}
+
+impl Default for TimeLimits {
+    fn default() -> Self {
+        Self::read(|_| None)
     }
 }
 

@@ -6,7 +6,7 @@
 
 use super::alerts::AlertFormat;
 use super::encrypted::{BasicAuth, EncryptedSetting, EncryptedSettings, Headers, OAuth2, Tls};
-use super::{LatestOnly, OrderingKey, RetrySchedule};
+use super::{LatestOnly, OrderingKey, RetrySchedule, Timeout};
 use crate::{OnFailure, SigningScheme};
 use hooks_core::FieldError;
 use hooks_core::api::body;
@@ -49,6 +49,11 @@ pub struct SubscriptionSettings {
     pub max_in_flight: i32,
     /// Requests per second.
     pub rate: Option<f32>,
+    /// How long to wait for a response, from `1s` to what `push.lease` allows, which is `45s` by
+    /// default. Without it, `push.attempt_timeout` applies, except that a new subscription whose
+    /// signature is as short-lived as Paddle's gets `3s`.
+    #[schema(value_type = Option<String>)]
+    pub timeout: Option<Timeout>,
     /// Send one event at a time, in the order of the log.
     pub ordered: bool,
     /// Events with the same value of this field are sent one at a time, in the order of the log.
@@ -111,6 +116,7 @@ impl Default for SubscriptionSettings {
             resign: true,
             max_in_flight: 256,
             rate: None,
+            timeout: None,
             ordered: false,
             ordering_key: None,
             latest_only: None,
@@ -364,6 +370,7 @@ impl SubscriptionSettings {
             r#where,
             signing,
             max_in_flight,
+            timeout,
             record_response,
             success_statuses,
             retry,
@@ -406,6 +413,11 @@ impl SubscriptionSettings {
         if !self.has_valid_rate() {
             let message = "must be above 0 and at most 100000 requests per second";
             reject("rate", message.into());
+        }
+        if let Some(timeout) = timeout
+            && let Err(error) = timeout.check()
+        {
+            reject("timeout", error);
         }
 
         if let Some(key) = ordering_key {

@@ -4,11 +4,11 @@
 use crate::overrides::is_override_header;
 use crate::plan::{CREDENTIAL_HEADERS, OutgoingEvent, RequestPlan, SendReason, is_among};
 use crate::script::{Input, Outcome, Run, Runner, TransformedRequest};
-use crate::signing::{Signing, hooks_signature};
+use crate::signing::{Signing, apply_signature, hooks_signature};
 use crate::sub_path::{SubPath, UnsafePath};
 use hooks_core::net::hops::{HOPS, hops};
 use hooks_http1::{Request, forwarded_headers, request_target};
-use hooks_verify::{ExposeSecret as _, Header, SignError};
+use hooks_verify::{ExposeSecret as _, Header, Message, SignError};
 use std::borrow::Cow;
 use std::time::Duration;
 use time::OffsetDateTime;
@@ -208,12 +208,7 @@ impl Draft {
         }
 
         if let Some(signing) = &plan.signing {
-            let id = if matches!(signing, Signing::Source(_)) {
-                event.provider_id
-            } else {
-                event.id
-            };
-            signing.sign(&mut request, &url, id, event.event_type, now)?;
+            sign_event(signing, &mut request, &url, event, now)?;
         }
 
         set_relay_headers(&mut request, event, reason);
@@ -321,6 +316,61 @@ fn describe_event(request: &mut Request, event: &OutgoingEvent<'_>) {
     } else if !sub_path.is_empty() {
         request.set("X-Hooks-Original-Path", path);
     }
+}
+
+/// Signs an event's request. If the event is already in the signer's format, it keeps its form.
+fn sign_event(
+    signing: &Signing,
+    request: &mut Request,
+    url: &Url,
+    event: &OutgoingEvent<'_>,
+    now: OffsetDateTime,
+) -> Result<(), SignError> {
+    let (id, keeps_form) = match signing {
+        Signing::StandardWebhooks(_) => (event.id, false),
+        Signing::Preset(signer) => (event.id, signer.fits(event.locations)),
+        Signing::Source(_) => (event.provider_id, true),
+    };
+    let headers = if keeps_form {
+        with_verified_token(request, event)
+    } else {
+        Vec::new()
+    };
+
+    let message = Message {
+        method: &request.method,
+        url: url.as_str(),
+        headers: &headers,
+        body: &request.body,
+        id,
+        event_type: event.event_type,
+        now,
+    };
+    let changes = signing.changes(message)?;
+    apply_signature(request, url, changes);
+    Ok(())
+}
+
+/// The request's headers, with the event's `Authorization` if ingest has verified that header.
+///
+/// Push removes it as a credential, but a new token needs the claims of the old one.
+fn with_verified_token(request: &Request, event: &OutgoingEvent<'_>) -> Vec<Header> {
+    const NAME: &str = "authorization";
+
+    let mut headers = request.headers.clone();
+    let is_verified = event
+        .locations
+        .scheme_headers
+        .iter()
+        .any(|name| name == NAME);
+    if is_verified && !request.has(NAME) {
+        let token = event
+            .headers
+            .iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(NAME.as_bytes()));
+        headers.extend(token.cloned());
+    }
+    headers
 }
 
 #[cfg(test)]

@@ -60,28 +60,36 @@ impl Signing {
         event_type: Option<&str>,
         now: OffsetDateTime,
     ) -> Result<(), SignError> {
-        let (signer, event_type) = match self {
-            Self::StandardWebhooks(signer) => {
-                for name in STANDARD_WEBHOOKS_HEADERS {
-                    request.remove(name);
-                }
-                // The specification has no header for the type. The preset would add GitLab's.
-                (signer, None)
-            }
-            Self::Preset(signer) | Self::Source(signer) => (signer, event_type),
-        };
-
         let message = Message {
             method: &request.method,
             url: url.as_str(),
+            headers: &request.headers,
             body: &request.body,
             id,
             event_type,
             now,
         };
-        let signed = signer.sign(&message)?;
-        apply_signature(request, url, signed);
+        let changes = self.changes(message)?;
+        apply_signature(request, url, changes);
         Ok(())
+    }
+
+    /// The changes that sign a message, for [`apply_signature`].
+    pub(crate) fn changes(&self, message: Message<'_>) -> Result<SigningChanges, SignError> {
+        match self {
+            Self::StandardWebhooks(signer) => {
+                // The specification has no header for the type. The preset would add GitLab's.
+                let mut changes = signer.sign(&Message {
+                    event_type: None,
+                    ..message
+                })?;
+                changes
+                    .replaces
+                    .extend(STANDARD_WEBHOOKS_HEADERS.map(str::to_owned));
+                Ok(changes)
+            }
+            Self::Preset(signer) | Self::Source(signer) => signer.sign(&message),
+        }
     }
 }
 

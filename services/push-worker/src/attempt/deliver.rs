@@ -159,7 +159,7 @@ async fn prepare<'a>(
     // cannot cause a timeout.
     let max_wait = spare_lease(job)
         .unwrap_or_default()
-        .min(subscription.config.push.attempt_timeout);
+        .min(subscription.config.push.limits.attempt_timeout);
     let mut script_output =
         script::run(scripts, subscription, &event, max_wait, reservation).await?;
 
@@ -269,8 +269,8 @@ async fn whole_event(
 /// Returns how much of the lease is left beyond a whole attempt and its recording, or None if it
 /// does not cover these.
 fn spare_lease(job: &Job) -> Option<Duration> {
-    let push = &job.subscription.config.push;
-    let needed = push.attempt_timeout + push.margin;
+    let subscription = &job.subscription;
+    let needed = subscription.timeout + subscription.config.push.limits.margin;
     job.lease_until
         .checked_duration_since(Instant::now() + needed)
 }

@@ -8,6 +8,7 @@ use crate::limits::window::{Sample, Ticket};
 use crate::store::{AttemptRecord, ClaimedDelivery, FetchedEvent};
 use crate::work::result::AttemptResult;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_push_api::Outcome;
 use std::sync::Arc;
 use std::time::Instant;
 use time::OffsetDateTime;
@@ -127,6 +128,7 @@ impl FinishedAttempt {
             response_time: result.response_time,
             retry_after: result.retry_after,
             is_retry: self.claim.cycle_tries > 0,
+            has_timed_out: result.outcome == Outcome::Timeout,
         });
     }
 }

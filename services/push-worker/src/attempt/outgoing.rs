@@ -55,6 +55,7 @@ impl RequestTemplate {
             r#where: _,
             resign: _,
             max_in_flight: _,
+            timeout: _,
             rate: _,
             ordered: _,
             ordering_key: _,

@@ -61,7 +61,7 @@ async fn start(prober: &Prober, limit: usize) -> Result<Vec<Probe>, StoreError> 
     let probes = store::start_probes(
         &connection,
         limit,
-        config.push.lease,
+        config.push.limits.lease,
         &config.paused_sources,
     )
     .await?;

@@ -3,8 +3,9 @@
 use crate::store::StoredSubscription;
 use hooks_core::event::Event;
 use hooks_core::secrets::sealed::{Keyring, Location};
+use hooks_core::sources::Snapshot;
 use hooks_push_api::SignatureRenewal;
-use hooks_verify::{Renewer, Request};
+use hooks_verify::{Renewer, Request, signature_lifetime};
 use serde_json::Value;
 use std::sync::OnceLock;
 use time::{Duration, OffsetDateTime};
@@ -23,6 +24,9 @@ pub struct Renewal {
     source: String,
     /// For each scheme, the age in seconds after which a signature needs renewal.
     renew_after: Value,
+    /// The age after which a signature would expire before the attempt's deadline. None if even a
+    /// new one would, or if its lifetime is unknown.
+    expires_in_attempt_after: Option<std::time::Duration>,
     keyring: Keyring,
     sealed_secrets: Option<Vec<u8>>,
     /// The signer with these secrets, which are decrypted only when they are needed.
@@ -38,7 +42,12 @@ pub struct Renewal {
 
 impl Renewal {
     /// Prepares the renewals of a subscription. Returns None if it renews no signatures.
-    pub fn new(stored: &StoredSubscription, keyring: &Keyring) -> Option<Self> {
+    pub fn new(
+        stored: &StoredSubscription,
+        keyring: &Keyring,
+        sources: &Snapshot,
+        timeout: std::time::Duration,
+    ) -> Option<Self> {
         let settings = &stored.columns.settings;
         let has_scheme = stored
             .renew_after
@@ -54,9 +63,17 @@ impl Renewal {
             None => stored.updated_at,
         };
 
+        let source = sources.get(&stored.source);
+        let expires_in_attempt_after =
+            match source.and_then(|source| signature_lifetime(&source.verifier)) {
+                Some(lifetime) if timeout < lifetime => lifetime.checked_sub(timeout),
+                _ => None,
+            };
+
         Some(Self {
             source: stored.source.clone(),
             renew_after: stored.renew_after.clone(),
+            expires_in_attempt_after,
             keyring: keyring.clone(),
             sealed_secrets: stored.for_renewal.clone(),
             renewer: OnceLock::new(),
@@ -101,7 +118,8 @@ impl Renewal {
         self.has_first_secret || event.received_at < revoked_at + HAND_OVER
     }
 
-    /// Whether the event's signature is too old for the provider's SDK.
+    /// Whether the event's signature may be too old for the provider's SDK by the time that the
+    /// handler gets the request.
     fn is_stale(&self, event: &Event, scheme: i64, now: OffsetDateTime) -> bool {
         let Some(signed_at) = event.provider_timestamp else {
             return false;
@@ -109,7 +127,12 @@ impl Renewal {
         let Some(max_age_seconds) = self.renew_after[scheme.to_string()].as_f64() else {
             return false;
         };
-        (now - signed_at).as_seconds_f64() > max_age_seconds
+
+        let age = now - signed_at;
+        let expires_in_attempt = self
+            .expires_in_attempt_after
+            .is_some_and(|limit| age > limit);
+        age.as_seconds_f64() > max_age_seconds || expires_in_attempt
     }
 
     /// Renews the signature in the headers of an event that has passed `scheme`, if it is old

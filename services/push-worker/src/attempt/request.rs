@@ -47,8 +47,8 @@ pub async fn resolve(
     network: &Network,
     subscription: &PreparedSubscription,
 ) -> Result<Destination, AttemptResult> {
-    let WorkerConfig { push, policy, .. } = &*subscription.config;
-    let deadline = Instant::now() + push.attempt_timeout;
+    let policy = &subscription.config.policy;
+    let deadline = Instant::now() + subscription.timeout;
 
     let url = policy
         .check_url(&subscription.settings.url)

@@ -251,7 +251,7 @@ fn failed_exchange(error: &io::Error, is_reused: bool) -> SendError {
 async fn interruption(deadline: Instant, cut_off: &CancellationToken) -> SendError {
     tokio::select! {
         () = sleep_until(deadline) => {
-            SendError::Timeout("no response within push.attempt_timeout".to_owned())
+            SendError::Timeout("no response within the timeout".to_owned())
         }
         () = cut_off.cancelled() => SendError::network("cut off because this worker was stopping"),
     }

@@ -12,6 +12,7 @@ use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{RetrySchedule, encrypted_settings};
 use hooks_verify::Locations;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// A subscription, ready for sending. Each claim checks its version, so that every attempt uses the
 /// current URL and secrets.
@@ -26,6 +27,8 @@ pub struct PreparedSubscription {
     /// secret cannot be decrypted.
     pub template: Result<RequestTemplate, FieldError>,
     pub schedule: RetrySchedule,
+    /// The time limit of an attempt, which fits into the lease.
+    pub timeout: Duration,
     pub renewal: Option<Renewal>,
     /// The configuration under which its deliveries were claimed.
     pub config: Arc<WorkerConfig>,
@@ -45,6 +48,7 @@ impl PreparedSubscription {
             .retry
             .as_ref()
             .and_then(|value| RetrySchedule::from_value(value).ok());
+        let timeout = config.push.limits.timeout(settings.timeout);
 
         let decrypted = decrypted_settings(stored, keyring);
         let template = match &decrypted {
@@ -57,7 +61,8 @@ impl PreparedSubscription {
             shown_url: without_query(&settings.url),
             template,
             schedule: schedule.unwrap_or_else(|| config.push.delivery.retry.clone()),
-            renewal: Renewal::new(stored, keyring),
+            timeout,
+            renewal: Renewal::new(stored, keyring, sources, timeout),
             settings: decrypted.unwrap_or_else(|_| settings.clone()),
             config,
         }

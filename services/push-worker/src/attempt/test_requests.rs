@@ -212,6 +212,7 @@ fn sign(event: &mut Event, renewer: &Renewer, now: OffsetDateTime) -> bool {
     let message = Message {
         method: "POST",
         url: &url,
+        headers: &[],
         body: BODY,
         id: &event.event_id,
         event_type: Some(EVENT_TYPE),

@@ -5,7 +5,6 @@ use crate::attempt::config::{LiveConfig, WorkerConfig};
 use crate::attempt::subscription::PreparedSubscription;
 use crate::claim::batch::Batch;
 use crate::limits::Limits;
-use crate::limits::window::Windows;
 use crate::store::{self, LockedSubscription, StoredSubscription};
 use hooks_core::db::{Connection, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
@@ -74,10 +73,9 @@ impl SubscriptionCache {
 
     /// Switches to a reloaded configuration. Open attempts keep their subscriptions, and with them
     /// the previous one.
-    pub fn adopt_config(&mut self, windows: &Windows) {
+    pub fn adopt_config(&mut self) {
         let config = self.live_config.current();
         if !Arc::ptr_eq(&config, &self.config) {
-            windows.set_timeout(config.push.attempt_timeout);
             self.entries.clear();
             self.config = config;
         }

@@ -95,7 +95,7 @@ impl Claimer {
     /// capacity.
     async fn try_claim(&mut self, trial: Option<Trial>) -> Result<bool, StoreError> {
         self.give_back_interrupted().await?;
-        self.subscriptions.adopt_config(&self.limits.windows);
+        self.subscriptions.adopt_config();
         let Some(request) = self.next_request(trial.as_ref()) else {
             return Ok(false);
         };
@@ -228,7 +228,7 @@ impl Claimer {
             lease: Lease {
                 protocol: self.identity.protocol,
                 worker: self.identity.name.clone(),
-                length: config.push.lease,
+                length: config.push.limits.lease,
             },
             sources: work.sources,
             subscriptions: work.subscriptions,

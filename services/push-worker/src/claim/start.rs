@@ -109,7 +109,9 @@ fn build_job(
     let ticket = if state.ordered {
         None
     } else {
-        limits.windows.start(id, claim.in_flight as usize)
+        limits
+            .windows
+            .start(id, claim.in_flight as usize, subscription.timeout)
     };
     let reservation = if state.has_script {
         Some(limits.script_queue.enter(id))
@@ -122,7 +124,7 @@ fn build_job(
         was_healthy: state.is_healthy(),
         fetched: fetched.clone(),
         claimed_at: state.read_at,
-        lease_until: batch.started_at + subscriptions.config().push.lease,
+        lease_until: batch.started_at + subscriptions.config().push.limits.lease,
         recheck,
         ticket,
         reservation,

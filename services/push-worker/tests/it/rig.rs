@@ -79,6 +79,7 @@ pub fn settings_context() -> SettingsContext {
         actor: tester(),
         keyring: keyring(),
         policy,
+        time_limits: hooks_push_api::config::TimeLimits::default(),
         resolver: Arc::new(NoNames),
         scripts: hooks_outgoing::script::Runner::new(),
     }
@@ -478,7 +479,7 @@ pub fn claim_request(budget: usize) -> ClaimRequest {
             more_for_unproven: 100_000,
             may_reclaim: true,
         },
-        windows: Windows::new(Duration::from_secs(30)),
+        windows: Windows::default(),
         script_queue: ScriptQueue::new(1024, Arc::default(), Default::default()),
         excluded: Vec::new(),
         has_short_lock_timeout: false,

@@ -49,6 +49,13 @@ pub(crate) fn encoded_pairs(text: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])>
         })
 }
 
+/// Writes a name and its value for a URL-encoded form.
+pub(crate) fn encode_pair(name: &[u8], value: &[u8]) -> String {
+    let name: String = url::form_urlencoded::byte_serialize(name).collect();
+    let value: String = url::form_urlencoded::byte_serialize(value).collect();
+    format!("{name}={value}")
+}
+
 /// Whether `encoded` decodes to `name`.
 pub(crate) fn is_encoded(encoded: &[u8], name: &str) -> bool {
     encoded.len() <= name.len() * "%xx".len() && decode(encoded) == name.as_bytes()

@@ -1,6 +1,7 @@
 //! Selectors say where in a request a value is: `header:Name`, `query:name`, `json:/pointer` and so
 //! on.
 
+use super::edit::{self, Edit};
 use super::json::{self, Json};
 use crate::request::RequestView;
 use crate::verdict::Rejection;
@@ -141,6 +142,11 @@ impl Selector {
             Self::HeaderFamily(stem) => family(view, stem),
             other => other.get(view).ok().flatten().into_iter().collect(),
         }
+    }
+
+    /// Whether the request has a value in this place.
+    pub(crate) fn is_in(&self, view: &RequestView<'_>) -> bool {
+        !self.all(view).is_empty()
     }
 
     /// The name, if the selector is a single header.
@@ -332,9 +338,35 @@ impl Pointer {
         Some(value.into_owned())
     }
 
-    /// Sets the field, in each item of a list. Creates missing objects.
-    pub(crate) fn set_in(&self, root: &mut Value, value: &str) -> Result<(), SignError> {
-        set(root, &self.steps, value)
+    /// Sets the field of a body, in each item of a list.
+    ///
+    /// Only a body that lacks the field is serialized again, with any missing objects.
+    pub(crate) fn set_in(&self, body: &[u8], value: &str) -> Result<Vec<u8>, SignError> {
+        if let Some(edited) = self.replace_in(body, value) {
+            return Ok(edited);
+        }
+
+        let mut root: Value = serde_json::from_slice(body).map_err(|_| {
+            SignError::UnsupportedBody(
+                "this scheme signs inside a JSON body, and the body is not JSON",
+            )
+        })?;
+        set(&mut root, &self.steps, value)?;
+        Ok(root.to_string().into_bytes())
+    }
+
+    /// Replaces the field's value and keeps all other bytes. `None` if the field is missing.
+    fn replace_in(&self, body: &[u8], value: &str) -> Option<Vec<u8>> {
+        let mut fields = Vec::new();
+        self.for_each_in(Json::parse(body), &mut |field| fields.push(field));
+
+        let mut edits: Vec<Edit<'_>> = Vec::new();
+        for field in fields {
+            let old = field?.as_written();
+            let new = json_value(value, old.starts_with('"'));
+            edits.push((old.as_bytes(), new.to_string()));
+        }
+        edit::apply(body, &edits)
     }
 
     /// Visits all values that the pointer matches: one for each item of the lists in its path,
@@ -361,14 +393,18 @@ fn follow<'t>(node: Option<Json<'t>>, steps: &[Step], visit: &mut dyn FnMut(Opti
     }
 }
 
+/// Writes an integer as a JSON number, unless it replaces a string.
+fn json_value(value: &str, replaces_string: bool) -> Value {
+    match value.parse::<i64>() {
+        Ok(number) if !replaces_string && number.to_string() == value => number.into(),
+        _ => value.into(),
+    }
+}
+
 fn set(node: &mut Value, steps: &[Step], value: &str) -> Result<(), SignError> {
     match steps {
         [] => {
-            // Write an integer as a JSON number, unless the field already has a text.
-            *node = match value.parse::<i64>() {
-                Ok(number) if !node.is_string() && number.to_string() == value => number.into(),
-                _ => value.into(),
-            };
+            *node = json_value(value, node.is_string());
             Ok(())
         }
         [Step::Name(name), rest @ ..] => {

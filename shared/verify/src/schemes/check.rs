@@ -23,6 +23,11 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
     /// Whether the request has a signature of this type. If not, the next alternative is tried.
     fn is_present(&self, view: &RequestView<'_>) -> Result<bool, Rejection>;
 
+    /// Whether the request has a signature that this check could have made, with any secret.
+    fn recognizes(&self, view: &RequestView<'_>) -> bool {
+        self.is_present(view) == Ok(true)
+    }
+
     /// Names the signature or token that this type needs, for error messages.
     fn credential_name(&self) -> String;
 

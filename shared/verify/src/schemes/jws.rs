@@ -36,6 +36,10 @@ const MAX_KEY_ID_BYTES: usize = 100;
 /// size of its text (ADR 30). Google's tokens have about 1 KiB.
 const MAX_TOKEN_BYTES: usize = 64 * 1024;
 
+/// For how long a token is valid after signing again, if it had an end but no start. LiveKit's
+/// tokens last as long.
+const DEFAULT_LIFETIME_SECONDS: i64 = 300;
+
 // The doctor's usual advice is about secrets, which a key set does not have.
 const ENABLE_TOKENS: &str = "Turn on authentication at the provider. In Pub/Sub, that is Enable \
     authentication in the push subscription. If it is on, check whether a proxy removes the \
@@ -61,7 +65,8 @@ struct Jws {
     unit: TimeUnit,
     /// For how long a token is accepted after its `exp`, and before its `nbf`.
     leeway: Duration,
-    /// For how many seconds the tokens that the relay signs are valid. If `None`, they have no `exp`.
+    /// For how many seconds the tokens that the relay signs are valid. If `None`, a new token has
+    /// no `exp`.
     token_lifetime: Option<i64>,
 }
 
@@ -588,6 +593,32 @@ impl Jws {
     }
 }
 
+/// Moves the times that a token has, so that it is valid from `now` for as long as it was before.
+fn restart_lifetime(claims: &mut Map<String, Value>, now: i64) {
+    let seconds = |name: &str| claims.get(name).and_then(Value::as_i64);
+    let lifetime = match (seconds("iat").or(seconds("nbf")), seconds("exp")) {
+        (Some(start), Some(end)) if start < end => end.saturating_sub(start),
+        _ => DEFAULT_LIFETIME_SECONDS,
+    };
+
+    // A start in the past stays, because the receiver's clock may be behind ours.
+    let not_before = seconds("nbf").unwrap_or(now).min(now);
+    let expires_at = now.saturating_add(lifetime);
+    for (name, time) in [("iat", now), ("nbf", not_before), ("exp", expires_at)] {
+        if let Some(claim) = claims.get_mut(name) {
+            *claim = time.into();
+        }
+    }
+}
+
+/// Reads the claims of a token without verifying it.
+pub(super) fn unverified_claims(token: &[u8]) -> Option<Map<String, Value>> {
+    if token.len() > MAX_TOKEN_BYTES {
+        return None;
+    }
+    Some(parse(token)?.claims)
+}
+
 fn hmac_matches(keys: &[MacKey], token: &Token) -> bool {
     let is_match = keys.iter().fold(Choice::from(0), |is_match, key| {
         is_match | key.digest(&token.signing_input).ct_eq(&token.signature)
@@ -671,8 +702,17 @@ impl Check for Jws {
             return Err(SignError::ProviderOnly);
         };
 
-        let mut claims: Map<String, Value> = self.claims.iter().cloned().collect();
-        self.parties.add_to(&mut claims);
+        // A receiver may check any part of the earlier token, as LiveKit's SDK checks `iss`.
+        let (header, mut claims) = match self.token(&message.view()) {
+            Ok(token) if token.uses("HS256") => (Value::Object(token.header), token.claims),
+            _ => (json!({"alg": "HS256", "typ": "JWT"}), Map::new()),
+        };
+        restart_lifetime(&mut claims, message.now.unix_timestamp());
+
+        claims.extend(self.claims.iter().cloned());
+        if self.parties.check(&claims).is_err() {
+            self.parties.add_to(&mut claims);
+        }
         if let Some(rule) = &self.body_hash {
             let digest = rule.encoding.encode(&rule.hash.digest(message.body));
             claims.insert(rule.claim.clone(), digest.into());
@@ -692,7 +732,7 @@ impl Check for Jws {
         }
 
         let part = |value: &Value| Encoding::Base64Url.encode(value.to_string().as_bytes());
-        let header = part(&json!({"alg": "HS256", "typ": "JWT"}));
+        let header = part(&header);
         let input = format!("{header}.{}", part(&Value::Object(claims)));
         let signature = Encoding::Base64Url.encode(&signing_key(keys)?.digest(input.as_bytes()));
         let prefix = self.prefix.as_deref().unwrap_or_default();

@@ -4,6 +4,7 @@
 mod basic;
 pub(crate) mod check;
 mod event_type;
+pub(crate) mod expiry;
 mod jws;
 mod parties;
 pub(crate) mod renewable;
@@ -22,6 +23,7 @@ use crate::config::settings::VerifierSettings;
 use crate::handshake::{self, Challenge, OpenTexts};
 use crate::message::{Message, SigningChanges};
 use crate::request::address::Address;
+use crate::request::edit::split_around;
 use crate::request::selector::{self, Selector};
 use crate::request::{RequestView, media_type};
 use crate::verdict::{
@@ -346,22 +348,44 @@ impl Scheme {
 
     /// Signs a request as the provider would.
     pub(crate) fn sign(&self, message: &Message<'_>) -> Result<SigningChanges, SignError> {
+        let view = message.view();
+        let is_signed = self.check.is_present(&view) == Ok(true);
         let mut signed = SigningChanges::default();
-        signed.add_default(&self.id, message.id);
 
-        // Only the first selector is where the provider usually sends the type. Later ones are for
-        // variants, such as GitLab's.
-        if let Some(event_type) = message.event_type
-            && let Some(TypeFrom::Value(usual)) = self.event_type.first()
-        {
-            signed.add_default(std::slice::from_ref(usual), event_type);
+        // A signed event keeps its family of headers, such as `webhook-id` in place of `svix-id`.
+        let type_headers = self.type_headers();
+        for (places, value) in [
+            (&self.id, Some(message.id)),
+            (&type_headers, message.event_type),
+        ] {
+            let has_own = is_signed
+                && places
+                    .iter()
+                    .any(|place| place.header().is_some() && place.is_in(&view));
+            if !has_own && let Some(value) = value {
+                signed.add_default(places, value);
+            }
         }
 
-        for (selector, value) in &self.only_if {
-            signed.put(selector, value, message)?;
+        if self.applies(&view) != Ok(true) {
+            for (selector, value) in &self.only_if {
+                signed.put(selector, value, message)?;
+            }
         }
         self.check.sign(message, &mut signed)?;
         Ok(signed)
+    }
+
+    /// The headers in which the provider usually sends the type. Headers that come after another
+    /// kind of place are for variants, such as GitLab's.
+    fn type_headers(&self) -> Vec<Selector> {
+        self.event_type
+            .iter()
+            .map_while(|from| match from {
+                TypeFrom::Value(place @ Selector::Header(_)) => Some(place.clone()),
+                _ => None,
+            })
+            .collect()
     }
 
     pub(crate) fn has_type_in_body(&self) -> bool {
@@ -586,14 +610,6 @@ fn digest_without(selector: &Selector, view: &RequestView<'_>) -> String {
         hash.update(body);
     }
     hex::encode(hash.finalize())
-}
-
-/// The bytes before and after `part`. `None` unless `part` is borrowed from `body`.
-fn split_around<'b>(body: &'b [u8], part: &[u8]) -> Option<(&'b [u8], &'b [u8])> {
-    let start = part.as_ptr().addr().checked_sub(body.as_ptr().addr())?;
-    let before = body.get(..start)?;
-    let after = body.get(start + part.len()..)?;
-    Some((before, after))
 }
 
 /// Compiles the check for the table's `type`.

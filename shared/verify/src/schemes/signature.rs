@@ -17,7 +17,7 @@ use crate::request::address::{self, Address};
 use crate::request::selector::{self, Selector};
 use crate::request::{Request, RequestView};
 use crate::verdict::{Reason, Rejection};
-use crate::{Header, SettingsError, SignError};
+use crate::{SettingsError, SignError};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use std::borrow::Cow;
@@ -84,7 +84,7 @@ pub(crate) fn compile(context: &CompileContext<'_>, kind: SignatureType) -> Opti
 
 /// Reads the format of the signature header from `split`, `encoding`, `format`,
 /// `repeat_format` and `single_signature`.
-fn read_format(fields: &Fields<'_>) -> Option<Format> {
+pub(super) fn read_format(fields: &Fields<'_>) -> Option<Format> {
     let split = fields.typed(
         "split",
         "must be \" \", \",\" or \";\"",
@@ -377,10 +377,12 @@ impl SignatureCheck {
             changes.put_all(selectors, time, message)?;
         }
 
-        let signs_id_field = template
+        // An id in the body, such as Mailgun's token, is part of the event and stays.
+        let needs_id_field = template
             .fields()
-            .any(|field| self.id.first() == Some(field));
-        if template.contains(&Piece::Id) || signs_id_field {
+            .filter(|field| self.id.first() == Some(*field))
+            .any(|field| !field.in_body() || !field.is_in(&message.view()));
+        if template.contains(&Piece::Id) || needs_id_field {
             changes.put_all(&self.id, message.id, message)?;
         }
         Ok(())
@@ -508,6 +510,20 @@ impl Check for SignatureCheck {
         Ok(!self.signatures(view)?.is_empty())
     }
 
+    fn recognizes(&self, view: &RequestView<'_>) -> bool {
+        let Ok(input) = self.read(view) else {
+            return false;
+        };
+
+        // Only the length tells Cloudinary's SHA-1 from its SHA-256.
+        let examples: Result<Vec<Vec<u8>>, Rejection> = self.algorithm.sign(|_, _| Ok(()));
+        let length = examples.unwrap_or_default().first().map(Vec::len);
+        input
+            .candidates
+            .iter()
+            .any(|candidate| Some(candidate.len()) == length)
+    }
+
     fn credential_name(&self) -> String {
         selector::describe(&self.signature)
     }
@@ -594,12 +610,7 @@ impl Check for SignatureCheck {
         self.put_signed_values(template, &time, message, changes)?;
 
         // Sign the request as the receiver will see it.
-        let headers: Vec<Header> = changes
-            .headers
-            .iter()
-            .chain(&changes.defaults)
-            .map(|(name, value)| (name.as_bytes().to_vec(), value.as_bytes().to_vec()))
-            .collect();
+        let headers = changes.resulting_headers(message);
         let view = RequestView::new(Request {
             method: message.method,
             target: address::path_and_query(message.url),
@@ -620,11 +631,11 @@ impl Check for SignatureCheck {
             .map_err(SignError::Malformed)?;
         let value = self.format.write(&time, &signatures);
 
-        // A receiver may prefer another signature that the body already has, such as Mailgun's
+        // A receiver may prefer another signature that the request already has, such as Mailgun's
         // `parent-signature`.
         let occupied_places: Vec<&Selector> = optional_places
             .iter()
-            .filter(|place| place.in_body() && !place.all(&view).is_empty())
+            .filter(|place| place.is_in(&view))
             .collect();
         for place in occupied_places {
             changes.put(place, &value, message)?;

@@ -152,7 +152,10 @@ impl Check for Token {
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut SigningChanges) -> Result<(), SignError> {
-        let from = self.from.first().ok_or(SignError::NoSecret)?;
+        let view = message.view();
+        let used = self.from.iter().find(|from| from.is_in(&view));
+        let from = used.or(self.from.first()).ok_or(SignError::NoSecret)?;
+
         let prefix = self.prefix_at(from).unwrap_or_default();
         let secret = std::str::from_utf8(signing_key(&self.secrets)?)
             .map_err(|_| SignError::UnsupportedScheme("the token is not a text"))?;

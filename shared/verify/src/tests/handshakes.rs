@@ -258,6 +258,7 @@ fn zoom_handshake(token: &str) -> OwnedRequest {
     let message = Message {
         method: "POST",
         url: "https://relay.example/in",
+        headers: &[],
         body: body.as_bytes(),
         id: "",
         event_type: None,

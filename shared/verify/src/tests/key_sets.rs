@@ -319,6 +319,7 @@ fn signer_writes_the_prefix_and_the_parties() {
     let message = Message {
         method: "POST",
         url: AUDIENCE,
+        headers: &[],
         body: b"{}",
         id: "1",
         event_type: None,

@@ -18,6 +18,7 @@ fn verified(preset: &str, settings: &VerifierSettings, now: OffsetDateTime) -> V
     let message = Message {
         method: "POST",
         url: "https://relay.example/ingest/test?x=1",
+        headers: &[],
         body: &body,
         id: "msg_1",
         event_type: None,

@@ -17,6 +17,7 @@ fn signed_request(verifier: &Value) -> OwnedRequest {
     let message = Message {
         method: "POST",
         url,
+        headers: &[],
         body,
         id: "one",
         event_type: None,
@@ -109,6 +110,7 @@ fn signed_over(text: &[u8], body: &[u8]) -> OwnedRequest {
     let message = Message {
         method: "POST",
         url,
+        headers: &[],
         body: text,
         id: "one",
         event_type: None,

@@ -48,6 +48,8 @@ struct Expectation {
     /// From what age in seconds a signature is renewed, if the provider's SDK allows less time than
     /// the preset.
     renew_after: Option<f64>,
+    /// For how many seconds the provider's SDK accepts a signature that cannot be renewed.
+    lifetime: Option<u64>,
     /// Every body contains a unique id or time.
     #[serde(default)]
     unique_bodies: bool,
@@ -310,6 +312,12 @@ fn time_complaints(value: &Value, verifier: &Verifier, expected: &Expectation) -
         .map(|renewable| renewable.after.as_secs_f64());
     if expected.renew_after.is_some() && renew_after != expected.renew_after {
         complaints.push(format!("renews after {renew_after:?} s"));
+    }
+
+    if let Some(seconds) = expected.lifetime
+        && crate::signature_lifetime(value).map(|lifetime| lifetime.as_secs()) != Some(seconds)
+    {
+        complaints.push(format!("does not expire after {seconds} s"));
     }
 
     if let Some(expected_value) = expected.stale_after {

@@ -224,6 +224,7 @@ fn signed(name: &str, secret: &Secret, text: &str, now: OffsetDateTime) -> Owned
     let message = Message {
         method: "POST",
         url: URL,
+        headers: &[],
         body: &body,
         id: "msg_1",
         event_type: Some("x.y"),

@@ -407,6 +407,21 @@ fn evidence_section() -> String {
     blocks.join("\n\n")
 }
 
+/// The notes of the presets that have no page. Presets with the same note share an item.
+fn notes_without_a_page() -> String {
+    let mut names_by_note: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for preset in by_title().iter().filter(|preset| preset.setup.is_none()) {
+        for note in preset.notes() {
+            names_by_note.entry(note).or_default().push(preset.name);
+        }
+    }
+
+    let items = names_by_note
+        .iter()
+        .map(|(note, names)| format!("`{}`: {note}", names.join("`, `")));
+    list(items)
+}
+
 fn index() -> String {
     let evidence = evidence::all();
     let mut table = String::from(
@@ -457,6 +472,7 @@ fn index() -> String {
              For any other sender, [describe its scheme](../reference/verifiers.md).",
         ),
         others,
+        notes_without_a_page(),
         evidence_section(),
     ];
     blocks.join("\n\n") + "\n"

@@ -54,6 +54,7 @@ fn signed(preset: &str, secrets: &[&str]) -> OwnedRequest {
     let message = Message {
         method: "POST",
         url: "https://a.example/",
+        headers: &[],
         body: b"{}",
         id: "1",
         event_type: None,
@@ -256,6 +257,7 @@ fn signs(signed: &str, public_url_is_editable: bool) -> bool {
     let message = Message {
         method: "POST",
         url: "/in",
+        headers: &[],
         body: b"{}",
         id: "1",
         event_type: None,

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use time::macros::datetime;
 use time::{Duration, OffsetDateTime};
 
-const NOW: OffsetDateTime = datetime!(2023-11-14 22:13:20 UTC);
+pub(super) const NOW: OffsetDateTime = datetime!(2023-11-14 22:13:20 UTC);
 const URL: &str = "https://relay.example/ingest/test?x=1";
 
 /// A valid secret for a preset.
@@ -63,6 +63,7 @@ pub(super) fn signed_request(preset: &str) -> Option<OwnedRequest> {
     let message = Message {
         method: "POST",
         url: URL,
+        headers: &[],
         body: &body,
         id: "msg_1",
         event_type: Some("x.y"),
@@ -217,6 +218,7 @@ fn old_secret_stays_valid_during_a_rotation() {
         let message = Message {
             method: "POST",
             url: URL,
+            headers: &[],
             body: b"{}",
             id: "msg_1",
             event_type: Some("x.y"),
@@ -268,6 +270,7 @@ fn signer_uses_the_secret_and_the_url_of_its_verifier() {
         let message = Message {
             method: "POST",
             url: &url,
+            headers: &[],
             body: &body,
             id: "msg_1",
             event_type: None,
@@ -300,6 +303,7 @@ fn mailgun_signature(body: &[u8]) -> Value {
     let message = Message {
         method: "POST",
         url: URL,
+        headers: &[],
         body,
         id: "1",
         event_type: None,
@@ -324,6 +328,7 @@ fn jws_is_signed_with_the_time_in_its_unit() {
     let message = Message {
         method: "POST",
         url: URL,
+        headers: &[],
         body: b"{}",
         id: "msg_1",
         event_type: None,

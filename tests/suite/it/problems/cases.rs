@@ -473,6 +473,25 @@ pub const INDEPENDENT: &[Case] = &[
         ..ALERTING
     },
     Case {
+        kind: "timeout_needed",
+        source: Some("verifier: paddle, secret: KEY"),
+        cause: &[
+            Subscribe(""),
+            Sql("update push_subscriptions set timeout = null where name = 'NAME'"),
+        ],
+        repair: &[Run("push update NAME --timeout 3s")],
+        ..PLAIN
+    },
+    Case {
+        kind: "timeout_shortened",
+        cause: &[
+            Subscribe(""),
+            Sql("update push_subscriptions set timeout = '2 minutes' where name = 'NAME'"),
+        ],
+        repair: &[Run("push update NAME --timeout 45s")],
+        ..PLAIN
+    },
+    Case {
         kind: "type_not_sent",
         source: Some(
             "verifier: stripe, secret: KEY, recover: {with: stripe, key: rk_1, api_url: 'URL/NAME'}",

@@ -43,6 +43,13 @@ pub async fn report(inspector: &Inspector, id: &DeliveryId, earlier_tries: i32) 
         Try::Sent(attempt) if attempt.outcome == Outcome::Succeeded => {
             let result = RequestResult::from(attempt);
             let took = took(attempt.duration_ms);
+            if detail.stale_signature_seconds.is_some() {
+                prose(&format!(
+                    "{} {route}    {result}, {took}",
+                    sign(Mark::Warning)
+                ))?;
+                return prose(&status);
+            }
             return prose(&format!("{} {route}    {result}, {took}", sign(Mark::Good)));
         }
         Try::Sent(attempt) => RequestResult::from(attempt).to_string(),

@@ -109,6 +109,8 @@ async fn print(inspector: &Inspector, detail: &DeliveryDetail, arguments: &str) 
     ))?;
     if needs_explanation(delivery) {
         prose(&explanation(detail, last))?;
+    } else if detail.stale_signature_seconds.is_some() {
+        prose(&printable(&detail.status_message))?;
     }
     if let Some(next) = next_step(inspector, detail, arguments).await? {
         line(&next)?;

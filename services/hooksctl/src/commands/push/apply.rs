@@ -336,6 +336,10 @@ fn describe_changes(old: &Map<String, Value>, patch: &Map<String, Value>) -> Str
             Ok(_) if value.is_null() => format!("{name} removed"),
             Ok(_) if old[name].is_null() => format!("{name} added"),
             Ok(_) => format!("{name} changed"),
+            // Its default depends on the subscription's signature.
+            Err(_) if name == "timeout" && value.is_null() => {
+                format!("{name} {} → default", old[name])
+            }
             Err(_) => format!("{name} {} → {value}", old[name]),
         })
         .collect();
@@ -454,11 +458,11 @@ async fn create(
 
     done(&format!("created {}", printable(name)));
     if is_generated {
-        note("Signing secret (shown only once):");
-        line(&signing_secret)?;
         if let Some(advice) = secret_advice {
             note(&printable(&advice));
         }
+        note("Signing secret (shown only once):");
+        line(&signing_secret)?;
     }
     Ok(id)
 }

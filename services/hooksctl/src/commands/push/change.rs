@@ -31,7 +31,7 @@ use std::time::Duration;
 
 /// Deliver the events of a source to a URL
 ///
-/// Prints the signing secret once, alone on standard output. Each request is signed with it.
+/// Each request is signed with a secret. A generated one is printed once, alone on standard output.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -163,14 +163,9 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
         note(&format!("\nNote: {}.", printable(text)));
     }
 
-    match &response.secret_advice {
-        Some(advice) => note(&format!(
-            "\n{}\nSigning secret (shown only once):",
-            printable(advice)
-        )),
-        None => note("\nSigning secret, for your receiver to verify requests (shown only once):"),
+    if request.secret.is_none() {
+        print_secret(&response.signing_secret, response.secret_advice.as_deref())?;
     }
-    line(&response.signing_secret)?;
 
     let name = quoted(&printable(&subscription.settings.name));
     let check = match &response.test_advice {
@@ -188,6 +183,18 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
     };
     note(&check);
     Ok(())
+}
+
+/// Prints a generated secret, and says what it is for.
+fn print_secret(secret: &str, advice: Option<&str>) -> Result<()> {
+    match advice {
+        Some(advice) => note(&format!(
+            "\n{}\nSigning secret (shown only once):",
+            printable(advice)
+        )),
+        None => note("\nSigning secret, for your receiver to verify requests (shown only once):"),
+    }
+    line(secret)
 }
 
 /// Says in which format a subscription gets alerts, if it gets any.
@@ -266,6 +273,9 @@ pub struct UpdateArgs {
     /// Remove the rate limit
     #[arg(long, conflicts_with = "rate")]
     no_rate: bool,
+    /// Use the default timeout
+    #[arg(long, conflicts_with = "timeout", hide_short_help = true)]
+    no_timeout: bool,
     /// Remove the ordering key; events that wait for their turn are sent
     #[arg(long, conflicts_with = "ordering_key", hide_short_help = true)]
     no_ordering_key: bool,
@@ -301,6 +311,9 @@ pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
     }
     if args.no_rate {
         patch.rate = Some(None);
+    }
+    if args.no_timeout {
+        patch.timeout = Some(None);
     }
     if args.no_ordering_key {
         patch.ordering_key = Some(None);
@@ -456,9 +469,11 @@ pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
     } = &response.subscription;
     if previous_secret_until.is_none() {
         note("only the new secret signs from now on");
-    }
-    for text in notes {
-        note(&printable(text));
+    } else {
+        // One of the notes says which secret signs until when.
+        for text in notes {
+            note(&printable(text));
+        }
     }
 
     if !args.secret.generate_secret {

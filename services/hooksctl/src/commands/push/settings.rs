@@ -6,7 +6,7 @@ use hooks_core::FieldError;
 use hooks_filter::{Filter, FilterErrors};
 use hooks_inspector_api::push::SettingsChange;
 use hooks_push_api::alerts::AlertFormat;
-use hooks_push_api::{LatestOnly, OnFailure, RetrySchedule, SigningScheme};
+use hooks_push_api::{LatestOnly, OnFailure, RetrySchedule, SigningScheme, Timeout};
 use serde_json::Value;
 
 /// How a subscription is served.
@@ -50,6 +50,12 @@ pub struct SubscriptionOptions {
     /// Rate limit, in requests per second
     #[arg(long, value_name = "N")]
     rate: Option<f32>,
+    /// How long to wait for a response [default: 30s]
+    ///
+    /// A handler that takes longer gets the event again. For more than 45s, raise push.lease. A
+    /// new subscription whose signature is as short-lived as Paddle's starts with 3s.
+    #[arg(long, value_name = "DURATION", hide_short_help = true)]
+    timeout: Option<Timeout>,
     /// Send one event at a time, in order
     #[arg(
         long,
@@ -184,6 +190,7 @@ impl SubscriptionOptions {
             resign: self.resign,
             max_in_flight: self.max_in_flight,
             rate: self.rate.map(Some),
+            timeout: self.timeout.map(Some),
             ordered: self.ordered,
             ordering_key: self.ordering_key.map(|fields| Some(fields.into())),
             latest_only: self.latest_only.map(Some),

@@ -106,13 +106,16 @@ async fn wait(
     subscription: &SubscriptionId,
     test_id: &str,
 ) -> Result<TestResult> {
+    let timeout = inspector.subscription(subscription).await?.settings.timeout;
+    let result_limit = RESULT_LIMIT + timeout.map_or(Duration::ZERO, |timeout| timeout.0);
+
     let began = Instant::now();
     loop {
         let result = inspector.test(subscription, test_id).await?;
         let (limit, problem) = match result.test.state {
             TestState::Finished => return Ok(result),
             TestState::Sending => (
-                RESULT_LIMIT,
+                result_limit,
                 "the push-worker has not reported the result of the test",
             ),
             TestState::Pending => (START_LIMIT, "no push-worker has started the test"),

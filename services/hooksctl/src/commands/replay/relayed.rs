@@ -12,7 +12,11 @@ use crate::output::{hooksctl, note, printable, quoted, role, with_commands};
 use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::push::Subscription;
 use hooks_push_api::LatestOnly;
+
+const OLD_SIGNATURE_WARNING: &str = "The provider's signature is not renewed and may have expired, \
+    so your handler can drop these events even if it responds with 200.";
 
 /// The requests that a replay makes.
 enum Route<'a> {
@@ -38,7 +42,7 @@ pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()>
 
     let (route, plan) = make_plan(&inspector, args, &scope, &targets).await?;
     if !plan.events.is_empty() {
-        warn_of_older_state(&inspector, source, &targets.push).await?;
+        warn_about_recipients(&inspector, source, &targets.push).await?;
     }
     if args.dry_run {
         return plan.print(global, args);
@@ -191,8 +195,8 @@ async fn push_targets(inspector: &Inspector, names: &[String]) -> Result<PushTar
     Ok(PushTargets::Only(ids))
 }
 
-/// Prints a warning for each recipient that has `latest_only`.
-async fn warn_of_older_state(
+/// Prints a warning for each recipient that has `latest_only`, or that gets old signatures.
+async fn warn_about_recipients(
     inspector: &Inspector,
     source: &str,
     push: &PushTargets,
@@ -208,13 +212,29 @@ async fn warn_of_older_state(
         }
     }
 
-    let warnings = [LatestOnly::RESEND_WARNING.to_owned()];
+    // The events of a deleted source can be replayed too.
+    let has_expiring_signatures = recipients.iter().any(keeps_old_signatures)
+        && inspector
+            .source(source)
+            .await
+            .is_ok_and(|source| source.time_protected);
+
     for recipient in recipients {
+        let mut warnings = Vec::new();
         if recipient.settings.latest_only.is_some() {
-            warn_about(&recipient.settings.name, &warnings);
+            warnings.push(LatestOnly::RESEND_WARNING.to_owned());
         }
+        if has_expiring_signatures && keeps_old_signatures(&recipient) {
+            warnings.push(OLD_SIGNATURE_WARNING.to_owned());
+        }
+        warn_about(&recipient.settings.name, &warnings);
     }
     Ok(())
+}
+
+fn keeps_old_signatures(subscription: &Subscription) -> bool {
+    subscription.settings.signing.keeps_provider_signature()
+        && subscription.renews_signatures != Some(true)
 }
 
 fn all_filtered_out(count: i64) -> CommandError {

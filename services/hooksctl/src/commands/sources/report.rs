@@ -9,7 +9,7 @@ use crate::output::{Hint, done, hooksctl, line, note, printable, quoted, step};
 use anyhow::Result;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::sources::{ChangedSource, Source, SourceStatus};
-use hooks_verify::{SecretOrigin, Setup, can_sign, preset};
+use hooks_verify::{HANDSHAKE_NOTE, SecretOrigin, Setup, can_sign, has_handshakes, preset};
 
 /// Prints the result of a change.
 ///
@@ -69,6 +69,9 @@ pub fn print(
 pub fn setup(source: &Source) -> Vec<String> {
     let url = source.url.clone().unwrap_or_else(|| local_url(source));
     let mut lines = vec![format!("  URL   {}", printable(&url))];
+    if verifier(source).is_some_and(has_handshakes) {
+        lines.push(format!("\n{HANDSHAKE_NOTE}"));
+    }
 
     let Some(setup) = provider_setup(source) else {
         return lines;

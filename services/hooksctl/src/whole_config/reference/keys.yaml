@@ -528,11 +528,12 @@ sections:
         about: Names (with their subdomains), addresses and ranges that bypass `proxy`. Loopback always does.
       attempt_timeout:
         advanced: true
+        read_by: [push-worker, inspector]
         type: duration
         default: 30s
         about: >-
-          The time limit of a whole attempt. If it is too short, slow receivers get events twice. If it is too long, a
-          hanging receiver holds its slots.
+          The time limit of a whole attempt, for subscriptions without their own `timeout`. If it is too short, slow
+          receivers get events twice. If it is too long, a hanging receiver holds its slots.
       connect_timeout:
         advanced: true
         type: duration
@@ -540,6 +541,7 @@ sections:
         about: The time limit for connecting, including TLS and the proxy. At most `attempt_timeout`.
       lease:
         advanced: true
+        read_by: [push-worker, inspector]
         type: duration
         default: 60s
         about: >-
@@ -547,11 +549,13 @@ sections:
           late and events arrive twice. The deliveries of a dead worker wait this long.
       margin:
         advanced: true
+        read_by: [push-worker, inspector]
         type: duration
         default: 10s
         about: The part of the lease that is reserved for recording a result. Raise it for a slow database.
       drain:
         advanced: true
+        read_by: [push-worker, inspector]
         type: duration
         default: 30s
         about: >-

@@ -42,6 +42,8 @@ pub struct Scheme {
     pub handshakes: Vec<&'static str>,
     /// Why late events cannot get a new signature, if the provider signs a time.
     pub not_renewable: Option<NotRenewable>,
+    /// For how long the provider's SDK accepts a signature, if that is known.
+    pub signature_lifetime: Option<Duration>,
     /// Whether a managed source still waits for its secret.
     pub needs_secret: bool,
     /// Where the current settings have their credentials.
@@ -219,6 +221,7 @@ fn compile_scheme(source: &Source, config: &Config) -> Scheme {
 
     let basics = Scheme {
         verifier: source.verifier.as_str().unwrap_or("custom").to_owned(),
+        signature_lifetime: hooks_verify::signature_lifetime(&source.verifier),
         needs_secret: waits_for_secret(source, &settings),
         locations: Locations::from_verifier(&source.verifier),
         ..Scheme::default()

@@ -7,6 +7,7 @@ use hooks_http1::Pem;
 use hooks_http1::destination::{Blocked, Policy, ResolveError, Resolver};
 use hooks_inspector_api::store::audit::Actor;
 use hooks_outgoing::script::Runner;
+use hooks_push_api::config::TimeLimits;
 use hooks_push_api::encrypted::{SecretText, Tls};
 use hooks_push_api::settings::SubscriptionSettings;
 use std::sync::Arc;
@@ -24,6 +25,8 @@ pub struct SettingsContext {
     pub keyring: Keyring,
     /// Decides which destinations are allowed.
     pub policy: Policy,
+    /// Decides which timeouts are allowed.
+    pub time_limits: TimeLimits,
     /// Resolves the host names of destinations.
     #[debug(skip)]
     pub resolver: Arc<dyn Resolver>,
@@ -31,7 +34,7 @@ pub struct SettingsContext {
     pub scripts: Runner,
 }
 
-/// Checks the URLs and the script, unless the `stored` settings have the same ones.
+/// Checks the timeout, the URLs and the script, unless the `stored` settings have the same ones.
 ///
 /// This can take seconds, so call it before taking a lock.
 ///
@@ -43,6 +46,13 @@ pub(super) async fn slow_errors(
     stored: Option<&SubscriptionSettings>,
 ) -> Result<Vec<FieldError>, OperatorError> {
     let mut errors = Vec::new();
+
+    let old_timeout = stored.and_then(|stored| stored.timeout);
+    if let Some(timeout) = settings.timeout
+        && old_timeout != Some(timeout)
+    {
+        errors.extend(context.time_limits.timeout_error(timeout));
+    }
 
     let old_url = stored.map(|stored| &stored.url);
     if old_url != Some(&settings.url)

@@ -11,7 +11,8 @@ use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason};
 use hooks_core::{Timestamp, query};
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, QueuePosition, UnsentTry};
 use hooks_push_api::{
-    DueReason, RetrySchedule, SignatureRenewal, SigningScheme, SubscriptionState, WindowReason,
+    DueReason, Outcome, RetrySchedule, SignatureRenewal, SigningScheme, SubscriptionState,
+    WindowReason,
 };
 use serde_json::Value;
 use time::format_description::well_known::Rfc3339;
@@ -70,7 +71,8 @@ pub async fn show(
 /// Reads the deliveries with these ids, in this order. Missing ones are left out.
 ///
 /// With `schemes`, the status of a delivery that is blocked by its ordering key names it. That
-/// reads its event. The schemes say whether the key is a credential.
+/// reads its event. The schemes say whether the key is a credential, and when a signature
+/// expires.
 ///
 /// # Errors
 /// If a statement fails.
@@ -96,8 +98,10 @@ pub async fn show_all(
             .extract_if(.., |(id, _)| *id == delivery.id)
             .map(|(_, attempt)| attempt)
             .collect();
+        let scheme = schemes.and_then(|schemes| schemes.get(&delivery.source));
+        let lifetime = scheme.and_then(|scheme| scheme.signature_lifetime);
         let signature_age =
-            stale_signature_age(db, &delivery, &conditions.signing, &history).await?;
+            stale_signature_age(db, &delivery, &conditions.signing, lifetime, &history).await?;
         history.reverse();
 
         let mut key = None;
@@ -131,12 +135,14 @@ fn is_rejected(attempt: &Attempt) -> bool {
         .is_some_and(|status| (400..500).contains(&status) && !matches!(status, 408 | 410 | 429))
 }
 
-/// Returns the age of the provider's signature, if the receiver may have rejected the last attempt
-/// because of it. `history` has the newest attempt first.
+/// Returns the age of the provider's signature, if the receiver may have dropped the last attempt
+/// because of it. Some handlers do so with 200 after the signature's `lifetime`. `history` has the
+/// newest attempt first.
 async fn stale_signature_age(
     db: &Connection,
     delivery: &Delivery,
     signing: &SigningScheme,
+    lifetime: Option<std::time::Duration>,
     history: &[Attempt],
 ) -> Result<Option<Duration>, OperatorError> {
     let Some(last_attempt) = history.iter().find(|attempt| !attempt.late) else {
@@ -144,9 +150,15 @@ async fn stale_signature_age(
     };
     let had_original_signature = signing.keeps_provider_signature()
         && last_attempt.signature != Some(SignatureRenewal::Renewed);
-    if !is_rejected(last_attempt) || !had_original_signature {
+    let may_be_dropped = is_rejected(last_attempt) || last_attempt.outcome == Outcome::Succeeded;
+    if !may_be_dropped || !had_original_signature {
         return Ok(None);
     }
+
+    let usual_limit = is_rejected(last_attempt).then_some(USUAL_SIGNATURE_TOLERANCE.unsigned_abs());
+    let Some(max_age) = lifetime.into_iter().chain(usual_limit).min() else {
+        return Ok(None);
+    };
 
     let query = query!(SIGNED_AT {
         source: delivery.source,
@@ -157,7 +169,7 @@ async fn stale_signature_age(
     let signed_at: Option<OffsetDateTime> = row.and_then(|row| row.get("provider_timestamp"));
 
     let age = signed_at.map(|signed_at| last_attempt.started_at.0 - signed_at);
-    Ok(age.filter(|age| *age > USUAL_SIGNATURE_TOLERANCE))
+    Ok(age.filter(|age| *age > max_age))
 }
 
 impl SendConditions {

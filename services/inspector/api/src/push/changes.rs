@@ -3,7 +3,7 @@
 use hooks_push_api::alerts::AlertFormat;
 use hooks_push_api::encrypted::{BasicAuth, Headers, OAuth2, Tls};
 use hooks_push_api::settings::{NewSubscription, StartPosition, SubscriptionSettings};
-use hooks_push_api::{LatestOnly, OnFailure, OrderingKey, SigningScheme};
+use hooks_push_api::{LatestOnly, OnFailure, OrderingKey, SigningScheme, Timeout};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -65,6 +65,7 @@ settings_change! {
     resign: bool,
     max_in_flight: i32,
     rate: Option<f32>,
+    timeout: Option<Timeout>,
     ordered: bool,
     ordering_key: Option<OrderingKey>,
     latest_only: Option<LatestOnly>,

@@ -210,7 +210,7 @@ pub struct DeliveryDetail {
     /// The tries that sent no request, oldest first. Contains at most the newest 20.
     pub unsent_history: Vec<UnsentTry>,
     /// Age of the provider's signature, if the receiver may have rejected the last request because
-    /// of it.
+    /// of it. Also set after a success, if the provider's SDK considers that signature expired.
     pub stale_signature_seconds: Option<f64>,
     /// Whether the relay records the error responses of all subscriptions.
     #[serde(default)]

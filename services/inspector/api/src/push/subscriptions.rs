@@ -181,8 +181,9 @@ pub struct SubscriptionWithSecret {
 /// What to do about a receiver that redirects. Counting the redirect as a success would drop every
 /// event, if it leads to a sign-in page.
 pub const REDIRECT_ADVICE: &str = "Redirects are not followed. If this one leads to a sign-in page, \
-    exempt the webhook's path from signing in. Otherwise change the URL to the redirect's target, \
-    which a test shows.";
+    exempt the webhook's path from signing in. If it leads to HTTPS although the receiver has no \
+    TLS, keep the URL and add `--header 'X-Forwarded-Proto: https'`. Otherwise change the URL to the \
+    redirect's target, as shown by a test.";
 
 /// The status of a push subscription.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -290,7 +291,7 @@ pub struct TestResult {
     pub test: SubscriptionTest,
     /// Set if the request lacked a signature that the source's real events have.
     pub note: Option<String>,
-    /// Set if the receiver may have rejected the request because it lacks the source's credential.
+    /// Why the receiver may have rejected the request, and what to do about it.
     pub advice: Option<String>,
 }
 

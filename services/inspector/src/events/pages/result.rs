@@ -29,10 +29,10 @@ const MAX_FILTERED: usize = 20;
 
 /// Renders a card for everything that needs words, and a chip for each success.
 pub fn show(context: &RequestContext, data: &EventData) -> Markup {
-    let (delivered, undelivered): (Vec<_>, Vec<_>) = data
-        .deliveries
-        .iter()
-        .partition(|detail| detail.delivery.is_delivered());
+    // A handler may have dropped an event whose signature had expired, so that needs words too.
+    let (delivered, undelivered): (Vec<_>, Vec<_>) = data.deliveries.iter().partition(|detail| {
+        detail.delivery.is_delivered() && detail.stale_signature_seconds.is_none()
+    });
 
     let mut cards = subscription_cards(context, data, &undelivered);
     let has_recipients = !cards.is_empty() || !delivered.is_empty();

@@ -1,15 +1,20 @@
 //! Reads the facts from which the rules derive problems.
 
+use crate::state::State;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::query;
 use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::MIN_UNMATCHED;
-use hooks_push_api::{Lag, SignatureRenewal, SigningScheme, SubscriptionState, WindowReason};
+use hooks_push_api::timeout::{ShortLivedSignature, Timeout};
+use hooks_push_api::{
+    Lag, Outcome, SignatureRenewal, SigningScheme, SubscriptionState, WindowReason,
+};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::HashMap;
+use std::sync::LazyLock;
 use time::OffsetDateTime;
 use tokio_postgres::types::Json;
 use uuid::Uuid;
@@ -74,6 +79,9 @@ pub struct SubscriptionFacts {
     pub signing: SigningScheme,
     pub forward_credentials: bool,
     pub preserve_path: bool,
+    pub resign: bool,
+    /// Its own timeout.
+    timeout_seconds: Option<f64>,
     /// Whether hooks.yaml defines it.
     pub declared: bool,
     /// The encrypted settings, if they add headers.
@@ -135,6 +143,13 @@ pub struct SubscriptionFacts {
 }
 
 impl SubscriptionFacts {
+    /// The setting `timeout`.
+    pub fn timeout(&self) -> Option<Timeout> {
+        Some(Timeout(std::time::Duration::from_secs_f64(
+            self.timeout_seconds?,
+        )))
+    }
+
     /// How many deliveries the tab Failed lists: those that were given up, and those that wait for
     /// a retry. Exact up to `MAX_COUNTED`.
     pub fn failures(&self) -> i64 {
@@ -158,12 +173,38 @@ pub struct LastTry {
     pub status: Option<i32>,
     pub error: Option<String>,
     pub signature: Option<SignatureRenewal>,
+    pub outcome: Option<Outcome>,
+}
+
+/// The presets whose signatures are short-lived.
+static SHORT_LIVED_PRESETS: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    hooks_verify::presets()
+        .filter(|preset| is_short(hooks_verify::signature_lifetime(preset.verifier)))
+        .map(|preset| preset.name)
+        .collect()
+});
+
+fn is_short(lifetime: Option<std::time::Duration>) -> bool {
+    lifetime
+        .and_then(ShortLivedSignature::with_lifetime)
+        .is_some()
+}
+
+/// The sources whose signatures are short-lived.
+fn short_lived_sources(state: &State) -> Vec<&str> {
+    let lifetime = |name: &str| state.schemes.get(name)?.signature_lifetime;
+    state
+        .sources
+        .names()
+        .filter(|name| is_short(lifetime(name)))
+        .collect()
 }
 
 /// Reads the subscriptions of the `visible` sources, or of all, that match the query.
 ///
 /// Leaves out idle ones to which no rule can apply.
 pub async fn subscriptions(
+    state: &State,
     db: &Connection,
     query: &ProblemQuery,
     visible: Option<&[String]>,
@@ -173,11 +214,17 @@ pub async fn subscriptions(
         Some(_) => None,
         None => query.source.as_deref(),
     };
+    let longest_timeout_seconds = state.config.time_limits.longest_timeout().as_secs_f64();
+    let short_lived_sources = short_lived_sources(state);
+
     let query = query!(SUBSCRIPTION_FACTS {
         id: query.subscription,
         source,
         visible,
-        min_unmatched: MIN_UNMATCHED
+        min_unmatched: MIN_UNMATCHED,
+        longest_timeout_seconds,
+        short_lived_sources,
+        short_lived_presets: *SHORT_LIVED_PRESETS
     });
     Ok(db.list(query).await?)
 }

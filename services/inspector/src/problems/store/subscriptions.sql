@@ -30,7 +30,8 @@ subscriptions as (
         case when 'tls' = any(subscription.encrypted_names)
             then subscription.encrypted_settings end as sealed_certificates,
         subscription.url, subscription.signing, subscription.forward_credentials,
-        subscription.preserve_path, subscription.declared,
+        subscription.preserve_path, subscription.declared, subscription.resign,
+        extract(epoch from subscription.timeout)::float8 as timeout_seconds,
         case when subscription.encrypted_names && '{headers,basic_auth,oauth2}'
             then subscription.encrypted_settings end as sealed_headers,
         subscription.source in (select name from hooks_relay.sources where paused) as source_paused,
@@ -242,6 +243,7 @@ cross join lateral (
                 'id', delivery.id,
                 'sequence', delivery.sequence,
                 'status', case when delivery.unsent_reason is null then attempt.status end,
+                'outcome', case when delivery.unsent_reason is null then attempt.outcome end,
                 'error', coalesce(
                     delivery.unsent_reason, attempt.error, replace(delivery.failure, '_', ' ')),
                 'signature', attempt.signature
@@ -261,3 +263,6 @@ where subscription.events > 0 or subscription.may_have_failed or subscription.st
     or subscription.sealed_certificates is not null or subscription.unmatched >= $min_unmatched
     or subscription.set_aside_error is not null or script.cancels_all
     or subscription.sent_types is not null
+    or subscription.timeout_seconds > $longest_timeout_seconds::float8
+    or subscription.source = any($short_lived_sources::text[])
+    or subscription.signing = any($short_lived_presets::text[])

@@ -1,23 +1,25 @@
 //! Lists, shows, replays and cancels deliveries.
 
-use super::subscriptions::old_signature;
+use super::subscriptions::{old_signature, signature_advice};
 use crate::event_log::store::events::{self, WITHOUT_BODY};
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Json, NoContent, Query, RequestContext, paging, period_start};
 use crate::push::deliveries::{self, BulkFilter};
 use crate::push::store::deliveries::{CancelScope, DeliveryFilter, count_failed, count_pending};
-use crate::push::{credential, rights, store};
+use crate::push::{credential, rights, store, timeout};
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
-use hooks_core::db::Connection;
+use hooks_core::db::{Connection, unless_locked};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
+use hooks_core::event::header;
 use hooks_http1::destination::origin;
 use hooks_inspector_api::push::{
     Attempt, BulkCancel, BulkCancelResult, BulkRetry, BulkRetryResult, Delivery, DeliveryDetail,
     DeliveryQuery, Subscription,
 };
-use hooks_push_api::SubscriptionState;
+use hooks_push_api::encrypted::EncryptedSetting;
+use hooks_push_api::{Outcome, RemovedCredential, SubscriptionState};
 use hooks_verify::mask::Secrets;
 
 /// The last delivery of the previous page: its sequence in lists of one subscription, else its id.
@@ -139,7 +141,7 @@ pub async fn details(
 
 /// Completes a delivery with the parts that depend on the caller and the configuration.
 ///
-/// Only administrators see the path of the URL. If the receiver may have rejected an old signature
+/// Only administrators see the path of the URL. If the receiver may have rejected a signature
 /// or missed a credential, the status message gets advice on that.
 async fn prepare_for_display(
     context: &RequestContext,
@@ -160,8 +162,10 @@ async fn prepare_for_display(
     }
 
     let last = detail.attempt_history.iter().rfind(|attempt| !attempt.late);
-    if let Some(age) = detail.stale_signature_seconds {
-        let advice = old_signature(age, last.and_then(|attempt| attempt.signature));
+    if let Some(age) = detail.stale_signature_seconds
+        && let Some(attempt) = last
+    {
+        let advice = old_signature(age, attempt);
         detail.status_message = format!("{} {advice}", detail.status_message);
     }
 
@@ -170,15 +174,76 @@ async fn prepare_for_display(
         delivery.state,
         DeliveryState::Pending | DeliveryState::Failed
     );
-    if is_undelivered && delivery.subscription_state != SubscriptionState::Deleted {
-        let (id, source) = (&delivery.subscription_id, &delivery.source);
-        let status = last.and_then(|attempt| attempt.status);
-        if let Some(advice) = credential::rejection_advice(context, db, id, source, status).await? {
+    if is_undelivered
+        && delivery.subscription_state != SubscriptionState::Deleted
+        && let Some(attempt) = last
+    {
+        for advice in failure_advice(context, db, delivery, attempt).await? {
             detail.status_message = format!("{} {advice}", detail.status_message);
         }
     }
 
     Ok(detail)
+}
+
+/// Says how the relay's settings may have caused the failure of an attempt.
+async fn failure_advice(
+    context: &RequestContext,
+    db: &Connection,
+    delivery: &Delivery,
+    attempt: &Attempt,
+) -> Result<Vec<String>, Error> {
+    let id = &delivery.subscription_id;
+    if attempt.outcome == Outcome::Timeout {
+        let subscription = crate::push::subscriptions::show(db, id).await?;
+        return Ok(vec![timeout::advice(&context.state, &subscription)]);
+    }
+
+    let status = attempt.status;
+    if !RemovedCredential::may_cause(status) {
+        return Ok(Vec::new());
+    }
+
+    let source = &delivery.source;
+    if let Some(advice) = credential::rejection_advice(context, db, id, source, status).await? {
+        return Ok(vec![advice]);
+    }
+
+    let subscription = crate::push::subscriptions::show(db, id).await?;
+    let mut advice = Vec::new();
+    if loses_password(db, delivery, &subscription).await? {
+        advice.push(REMOVED_PASSWORD.to_owned());
+    }
+    // The advice is about the subscription's own source, not that of a replayed event.
+    if subscription.source == *source
+        && let Some(text) = signature_advice(context, &subscription)
+    {
+        advice.push(text + ".");
+    }
+    Ok(advice)
+}
+
+const REMOVED_PASSWORD: &str = "The event came with a password in `Authorization`, which hooks \
+    removes. If the receiver checks it, give it to the subscription with `--basic-auth`.";
+
+/// Whether the event has a password that the subscription neither forwards nor replaces.
+async fn loses_password(
+    db: &Connection,
+    delivery: &Delivery,
+    subscription: &Subscription,
+) -> Result<bool, Error> {
+    let own_settings = &subscription.encrypted_names;
+    let has_own_password = own_settings.contains(&EncryptedSetting::BasicAuth);
+    if has_own_password || subscription.settings.forward_credentials {
+        return Ok(false);
+    }
+
+    let read = events::show(db, &delivery.source, delivery.sequence, WITHOUT_BODY);
+    let Some((event, _body_bytes)) = unless_locked(db, read).await? else {
+        return Ok(false);
+    };
+    let authorization = header(&event.headers, "authorization").unwrap_or_default();
+    Ok(authorization.starts_with(b"Basic "))
 }
 
 /// Removes the URL's path and query from an attempt, and masks them and the `signatures` in its

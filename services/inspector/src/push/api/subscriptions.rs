@@ -6,7 +6,7 @@ use crate::http::{
 };
 use crate::push::{
     credential, encrypted, ordering, script_preview, secrets, settings_context, subscriptions,
-    test_requests,
+    test_requests, timeout,
 };
 use crate::ui::phrases;
 use hooks_core::api::{Page, body, name};
@@ -15,14 +15,16 @@ use hooks_core::{ExposeSecret as _, FieldError, Secret};
 use hooks_http1::destination::origin;
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::push::{
-    PauseRequest, RotateSecretRequest, Subscription, SubscriptionQuery, SubscriptionTest,
+    Attempt, PauseRequest, RotateSecretRequest, Subscription, SubscriptionQuery, SubscriptionTest,
     SubscriptionWithSecret, TestResult, UpdateSubscriptionQuery, UpdatedSubscription,
 };
 use hooks_push_api::alerts::AlertFormat;
 use hooks_push_api::encrypted::EncryptedSetting;
+use hooks_push_api::rejection::{self, COMMON_CAUSES, READ_FIRST};
 use hooks_push_api::settings::{NewSubscription, SubscriptionSettings, sign_by_default};
-use hooks_push_api::{KeyPreview, RemovedCredential, SignatureRenewal};
-use serde_json::{Map, Value};
+use hooks_push_api::{KeyPreview, Outcome, RemovedCredential};
+use hooks_verify::{SignatureObstacle, signs_forms, signs_url};
+use serde_json::{Map, Value, json};
 use std::time::Duration;
 
 /// Notes on how the subscription's requests are signed and authenticated.
@@ -31,6 +33,10 @@ pub fn notes(context: &RequestContext, subscription: &Subscription) -> Vec<Strin
     notes.extend(unreadable_settings_note(context, subscription));
     notes.extend(secrets::rotation(subscription));
     notes.extend(late_events_note(context, subscription));
+    if has_signed_url(context, subscription) {
+        notes.extend(signature_advice(context, subscription));
+    }
+    notes.extend(timeout::note(&context.state, subscription));
     notes.extend(credential::note(context, subscription));
     notes
 }
@@ -68,13 +74,49 @@ pub fn forwards_signature(context: &RequestContext, subscription: &Subscription)
     provider_signs && subscription.settings.signing.keeps_provider_signature()
 }
 
+fn has_signed_url(context: &RequestContext, subscription: &Subscription) -> bool {
+    let source = context.state.source(&subscription.source);
+    source.is_some_and(|source| signs_url(&source.verifier))
+}
+
+/// [`rejection::signature_advice`] for a subscription.
+pub fn signature_advice(context: &RequestContext, subscription: &Subscription) -> Option<String> {
+    let source = context.state.source(&subscription.source)?;
+    rejection::signature_advice(
+        &source.verifier,
+        &subscription.settings.signing,
+        &subscription.id,
+        subscription.declared,
+    )
+}
+
 /// Keeps users from replacing the provider's secret in a handler that already works.
 pub fn secret_advice(context: &RequestContext, subscription: &Subscription) -> Option<String> {
     let provider = signing_provider(context, subscription)?;
+    let consequence = if has_signed_url(context, subscription) {
+        "which is valid only for the URL that you entered there"
+    } else {
+        "so a handler that checks it keeps the secret that it has"
+    };
+
     Some(format!(
-        "Requests keep the signature of {provider}, so a handler that checks it keeps the secret \
-         that it has. You need the following secret only if you want to check hooks' own signature \
-         instead."
+        "Requests keep the signature of {provider}, {consequence}. You need the following secret \
+         only if you want to check hooks' own signature instead."
+    ))
+}
+
+/// Warns that a test is not a form, if the subscription signs like a provider that sends forms.
+fn form_advice(subscription: &Subscription) -> Option<String> {
+    let preset = hooks_verify::preset(subscription.settings.signing.preset()?)?;
+    if !signs_forms(preset.verifier) {
+        return None;
+    }
+
+    Some(format!(
+        "A test request is JSON, so a handler that expects a form from {} rejects it. To try the \
+         subscription, make sure that it has your handler's secret, and let the provider send an \
+         event to {}.",
+        preset.title, subscription.source
     ))
 }
 
@@ -91,7 +133,7 @@ pub fn instead_of_test(context: &RequestContext, subscription: &Subscription) ->
     } else if lacks_credential {
         "credential"
     } else {
-        return None;
+        return form_advice(subscription);
     };
     Some(format!(
         "A test request lacks the provider's {missing}, so a correct handler rejects it. To try the \
@@ -129,7 +171,11 @@ fn late_events_note(context: &RequestContext, subscription: &Subscription) -> Op
         return Some(note.to_owned());
     }
     if let Some(note) = not_renewable(context, source) {
-        return Some(note);
+        // A signed URL has its own note.
+        if has_signed_url(context, subscription) {
+            return Some(note);
+        }
+        return signature_advice(context, subscription).or(Some(note));
     }
     if subscription.renews_signatures == Some(true) {
         return None;
@@ -139,9 +185,13 @@ fn late_events_note(context: &RequestContext, subscription: &Subscription) -> Op
     if is_on || !scheme.time_protected {
         return None;
     }
-    Some(format!(
-        "`resign` is off, so late events keep their old signature; {OLD_SIGNATURE_ADVICE}"
-    ))
+
+    let mut note = "`resign` is off, so late events keep their old signature".to_owned();
+    if let Some(lifetime) = scheme.signature_lifetime {
+        let lifetime = phrases::duration(lifetime.as_secs_f64());
+        note += &format!(", which expires after {lifetime}");
+    }
+    Some(format!("{note}; turn it on, {OLD_SIGNATURE_ADVICE}"))
 }
 
 /// Warns if the provider's signature ages during the wait of `latest_only`, and is not renewed.
@@ -161,6 +211,11 @@ const OLD_SIGNATURE_ADVICE: &str =
 /// Why the signatures of a source cannot be renewed, and what a handler must do instead.
 pub fn not_renewable(context: &RequestContext, source: &str) -> Option<String> {
     let reason = context.state.schemes.get(source)?.not_renewable?;
+    let verifier = &context.state.source(source)?.verifier;
+    if let Some(obstacle @ SignatureObstacle::TimeInBody(_)) = SignatureObstacle::of(verifier) {
+        return Some(obstacle.note());
+    }
+
     Some(format!(
         "late events of {source} keep the provider's old signature, because {reason}; \
          {OLD_SIGNATURE_ADVICE}"
@@ -168,14 +223,20 @@ pub fn not_renewable(context: &RequestContext, source: &str) -> Option<String> {
 }
 
 /// Advice for a receiver that may have rejected a late event because of the provider's old
-/// signature. `signature` is that of the attempt.
-pub fn old_signature(age_seconds: f64, signature: Option<SignatureRenewal>) -> String {
+/// signature in this attempt.
+pub fn old_signature(age_seconds: f64, attempt: &Attempt) -> String {
     let age = phrases::duration(age_seconds);
-    let advice = match signature {
+    let advice = match attempt.signature {
         Some(renewal) => phrases::signature(renewal).to_owned(),
         None => format!("It was not renewed: {OLD_SIGNATURE_ADVICE}."),
     };
 
+    if attempt.outcome == Outcome::Succeeded {
+        return format!(
+            "The provider's signature was {age} old and had expired, so check that \
+             your handler has processed the event. {advice}"
+        );
+    }
     format!(
         "The receiver may have rejected the provider's signature, which was {age} old. {advice}"
     )
@@ -319,7 +380,11 @@ pub fn parse_new_subscription(
     fields.insert("url".into(), url.into());
     fields.insert("name".into(), name.into());
 
-    Ok(NewSubscription::read(fields)?)
+    let mut new = NewSubscription::read(fields)?;
+    if new.settings.timeout.is_none() {
+        new.settings.timeout = timeout::default(&context.state, &new.source, &new.settings);
+    }
+    Ok(new)
 }
 
 /// Removes a member and returns its text. Null and blank text count as missing.
@@ -385,6 +450,7 @@ pub async fn try_new(
     let mut warnings = script_preview::warnings(context, subscription).await;
     warnings.extend(keys.warnings);
     warnings.extend(ageing_warning(context, subscription));
+    warnings.extend(timeout::warning(&context.state, &subscription.settings));
     (keys.preview, warnings)
 }
 
@@ -450,6 +516,21 @@ pub async fn check(context: &RequestContext, settings: &Map<String, Value>) -> R
     Ok(())
 }
 
+/// Replaces the removal of a timeout by the subscription's default. A subscription that has never
+/// had a timeout stays as it is.
+fn with_default_timeout(
+    context: &RequestContext,
+    before: &Subscription,
+    mut changes: Map<String, Value>,
+) -> Result<Map<String, Value>, Error> {
+    let after = before.settings.with(&changes)?;
+    if before.settings.timeout.is_some() && after.timeout.is_none() {
+        let default = timeout::default(&context.state, &before.source, &after);
+        changes.insert("timeout".to_owned(), json!(default));
+    }
+    Ok(changes)
+}
+
 async fn change_or_check(
     context: &RequestContext,
     settings: &Map<String, Value>,
@@ -458,6 +539,7 @@ async fn change_or_check(
     // Reject unknown members and wrong types before anything is read.
     SubscriptionSettings::default().with(settings)?;
     let before = find(context).await?;
+    let settings = &with_default_timeout(context, &before, settings.clone())?;
 
     let db = context.connection().await?;
     let editor = settings_context(context)?;
@@ -492,6 +574,11 @@ async fn change_or_check(
     }
     if has_changed("latest_only") || has_changed("resign") {
         updated.warnings.extend(ageing_warning(context, &edited));
+    }
+    if has_changed("timeout") {
+        updated
+            .warnings
+            .extend(timeout::warning(&context.state, &edited.settings));
     }
 
     let overtaking = ordering::overtaking_warning(&before, &edited.settings);
@@ -623,9 +710,15 @@ pub async fn find_test(
     let test = test.ok_or(Error::NotFound("test"))?;
 
     let note = test_note(context, subscription, &test).map(str::to_owned);
+    if test.outcome == Some(Outcome::Timeout) {
+        let advice = Some(timeout::advice(&context.state, subscription));
+        return Ok(TestResult { test, note, advice });
+    }
+
     let (id, source) = (&subscription.id, &subscription.source);
     let advice = credential::rejection_advice(context, &db, id, source, test.status).await?;
-    let advice = test_advice(context, subscription, &test, advice);
+    let advice = test_advice(context, subscription, &test, advice)
+        .or_else(|| rejected_test_advice(context, subscription, &test));
     Ok(TestResult { test, note, advice })
 }
 
@@ -649,6 +742,29 @@ fn test_advice(
         Some(advice) => Some(format!("{advice} {limit}")),
         None => Some(limit),
     }
+}
+
+/// Explains a rejected test that no credential of the source explains.
+fn rejected_test_advice(
+    context: &RequestContext,
+    subscription: &Subscription,
+    test: &SubscriptionTest,
+) -> Option<String> {
+    let is_rejected = test.error.is_some() && RemovedCredential::may_cause(test.status);
+    if !is_rejected || subscription.alert_format().is_some() {
+        return None;
+    }
+
+    if has_signed_url(context, subscription)
+        && let Some(advice) = signature_advice(context, subscription)
+    {
+        return Some(advice + ".");
+    }
+    // A correct handler rejects an unsigned test, so nothing may be wrong.
+    if test_note(context, subscription, test).is_some() {
+        return None;
+    }
+    form_advice(subscription).or_else(|| Some(format!("{READ_FIRST} {COMMON_CAUSES}")))
 }
 
 /// Says why the response to a test may be misleading.

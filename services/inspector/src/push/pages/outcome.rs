@@ -160,6 +160,10 @@ pub fn card(detail: &DeliveryDetail) -> Card {
         .is_none_or(|until| until.0 <= OffsetDateTime::now_utc());
 
     let (title, text) = match delivery.state {
+        DeliveryState::Delivered if detail.stale_signature_seconds.is_some() => {
+            let title = html! { "Delivered to " (name) " with an expired signature" };
+            return Card::new(Tone::Busy, title, html! { (prose(&detail.status_message)) });
+        }
         DeliveryState::Pending | DeliveryState::Failed => return undelivered_card(detail, &name),
         DeliveryState::Delivered => (
             "Delivered to ",

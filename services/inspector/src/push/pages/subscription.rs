@@ -9,6 +9,7 @@ use crate::http::{RequestContext, Response, encode};
 use crate::push::api::subscriptions::{find, listed_url, notes};
 use crate::push::store;
 use crate::push::store::deliveries::DeliveryFilter;
+use crate::push::timeout;
 use crate::sources::series::{self, Aggregate};
 use crate::ui::fields::{button, copyable, filter_text};
 use crate::ui::layout::{crumb, full_page, head, notice, sentence, tabs};
@@ -229,6 +230,8 @@ fn facts(context: &RequestContext, subscription: &Subscription, notes: &[String]
         transform: _,
         // The page shows `alert_format`, which is the format that applies.
         format: _,
+        // The page shows the timeout that applies.
+        timeout: _,
     } = &subscription.settings;
     let visible_url = listed_url(subscription);
 
@@ -273,6 +276,7 @@ fn facts(context: &RequestContext, subscription: &Subscription, notes: &[String]
                 ". The limit in Settings is " (max_in_flight) "."
             }
         }
+        dt { "Timeout" } dd { (timeout::current(&context.state, &subscription.settings)) }
         dt { "Retries" } dd { (retry_schedule::describe(context, retry.as_ref())) }
         @if let Some(at) = subscription.failing_since {
             dt { "Failing since" } dd { (date_and_age(at)) }

@@ -19,7 +19,9 @@ use crate::ui::phrases::status_text;
 use crate::ui::words::{Tone, prose, took};
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_inspector_api::problems::ProblemQuery;
-use hooks_inspector_api::push::{Subscription, SubscriptionTest, TestResult, TestState};
+use hooks_inspector_api::push::{
+    REDIRECT_ADVICE, Subscription, SubscriptionTest, TestResult, TestState,
+};
 use maud::{Markup, html};
 
 /// Keeps the offset of a page from overflowing.
@@ -163,9 +165,11 @@ pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
 
     let tone = test_tone(&test);
     let refresh_seconds = if tone == Tone::Busy { 1 } else { 15 };
+    let is_redirect = tone == Tone::Bad && matches!(test.status, Some(300..400));
     let words = html! {
         strong { (test_message(&test)) }
         @for text in note.iter().chain(&advice) { " " (prose(text)) }
+        @if is_redirect && context.caller.is_admin() { " " (prose(REDIRECT_ADVICE)) }
     };
     let test_path = format!("/push/{}/test", subscription.id);
     let repeat_button = button(&context, &test_path, "Send another test", "", None);

@@ -241,7 +241,7 @@ fn effect(context: &RequestContext, values: &Pairs) -> Markup {
     } };
     html! { div.stays id="preview" {
         (section("What you are setting up", card))
-        @if let Some(preset) = chosen && let Some(setup) = preset.setup { (notes(preset, setup)) }
+        @if let Some(preset) = chosen { (notes(preset)) }
     } }
 }
 

@@ -6,9 +6,8 @@ use crate::ui::form_errors::FormErrors;
 use crate::ui::task::section;
 use crate::ui::words::prose;
 use hooks_inspector_api::shell::quoted;
-use hooks_verify::{Preset, Setup, SourceCredential, Verifier, VerifierSettings, presets};
+use hooks_verify::{Preset, SourceCredential, Verifier, VerifierSettings, presets};
 use maud::{Markup, html};
-use serde_json::Value;
 
 /// The providers that are listed first, in this order.
 const COMMON_PROVIDERS: [&str; 9] = [
@@ -59,11 +58,19 @@ pub fn provider_search(
     html! { div.providers { (Field::new("verifier", "Provider").group(errors, choices)) } }
 }
 
-pub fn notes(preset: Preset, setup: &Setup) -> Markup {
+/// What to know about a provider's webhooks. Empty if its preset has neither a page nor a note.
+pub fn notes(preset: Preset) -> Markup {
+    let notes = preset.notes();
+    if preset.setup.is_none() && notes.is_empty() {
+        return html! {};
+    }
+
+    let retries = preset.setup.and_then(|setup| setup.retries.as_ref());
+    let test_event = preset.setup.and_then(|setup| setup.test_event.as_ref());
     let list = html! {
         ul.card.notes {
-            @for note in setup.retries.iter().chain(&preset.notes()) { li { (prose(note)) } }
-            @if let Some(text) = &setup.test_event { li { "To test the source: " (prose(text)) } }
+            @for note in retries.into_iter().chain(&notes) { li { (prose(note)) } }
+            @if let Some(text) = test_event { li { "To test the source: " (prose(text)) } }
             @if let Some(credential) = SourceCredential::of(preset.verifier) {
                 li {
                     "Subscriptions remove the provider's credential, "
@@ -77,7 +84,9 @@ pub fn notes(preset: Preset, setup: &Setup) -> Markup {
                     }
                 }
             }
-            li { a href=(setup.docs) rel="noreferrer" target="_blank" { "Documentation of " (preset.title) } }
+            @if let Some(setup) = preset.setup {
+                li { a href=(setup.docs) rel="noreferrer" target="_blank" { "Documentation of " (preset.title) } }
+            }
         }
     };
     section(&format!("About webhooks from {}", preset.title), list)
@@ -85,19 +94,9 @@ pub fn notes(preset: Preset, setup: &Setup) -> Markup {
 
 /// The keys of the settings that a preset needs in addition to its name.
 pub fn missing_settings(context: &RequestContext, preset: &str) -> Vec<String> {
-    missing_keys(preset.into(), context.state.config.public_url.clone())
-}
-
-/// Whether a provider's signature covers the URL to which it sends.
-pub fn signs_url(verifier: &Value) -> bool {
-    let missing = missing_keys(verifier.clone(), None);
-    missing.iter().any(|key| key.ends_with("public_url"))
-}
-
-fn missing_keys(verifier: Value, base_url: Option<String>) -> Vec<String> {
     let settings = VerifierSettings {
-        verifier,
-        base_url,
+        verifier: preset.into(),
+        base_url: context.state.config.public_url.clone(),
         ..VerifierSettings::default()
     };
 

@@ -217,7 +217,7 @@ impl<'a> SetupPage<'a> {
         let effect = html! { div.stays {
             div role="status" { (self.live_view()) }
             noscript { a.button href=(link) { "Check again" } }
-            @if let Some(preset) = self.preset && let Some(setup) = setup { (notes(preset, setup)) }
+            @if let Some(preset) = self.preset { (notes(preset)) }
         } };
 
         let page = TaskPage {

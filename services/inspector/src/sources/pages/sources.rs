@@ -361,6 +361,7 @@ fn handshake(
 
     html! {
         h2 { "Handshakes" }
+        p.quiet { (hooks_verify::HANDSHAKE_NOTE) }
         @if let Some(secret) = captured { div.card {
             dl.facts {
                 dt { "Secret received" } dd { (date_and_age(secret.captured_at)) }

@@ -199,6 +199,7 @@ pub(super) fn sign_example(preset: &str) -> Option<SigningChanges> {
     let message = Message {
         method: "POST",
         url: "https://example.com/",
+        headers: &[],
         body: b"{}",
         id: "id",
         event_type: None,

@@ -39,7 +39,7 @@ pub enum TokenError {
     Destination(#[from] ResolveError),
     #[error("{0}")]
     Send(#[from] SendError),
-    #[error("no response within push.attempt_timeout")]
+    #[error("no response within the timeout")]
     Timeout,
     #[error("the server responded with status {status}{}", in_parentheses(code.as_deref()))]
     Rejected {

@@ -22,13 +22,11 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 /// The windows of the subscriptions that this worker has claimed for. Cheap to clone.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Windows(Arc<WindowTable>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct WindowTable {
-    /// `push.attempt_timeout`.
-    timeout: Mutex<Duration>,
     entries: Mutex<HashMap<SubscriptionId, SharedEntry>>,
     unsaved: Mutex<Vec<(SubscriptionId, SharedEntry)>>,
     /// Wakes the task that saves windows.
@@ -94,16 +92,6 @@ impl UnsavedWindow {
 }
 
 impl Windows {
-    /// Creates an empty table. `timeout` is `push.attempt_timeout`.
-    pub fn new(timeout: Duration) -> Self {
-        Self(Arc::new(WindowTable {
-            timeout: Mutex::new(timeout),
-            entries: Mutex::default(),
-            unsaved: Mutex::default(),
-            changed: Notify::new(),
-        }))
-    }
-
     /// Adopts the window that a claim has read under the lock of the cursor row, and returns how
     /// many requests may be open.
     ///
@@ -147,7 +135,7 @@ impl Windows {
         let mut entries = self.0.entries.lock();
         let handle = entries.entry(subscription.clone()).or_insert_with(|| {
             Arc::new(Mutex::new(Entry {
-                controller: Controller::new(*self.0.timeout.lock()),
+                controller: Controller::default(),
                 stored: None,
                 is_saving: false,
             }))
@@ -157,12 +145,17 @@ impl Windows {
 
     /// Adds a request to a round. `in_flight` counts the open requests of all workers after its
     /// claim. Returns None for a subscription without a window.
-    pub fn start(&self, subscription: &SubscriptionId, in_flight: usize) -> Option<Ticket> {
+    pub fn start(
+        &self,
+        subscription: &SubscriptionId,
+        in_flight: usize,
+        timeout: Duration,
+    ) -> Option<Ticket> {
         let entry = self.0.entries.lock().get(subscription)?.clone();
         let round = {
             let controller = &mut entry.lock().controller;
             let fills_window = in_flight >= controller.window().size;
-            controller.start(fills_window)
+            controller.start(fills_window, timeout)
         };
 
         Some(Ticket {
@@ -172,15 +165,6 @@ impl Windows {
             round,
             sample: None,
         })
-    }
-
-    /// Applies a reloaded `push.attempt_timeout`. If it has changed, the next claims read the
-    /// stored windows again.
-    pub fn set_timeout(&self, timeout: Duration) {
-        let old_timeout = std::mem::replace(&mut *self.0.timeout.lock(), timeout);
-        if old_timeout != timeout {
-            self.0.entries.lock().clear();
-        }
     }
 
     /// Removes the window of an idle subscription from memory.

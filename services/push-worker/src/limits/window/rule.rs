@@ -26,6 +26,17 @@ const GROW_FAILURE_MARGIN: f64 = 0.1;
 /// The window shrinks if the share of failures is more than this above the baseline's.
 const SHRINK_FAILURE_MARGIN: f64 = 0.2;
 
+/// A response time above this share of the timeout is long.
+const LONG_TIMEOUT_SHARE: f64 = 1.0 / 3.0;
+/// Behind a queue, the mean response time should stay below this share of the timeout, because
+/// single requests take longer.
+const QUEUE_TIMEOUT_SHARE: f64 = 2.0 / 3.0;
+/// How many timeouts behind a queue halve the window. Fewer may be due to their events.
+const QUEUE_TIMEOUTS: usize = 3;
+/// How long the quickest success is valid. A receiver may have become slower since, but finding
+/// that out costs a few timeouts.
+const QUICKEST_LIFETIME: Duration = Duration::from_secs(3600);
+
 /// The first pause at a window of 1. Each further one is twice as long.
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
 /// The longest of these pauses.
@@ -42,10 +53,11 @@ pub struct Sample {
     pub response_time: Duration,
     pub retry_after: Option<Duration>,
     pub is_retry: bool,
+    pub has_timed_out: bool,
 }
 
 /// Requests that one worker has started one after the other.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Copy, Default)]
 struct Round {
     /// How many requests the round has when it is complete.
     length: usize,
@@ -58,7 +70,15 @@ struct Round {
     success_seconds: f64,
     rate_limited: usize,
     errors: usize,
+    timeouts: usize,
     has_filled_window: bool,
+}
+
+/// How long the receiver takes when a request does not have to wait for others.
+#[derive(Debug, Clone, Copy)]
+struct QuickestSuccess {
+    seconds: f64,
+    until: Instant,
 }
 
 /// Adapts a window to the results of one worker's rounds.
@@ -66,8 +86,9 @@ struct Round {
 pub struct Controller {
     window: Window,
     max_in_flight: usize,
-    /// `push.attempt_timeout`.
+    /// The subscription's timeout, as of its newest request.
     timeout: Duration,
+    quickest: Option<QuickestSuccess>,
     /// The unfinished rounds, by number.
     rounds: HashMap<u64, Round>,
     newest_round: u64,
@@ -76,18 +97,21 @@ pub struct Controller {
     judged_round: u64,
 }
 
-impl Controller {
-    pub fn new(timeout: Duration) -> Self {
+impl Default for Controller {
+    fn default() -> Self {
         Self {
             window: Window::default(),
             max_in_flight: START_SIZE,
-            timeout,
+            timeout: Duration::MAX,
+            quickest: None,
             rounds: HashMap::new(),
             newest_round: 0,
             judged_round: 0,
         }
     }
+}
 
+impl Controller {
     pub fn window(&self) -> Window {
         self.window
     }
@@ -124,7 +148,9 @@ impl Controller {
     }
 
     /// Adds a request to a round, and returns the round's number.
-    pub fn start(&mut self, fills_window: bool) -> u64 {
+    pub fn start(&mut self, fills_window: bool, timeout: Duration) -> u64 {
+        self.timeout = timeout;
+
         let has_room = self
             .rounds
             .get(&self.newest_round)
@@ -161,6 +187,10 @@ impl Controller {
 
     /// Ends a request of a round. Without a sample, the round needs one result less.
     pub fn finish(&mut self, number: u64, sample: Option<Sample>, now: Instant) {
+        if let Some(sample) = sample {
+            self.update_quickest(sample, now);
+        }
+
         // The request of a discarded round may have gone to a former URL, or have begun before an
         // operator ended a pause.
         let Some(round) = self.rounds.get_mut(&number) else {
@@ -168,7 +198,11 @@ impl Controller {
         };
 
         if let Some(sample) = sample {
-            let overload = round.add(sample, self.window.size);
+            let mut overload = round.add(sample, self.window.size);
+            let round = *round;
+            if sample.has_timed_out && self.times_out_in_queue(&round) {
+                overload = Some(WindowReason::NoResponse);
+            }
             self.honour_retry_after(sample, now);
 
             if let Some(reason) = overload {
@@ -186,6 +220,56 @@ impl Controller {
         if number == self.judged_round && round.results > 0 && !self.window.is_paused(now) {
             self.judge(&round, now);
         }
+    }
+
+    /// The response time from which the receiver is no longer far from the timeout.
+    fn long_seconds(&self) -> f64 {
+        self.timeout.as_secs_f64() * LONG_TIMEOUT_SHARE
+    }
+
+    fn update_quickest(&mut self, sample: Sample, now: Instant) {
+        let seconds = sample.response_time.as_secs_f64();
+
+        // Handlers respond at once to events that they ignore, which says nothing about the others.
+        let can_build_queue = seconds * START_SIZE as f64 > self.long_seconds();
+        if !matches!(sample.status, Some(200..300)) || !can_build_queue {
+            return;
+        }
+
+        let replaces = |known: QuickestSuccess| seconds < known.seconds || now > known.until;
+        if self.quickest.is_none_or(replaces) {
+            let until = now + QUICKEST_LIFETIME;
+            self.quickest = Some(QuickestSuccess { seconds, until });
+        }
+    }
+
+    /// Whether a round's successes took long because they waited for one another. A receiver that
+    /// is merely slow takes about as long for each request.
+    fn shows_queue(&self, round: &Round) -> bool {
+        let Some(quickest) = self.quickest else {
+            return false;
+        };
+        if round.successes == 0 || self.window.size == 1 {
+            return false;
+        }
+
+        let seconds = round.mean_seconds();
+        seconds > self.long_seconds() && seconds > SHRINK_TIME_FACTOR * quickest.seconds
+    }
+
+    /// Whether the timeouts of a round show that a small window is still too large.
+    fn times_out_in_queue(&self, round: &Round) -> bool {
+        let size = self.window.size;
+        if size > START_SIZE {
+            return false;
+        }
+
+        // A server still runs the requests that have timed out, so such a queue never ends by
+        // itself. But retries alone must not lead to a window of 1, where one of them blocks all.
+        if round.timeouts == round.length {
+            return round.errors > 0 || size / 2 > 1;
+        }
+        round.timeouts >= QUEUE_TIMEOUTS && self.shows_queue(round)
     }
 
     fn remove_if_complete(&mut self, number: u64) -> Option<Round> {
@@ -253,7 +337,7 @@ impl Controller {
         }
 
         if size < START_SIZE {
-            self.recover_by_one();
+            self.recover_by_one(round);
             return;
         }
 
@@ -267,8 +351,18 @@ impl Controller {
         }
     }
 
-    fn recover_by_one(&mut self) {
-        let new_size = self.window.size + 1;
+    /// Grows a small window, unless one more request would bring a queue close to the timeout.
+    fn recover_by_one(&mut self, round: &Round) {
+        let size = self.window.size;
+        let new_size = size + 1;
+
+        let expected_seconds = round.mean_seconds() * new_size as f64 / size as f64;
+        let max_seconds = self.timeout.as_secs_f64() * QUEUE_TIMEOUT_SHARE;
+        if self.shows_queue(round) && expected_seconds > max_seconds {
+            self.resize(size, Some(WindowReason::Slow));
+            return;
+        }
+
         if new_size < START_SIZE.min(self.max_in_flight) {
             self.resize(new_size, Some(WindowReason::Recovering));
         } else {
@@ -327,7 +421,7 @@ impl Controller {
         }
 
         let is_as_fast = seconds <= GROW_TIME_FACTOR * baseline.seconds + NOISE_SECONDS;
-        let is_far_from_timeout = seconds <= self.timeout.as_secs_f64() / 3.0;
+        let is_far_from_timeout = seconds <= self.long_seconds();
         let is_as_reliable = failures <= baseline.failures + GROW_FAILURE_MARGIN;
         if round.has_filled_window && is_as_fast && is_far_from_timeout && is_as_reliable {
             self.resize(size * 3 / 2, None);
@@ -351,6 +445,9 @@ impl Round {
     /// Counts a result at a window of `size`. Returns a reason if the window must be halved now.
     fn add(&mut self, sample: Sample, size: usize) -> Option<WindowReason> {
         self.results += 1;
+        if sample.has_timed_out {
+            self.timeouts += 1;
+        }
 
         let reason = match sample.status {
             Some(200..300) => {
@@ -378,10 +475,15 @@ impl Round {
         is_over_half.then_some(reason)
     }
 
+    /// The mean response time of the successes. The round must have one.
+    fn mean_seconds(&self) -> f64 {
+        self.success_seconds / self.successes as f64
+    }
+
     /// Returns the round's mean response time and share of failures. The round must have a success.
     fn measure(&self, now: Instant) -> Baseline {
         Baseline {
-            seconds: self.success_seconds / self.successes as f64,
+            seconds: self.mean_seconds(),
             failures: 1.0 - self.successes as f64 / self.results as f64,
             until: now + BASELINE_LIFETIME,
         }

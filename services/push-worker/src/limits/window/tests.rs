@@ -11,7 +11,8 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 const MAX_IN_FLIGHT: usize = 256;
-const TIMEOUT_SECONDS: f64 = 30.0;
+const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT_SECONDS: f64 = TIMEOUT.as_secs_f64();
 /// The time that the relay adds to each request.
 const OVERHEAD_SECONDS: f64 = 0.008;
 const SIMULATED_SECONDS: f64 = 120.0;
@@ -46,13 +47,24 @@ type Receiver = Box<dyn FnMut(f64, u64) -> Reply>;
 
 /// A server whose requests take about `mean(now)` seconds and wait for one of its threads.
 fn server(threads: usize, mean: impl Fn(f64) -> f64 + 'static) -> Receiver {
+    server_with_spread(threads, 0.5, mean)
+}
+
+/// A server whose requests take up to the share `spread` more or less than the mean. Like real
+/// ones, it also runs the requests that have timed out in its queue.
+fn server_with_spread(
+    threads: usize,
+    spread: f64,
+    mean: impl Fn(f64) -> f64 + 'static,
+) -> Receiver {
     // When each thread is free, in microseconds. The earliest comes first.
     let mut free_at = BinaryHeap::from(vec![Reverse(0); threads]);
     let mut random = StdRng::seed_from_u64(1);
 
     Box::new(move |now, _| {
         let Reverse(free) = free_at.pop().expect("a thread");
-        let ends_at = seconds(free).max(now) + mean(now) * random.random_range(0.5..1.5);
+        let work = mean(now) * random.random_range(1.0 - spread..1.0 + spread);
+        let ends_at = seconds(free).max(now) + work;
         free_at.push(Reverse(micros(ends_at)));
 
         let seconds = ends_at - now;
@@ -77,6 +89,17 @@ fn failing(failure: Reply, mut condition: impl FnMut(f64, u64) -> bool + 'static
     Box::new(move |now, event| {
         if condition(now, event) {
             failure
+        } else {
+            receiver(now, event)
+        }
+    })
+}
+
+/// A receiver that is down for the first minute, which leaves a window of 1.
+fn after_outage(mut receiver: Receiver) -> Receiver {
+    Box::new(move |now, event| {
+        if now < 60.0 {
+            REFUSED
         } else {
             receiver(now, event)
         }
@@ -169,8 +192,19 @@ impl Simulation {
         }
     }
 
-    fn run(mut self) -> Statistics {
-        while self.now < micros(SIMULATED_SECONDS) {
+    fn run(self) -> Statistics {
+        self.run_until(|simulation| simulation.now >= micros(SIMULATED_SECONDS))
+    }
+
+    fn deliver(self, events: usize) -> Statistics {
+        self.run_until(|simulation| {
+            // A receiver whose queue never ends would keep the test running.
+            simulation.successes.len() == events || simulation.failures > 10 * events
+        })
+    }
+
+    fn run_until(mut self, is_over: impl Fn(&Self) -> bool) -> Statistics {
+        while !is_over(&self) {
             let window = self.workers[0].window();
             let pause_end = window.backoff_until.unwrap_or(self.epoch);
             let resumes_at = (pause_end - self.epoch).as_micros() as u64;
@@ -212,7 +246,7 @@ impl Simulation {
 
         let worker = self.random.random_range(0..self.workers.len());
         let fills_window = self.open_requests.len() + 1 >= window_size;
-        let round = self.workers[worker].start(fills_window);
+        let round = self.workers[worker].start(fills_window, TIMEOUT);
 
         self.open_requests.push(Reverse(OpenRequest {
             ends_at: self.now + micros(reply.seconds + OVERHEAD_SECONDS),
@@ -237,6 +271,7 @@ impl Simulation {
             response_time: Duration::from_micros(request.response_time),
             retry_after: None,
             is_retry,
+            has_timed_out: request.response_time == micros(TIMEOUT_SECONDS),
         };
         let now = self.epoch + Duration::from_micros(self.now);
         self.workers[request.worker].finish(request.round, Some(sample), now);
@@ -269,7 +304,7 @@ impl Simulation {
         let p99 = &successes[successes.len() * 99 / 100];
 
         Statistics {
-            per_second: successes.len() as f64 / SIMULATED_SECONDS,
+            per_second: successes.len() as f64 / seconds(self.now),
             p99_seconds: seconds(p99.response_time),
             failures: self.failures,
             first_success_seconds,
@@ -390,6 +425,76 @@ fn short_absence_and_a_run_of_bad_events_cost_seconds() {
     assert!(bad_events.first_success_seconds < 2.0, "{bad_events:?}");
 }
 
+/// The most timeouts for 200 events, with one worker and with four. Each worker sees only a part of
+/// the requests, so four notice a queue later.
+#[test]
+fn server_with_one_thread_gets_few_requests_twice() {
+    for (work_seconds, spread, max_timeouts) in [
+        (4.0, 0.01, [20, 80]),
+        (4.0, 0.5, [20, 80]),
+        (8.0, 0.01, [35, 220]),
+        (8.0, 0.5, [80, 220]),
+    ] {
+        for (workers, max_timeouts) in [1, 4].into_iter().zip(max_timeouts) {
+            let receiver = server_with_spread(1, spread, move |_| work_seconds);
+            let run = Simulation::new(workers, receiver).deliver(200);
+
+            assert!(
+                run.failures <= max_timeouts,
+                "{work_seconds} s, {workers}: {run:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn slow_parallel_receiver_regains_its_window_after_an_outage() {
+    let slow = |spread| server_with_spread(300, spread, |_| 15.0);
+    let ignoring_some = || -> Receiver {
+        let mut quick = unlimited();
+        let mut slow = slow(0.01);
+        Box::new(move |now, event| {
+            if event % 20 == 0 {
+                quick(now, event)
+            } else {
+                slow(now, event)
+            }
+        })
+    };
+
+    for workers in [1, 4] {
+        for receiver in [slow(0.01), slow(0.5), ignoring_some()] {
+            let run = Simulation::new(workers, after_outage(receiver)).deliver(200);
+
+            // Without the outage, ten at a time would give 0.67.
+            assert!(run.per_second > 0.35, "{workers}: {run:?}");
+        }
+    }
+}
+
+#[test]
+fn retries_that_all_time_out_shrink_the_window_but_not_to_one() {
+    let mut controller = at_size(START_SIZE);
+    let retry = Sample {
+        is_retry: true,
+        has_timed_out: true,
+        ..Sample::default()
+    };
+
+    for _ in 0..100 {
+        let round = controller.start(true, TIMEOUT);
+        controller.finish(round, Some(retry), Instant::now());
+    }
+
+    assert_eq!(
+        controller.window(),
+        Window {
+            reason: Some(WindowReason::NoResponse),
+            ..window_of(2)
+        }
+    );
+}
+
 fn window_of(size: usize) -> Window {
     Window {
         size,
@@ -398,7 +503,7 @@ fn window_of(size: usize) -> Window {
 }
 
 fn at_size(size: usize) -> Controller {
-    let mut controller = Controller::new(Duration::from_secs_f64(TIMEOUT_SECONDS));
+    let mut controller = Controller::default();
     controller.adopt(window_of(size), MAX_IN_FLIGHT);
     controller
 }
@@ -418,7 +523,7 @@ fn response(
     retry_after: Option<u64>,
     now: Instant,
 ) -> Option<u64> {
-    let round = controller.start(true);
+    let round = controller.start(true, TIMEOUT);
     controller.finish(round, Some(sample(status, retry_after)), now);
 
     let pause_end = controller.window().backoff_until?;
@@ -470,7 +575,7 @@ fn pause_keeps_its_reason_and_a_discarded_round_starts_none() {
     let mut controller = at_size(START_SIZE);
     let now = Instant::now();
 
-    let discarded_round = controller.start(true);
+    let discarded_round = controller.start(true, TIMEOUT);
     controller.discard_rounds();
     controller.finish(discarded_round, Some(sample(Some(429), Some(100))), now);
     assert_eq!(controller.window(), Window::default());
@@ -487,7 +592,7 @@ fn pause_keeps_its_reason_and_a_discarded_round_starts_none() {
 fn round_needs_fewer_results_if_requests_leave_it_and_its_baseline_expires() {
     let mut controller = at_size(START_SIZE);
     let now = Instant::now();
-    let round = controller.start(true);
+    let round = controller.start(true, TIMEOUT);
     controller.finish(round, None, now);
 
     // The second round confirms the baseline.
@@ -504,11 +609,11 @@ fn round_needs_fewer_results_if_requests_leave_it_and_its_baseline_expires() {
 
 #[test]
 fn worker_obeys_its_unsaved_window_until_another_one_wins() {
-    let windows = Windows::new(Duration::from_secs(30));
+    let windows = Windows::default();
     let limit = |size, version| windows.limit(&"a".into(), window_of(size), version, MAX_IN_FLIGHT);
     assert_eq!(limit(8, 3), 8);
 
-    let ticket = windows.start(&"a".into(), 1).expect("a window");
+    let ticket = windows.start(&"a".into(), 1, TIMEOUT).expect("a window");
     ticket.finish(sample(Some(429), None));
     assert_eq!(limit(8, 3), 4);
 

@@ -9,6 +9,7 @@ use crate::keys::mac::{Hash, MacKey};
 use crate::keys::spec::KeySpec;
 use crate::message::{Message, SigningChanges, signing_key};
 use crate::request::RequestView;
+use crate::request::edit::{self, Edit};
 use crate::request::json::Json;
 use crate::schemes::check::{Check, CompileContext, Coverage};
 use crate::verdict::Rejection;
@@ -78,6 +79,21 @@ impl Adyen {
         any_mac_matches(&self.keys, offered.as_slice(), signed_text(item).as_bytes()).into()
     }
 
+    /// Replaces the signature of each item and keeps all other bytes. `None` if an item has none.
+    fn replace_signatures(&self, message: &Message<'_>) -> Option<Vec<u8>> {
+        let key = signing_key(&self.keys).ok()?;
+        let mut items = Vec::new();
+        for_each_item(&message.view(), |item| items.push(item));
+
+        let mut edits: Vec<Edit<'_>> = Vec::new();
+        for item in items {
+            let old = field(item, SIGNATURE)?.as_written();
+            let digest = Encoding::Base64.encode(&key.digest(signed_text(item).as_bytes()));
+            edits.push((old.as_bytes(), Value::from(digest).to_string()));
+        }
+        edit::apply(message.body, &edits)
+    }
+
     /// Adds the signature to one entry of `notificationItems`.
     fn sign_item(&self, entry: &mut Value) -> Result<(), SignError> {
         let item = entry
@@ -143,6 +159,11 @@ impl Check for Adyen {
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut SigningChanges) -> Result<(), SignError> {
+        if let Some(body) = self.replace_signatures(message) {
+            changes.body = Some(body);
+            return Ok(());
+        }
+
         let mut body: Value = serde_json::from_slice(message.body)
             .map_err(|_| UnsupportedBody("the body is not JSON"))?;
         let entries = body

@@ -199,15 +199,24 @@ impl Check for Braintree {
         Ok(None)
     }
 
-    /// Replaces the body with a signed form that has the old body as its payload.
+    /// Signs the payload of a notification. Any other body becomes the payload of a new form.
     fn sign(&self, message: &Message<'_>, changes: &mut SigningChanges) -> Result<(), SignError> {
-        let payload = Encoding::Base64.encode(message.body) + "\n";
-        let digest = Encoding::Hex.encode(&signing_key(&self.keys)?.digest(payload.as_bytes()));
+        let key = signing_key(&self.keys)?;
+        let signature_of = |payload: &[u8]| {
+            let digest = Encoding::Hex.encode(&key.digest(payload));
+            format!("{}|{digest}", self.public_key)
+        };
 
+        let view = message.view();
+        if let Ok(payload) = required_field(&view, PAYLOAD) {
+            return changes.set_form_field(SIGNATURE, &signature_of(&payload), message);
+        }
+
+        let payload = Encoding::Base64.encode(message.body) + "\n";
         changes.set_form(&[
             (
                 SIGNATURE.into(),
-                format!("{}|{digest}", self.public_key).into_bytes(),
+                signature_of(payload.as_bytes()).into_bytes(),
             ),
             (PAYLOAD.into(), payload.into_bytes()),
         ]);

@@ -19,10 +19,10 @@ use std::collections::BTreeMap;
 use subtle::Choice;
 use time::{Duration, OffsetDateTime};
 
-const SIGNATURE: &str = "x-contentful-signature";
+pub(crate) const SIGNATURE: &str = "x-contentful-signature";
 /// Lists the headers that the signature of this request covers.
 pub(crate) const SIGNED_HEADERS: &str = "x-contentful-signed-headers";
-const TIMESTAMP: &str = "x-contentful-timestamp";
+pub(crate) const TIMESTAMP: &str = "x-contentful-timestamp";
 
 /// All of Contentful's secrets have this length.
 const SECRET_LENGTH: usize = 64;
@@ -181,12 +181,18 @@ impl Check for Contentful {
 
     fn sign(&self, message: &Message<'_>, changes: &mut SigningChanges) -> Result<(), SignError> {
         let time = TimeUnit::Millis.write(message.now);
-        let lines = signed_lines(BTreeMap::new(), time.as_bytes());
+        // The headers that an earlier signature covered stay signed.
+        let lines = self
+            .header_lines(&message.view(), time.as_bytes())
+            .unwrap_or_else(|_| {
+                changes.set_header(SIGNED_HEADERS, format!("{SIGNED_HEADERS},{TIMESTAMP}"));
+                signed_lines(BTreeMap::new(), time.as_bytes())
+            });
+
         let path = escape_path(address::path_and_query(message.url));
         let text = canonical_request(message.method, &path, &lines, message.body);
 
         changes.set_header(TIMESTAMP, time);
-        changes.set_header(SIGNED_HEADERS, format!("{SIGNED_HEADERS},{TIMESTAMP}"));
         changes.set_header(
             SIGNATURE,
             Encoding::Hex.encode(&signing_key(&self.keys)?.digest(&text)),

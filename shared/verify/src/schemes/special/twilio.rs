@@ -204,11 +204,16 @@ impl Check for Twilio {
                 "content-type".into(),
                 "application/x-www-form-urlencoded".into(),
             ));
-        } else {
+        } else if !message.view().is_query_only() {
             let digest = Encoding::Hex.encode(&Hash::Sha256.digest(message.body));
-            let separator = if message.url.contains('?') { '&' } else { '?' };
-            text.extend(format!("{separator}{BODY_DIGEST}={digest}").into_bytes());
-            changes.query.push((BODY_DIGEST.into(), digest));
+            let parameter = format!("{BODY_DIGEST}={digest}");
+
+            // With `preserve_path`, the URL already has the digest from Twilio.
+            if !message.url.contains(&parameter) {
+                let separator = if message.url.contains('?') { '&' } else { '?' };
+                text.extend(format!("{separator}{parameter}").into_bytes());
+                changes.query.push((BODY_DIGEST.into(), digest));
+            }
         }
 
         let key = MacKey::new(Hash::Sha1, signing_key(&self.tokens)?);

@@ -25,6 +25,7 @@ fn signed_request(verifier: &Value, secret: &str, body: &[u8], url: &str) -> Own
     let message = Message {
         method: "POST",
         url,
+        headers: &[],
         body,
         id: "msg_1",
         event_type: None,

@@ -3,12 +3,15 @@
 use super::Tool;
 use crate::commands::mcp::Context;
 use crate::commands::mcp::arguments::{Limit, Source};
-use crate::commands::mcp::summary::short;
+use crate::commands::mcp::summary::{short, shortened};
 use anyhow::Result;
 use hooks_inspector_api::problems::{Problem, ProblemQuery};
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::{Value, json};
+
+/// Enough for advice that names several causes, with their commands.
+const MAX_ADVICE_BYTES: usize = 1024;
 
 /// Lists what is wrong now with sources, push subscriptions and the relay, the most urgent first.
 /// A problem with the severity `notice` needs no attention.
@@ -51,7 +54,7 @@ fn describe(problem: &Problem) -> Value {
         // These can quote ordering keys and the errors of receivers.
         "untrusted": {
             "message": short(&problem.message),
-            "advice": short(&problem.next_step.advice),
+            "advice": shortened(&problem.next_step.advice, MAX_ADVICE_BYTES),
         },
     })
 }

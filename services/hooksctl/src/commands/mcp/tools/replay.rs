@@ -5,6 +5,7 @@ use crate::client::Inspector;
 use crate::commands::mcp::Context;
 use crate::commands::mcp::arguments::EventArgument;
 use crate::commands::mcp::summary::short;
+use crate::forwarding::suggestion::expiry_warning;
 use crate::forwarding::{AttemptResult, masked_headers};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
@@ -126,6 +127,7 @@ async fn send(context: &Context, event: &EventArgument) -> Result<Value> {
         .await
         .unwrap_or_else(|error| Err(AttemptResult::Unsendable(error.to_string())))
         .map_err(not_delivered)?;
+    let expired = forwarder.expired_signature(&request);
     let started = Instant::now();
     let response = forwarder.send(&request, &message).await;
     let response = response.map_err(|error| not_delivered(AttemptResult::NoResponse(error)))?;
@@ -139,12 +141,16 @@ async fn send(context: &Context, event: &EventArgument) -> Result<Value> {
         untrusted["masked_headers"] = masked_names.into();
     }
 
-    Ok(json!({
+    let mut result = json!({
         "event": event.to_string(),
         "status": response.head.status,
         "duration_ms": started.elapsed().as_millis() as u64,
         "untrusted": untrusted,
-    }))
+    });
+    if let Some(expired) = &expired {
+        result["signature_warning"] = expiry_warning(expired).into();
+    }
+    Ok(result)
 }
 
 fn not_delivered(outcome: AttemptResult) -> anyhow::Error {

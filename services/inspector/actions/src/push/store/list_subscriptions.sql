@@ -21,6 +21,7 @@ select subscription.id, subscription.source,
     -- Keep this in step with `status_page.sql`.
     to_jsonb(subscription) - '{secret, previous_secret, encrypted_settings, filter}'::text[]
         || jsonb_build_object('latest_only', hooks_relay.duration_text(subscription.latest_only))
+        || jsonb_build_object('timeout', hooks_relay.duration_text(subscription.timeout))
         || jsonb_build_object('where', subscription.filter) as settings,
     subscription.encrypted_names, subscription.created_at, subscription.created_by,
     subscription.declared, subscription.updated_at,

@@ -15,6 +15,7 @@ select subscription.id, subscription.source, page.total,
     -- Keep this in step with `list_subscriptions.sql`.
     to_jsonb(subscription) - '{secret, previous_secret, encrypted_settings, filter}'::text[]
         || jsonb_build_object('latest_only', hooks_relay.duration_text(subscription.latest_only))
+        || jsonb_build_object('timeout', hooks_relay.duration_text(subscription.timeout))
         || jsonb_build_object('where', subscription.filter) as settings
 from page
 join hooks_relay.push_subscriptions subscription on subscription.id = page.id

@@ -8,7 +8,7 @@ set (
     max_in_flight, rate, ordered, on_failure, preserve_method,
     forward_credentials, keep_proxy_headers, record_response, retry,
     preserve_path, success_statuses, ordering_key, latest_only,
-    encrypted_settings, encrypted_names, format,
+    encrypted_settings, encrypted_names, format, timeout,
     previous_secret, previous_secret_until, updated_at
 ) = (
     select edit.name, edit.url, nullif($settings::jsonb -> 'where', 'null'), edit.signing,
@@ -16,7 +16,7 @@ set (
         edit.max_in_flight, edit.rate, edit.ordered, edit.on_failure, edit.preserve_method,
         edit.forward_credentials, edit.keep_proxy_headers, edit.record_response, edit.retry,
         edit.preserve_path, edit.success_statuses, edit.ordering_key, edit.latest_only,
-        $encrypted_settings::bytea, $encrypted_names::text[], edit.format,
+        $encrypted_settings::bytea, $encrypted_names::text[], edit.format, edit.timeout,
         -- A new signing scheme ends the overlap of a rotated secret. The old secret may not fit the
         -- scheme, and the receiver must be reconfigured anyway.
         case when edit.signing = subscription.signing then subscription.previous_secret end,

@@ -5,10 +5,11 @@ use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};
 use crate::push::ordering::preset_key;
 use crate::push::pages::{destination, retry_schedule};
+use hooks_core::timing::duration::{self, ExactDuration};
 use hooks_inspector_api::push::Subscription;
+use hooks_push_api::SigningScheme;
 use hooks_push_api::encrypted::EncryptedSetting;
 use hooks_push_api::settings::SubscriptionSettings;
-use hooks_push_api::{LatestOnly, SigningScheme};
 use hooks_verify::OrderingSetup;
 use serde_json::{Map, Value};
 
@@ -170,15 +171,15 @@ impl<'a> Entered<'a> {
     }
 }
 
-/// The setting for the text of the field `latest_only`. Text that is not a duration counts as 0, as
+/// The setting for the text of a field with a duration. Any other text counts as 0, as
 /// in [`read_whole_number`].
-fn read_latest_only(text: &str) -> Value {
+fn read_duration(text: &str) -> Value {
     if text.trim().is_empty() {
         return Value::Null;
     }
 
-    match text.parse::<LatestOnly>() {
-        Ok(period) => period.to_string().into(),
+    match duration::parse(text) {
+        Ok(length) => ExactDuration::from(length).to_string().into(),
         Err(_) => "0s".into(),
     }
 }
@@ -187,7 +188,7 @@ fn read_latest_only(text: &str) -> Value {
 /// optional setting.
 fn read_setting(name: &str, stored: &Value, text: &str) -> Value {
     match (name, stored) {
-        ("latest_only", _) => read_latest_only(text),
+        ("latest_only" | "timeout", _) => read_duration(text),
         ("max_in_flight", _) => read_whole_number(text),
         ("rate", _) if !text.is_empty() => text.parse().map_or(0.into(), Value::Number),
         (_, Value::Bool(_)) => Value::from(text == "true"),

@@ -4,10 +4,12 @@ use super::entered::{Entered, RETRY};
 use crate::http::RequestContext;
 use crate::push::credential;
 use crate::push::pages::{alerts, destination, retry_schedule};
+use crate::push::timeout;
 use crate::ui::fields::{Field, MAX_NAME_LENGTH};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::words::grouped;
 use hooks_core::config::SYSTEM_SOURCE;
+use hooks_push_api::Timeout;
 use hooks_push_api::settings::SubscriptionSettings;
 use maud::{Markup, html};
 
@@ -28,7 +30,7 @@ const SIGNING: [(&str, &str); 2] = [
 /// The title of each fold, and the settings in it.
 const SPEED: (&str, &[&str]) = (
     "Speed and order",
-    &["max_in_flight", "rate", "ordered", "latest_only"],
+    &["max_in_flight", "rate", "timeout", "ordered", "latest_only"],
 );
 const FAILURES: (&str, &[&str]) = (
     "Retries and failures",
@@ -71,6 +73,7 @@ impl<'a> Options<'a> {
             resign: _,
             max_in_flight: _,
             rate: _,
+            timeout: _,
             ordered: _,
             ordering_key: _,
             latest_only: _,
@@ -202,6 +205,17 @@ impl<'a> Options<'a> {
         let rate = settings.rate.map(|rate| rate.to_string());
         let period = settings.latest_only.map(String::from);
 
+        let state = &self.context.state;
+        let own_timeout = settings.timeout.map(String::from);
+        let mut default_timeout = Timeout(state.config.time_limits.attempt_timeout);
+        let keeps_no_timeout = entered
+            .subscription
+            .is_some_and(|stored| stored.settings.timeout.is_none());
+        if !keeps_no_timeout && let Some(short) = timeout::default(state, entered.source, settings)
+        {
+            default_timeout = short;
+        }
+
         html! {
             (Field::new("max_in_flight", "Concurrent requests")
                 .hint("The most that your service gets at the same time, 1 to 1,000. The relay \
@@ -215,6 +229,13 @@ impl<'a> Options<'a> {
                 .value(&entered.typed_or("rate", rate.unwrap_or_default()))
                 .placeholder("No limit")
                 .input_mode("decimal")
+                .short()
+                .input(self.errors))
+            (Field::new("timeout", "Timeout")
+                .hint("How long to wait for a response. A handler that takes longer gets the event \
+                       again.")
+                .value(&entered.typed_or("timeout", own_timeout.unwrap_or_default()))
+                .placeholder(&default_timeout.to_string())
                 .short()
                 .input(self.errors))
             (self.switch(

@@ -1,0 +1,49 @@
+//! The default of a subscription's `timeout`, and what to say about it.
+
+use crate::state::State;
+use hooks_inspector_api::push::Subscription;
+use hooks_push_api::settings::SubscriptionSettings;
+use hooks_push_api::timeout::{self, ShortLivedSignature, Timeout};
+
+fn signature(
+    state: &State,
+    source: &str,
+    settings: &SubscriptionSettings,
+) -> Option<ShortLivedSignature> {
+    ShortLivedSignature::find(state.source(source), &settings.signing, settings.resign)
+}
+
+/// The timeout that a subscription gets if it is created without one, or if its own is removed.
+/// Applying a file without `timeout` a second time thus changes nothing.
+pub fn default(state: &State, source: &str, settings: &SubscriptionSettings) -> Option<Timeout> {
+    signature(state, source, settings)?.needed_timeout(&state.config.time_limits)
+}
+
+/// The timeout that applies.
+pub fn current(state: &State, settings: &SubscriptionSettings) -> Timeout {
+    Timeout(state.config.time_limits.timeout(settings.timeout))
+}
+
+/// Explains the timeout of a subscription whose signature is short-lived.
+pub fn note(state: &State, subscription: &Subscription) -> Option<String> {
+    let settings = &subscription.settings;
+    let signature = signature(state, &subscription.source, settings)?;
+
+    Some(format!(
+        "requests time out after {}. {}",
+        current(state, settings),
+        signature.explanation()
+    ))
+}
+
+/// Warns of a timeout that a restart cuts short.
+pub fn warning(state: &State, settings: &SubscriptionSettings) -> Option<String> {
+    state.config.time_limits.drain_warning(settings.timeout?)
+}
+
+/// What to do about a request that has timed out.
+pub fn advice(state: &State, subscription: &Subscription) -> String {
+    let settings = &subscription.settings;
+    let signature = signature(state, &subscription.source, settings);
+    timeout::advice(current(state, settings).0, signature)
+}

@@ -1,0 +1,42 @@
+//! Advice for a receiver that rejects requests. Problems, deliveries and tests share it.
+
+use crate::SigningScheme;
+use hooks_core::event::delivery::SubscriptionId;
+use hooks_verify::SignatureObstacle;
+use serde_json::Value;
+
+/// The first step, because a status alone does not tell the causes apart.
+pub const READ_FIRST: &str = "Read the receiver's response or its log, which usually says why.";
+
+/// The causes that do not depend on the provider.
+pub const COMMON_CAUSES: &str = "An application can reject a request because of its host name, a \
+    CSRF check, a wrong secret or a missing password. hooks removes `Authorization` by default, but \
+    sends a password that you set with `--basic-auth`.";
+
+/// Says why a handler with the right secret can reject the provider's signature, and what to do.
+/// The last sentence has no full stop.
+///
+/// A subscription that `is_declared` gets no `push update`, because `push apply` would undo it.
+pub fn signature_advice(
+    verifier: &Value,
+    signing: &SigningScheme,
+    id: &SubscriptionId,
+    is_declared: bool,
+) -> Option<String> {
+    if !signing.keeps_provider_signature() {
+        return None;
+    }
+
+    let obstacle = SignatureObstacle::of(verifier)?;
+    Some(obstacle.advice(|preset| {
+        let change = if is_declared {
+            format!("set `signing: {preset}` in hooks.yaml and apply it")
+        } else {
+            format!("run `hooksctl push update {id} --signing {preset}`")
+        };
+        format!(
+            "paste the provider's secret into `hooksctl push set-secret {id} --now --secret-file -` \
+             and then {change}"
+        )
+    }))
+}

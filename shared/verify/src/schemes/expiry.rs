@@ -1,0 +1,168 @@
+//! Recognizes a signature that its provider's libraries consider expired. This needs neither the
+//! source nor its secret, and verifies nothing, so it is only good for warnings.
+
+use super::check::TimeFrom;
+use super::signature_header::{Format, OfferedSignatures};
+use super::special::contentful;
+use super::timestamp::TimeUnit;
+use super::{jws, signature, time_rule};
+use crate::config::fields::ValidationReport;
+use crate::config::plan::{self, Table};
+use crate::config::scheme_type::SchemeType;
+use crate::config::settings::VerifierSettings;
+use crate::presets::presets;
+use crate::request::selector::{self, Selector};
+use crate::request::{Request, RequestView};
+use serde_json::Value;
+use std::sync::LazyLock;
+use time::{Duration, OffsetDateTime};
+
+/// A rule for each table of the presets whose signatures expire.
+static RULES: LazyLock<Vec<ExpiryRule>> = LazyLock::new(|| {
+    let mut rules = Vec::new();
+    for preset in presets().filter(|preset| preset.alias_of.is_none()) {
+        for table in plan::tables(preset.verifier) {
+            rules.extend(ExpiryRule::read(preset.name, &table));
+        }
+    }
+    rules
+});
+
+/// A signature that is too old for its provider's libraries.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExpiredSignature {
+    /// The presets that have signatures of this format.
+    pub presets: Vec<&'static str>,
+    /// For how long the signature was valid.
+    pub lifetime: std::time::Duration,
+}
+
+impl ExpiredSignature {
+    /// Finds an expired signature in a request. If several presets have its format, it must be too
+    /// old for all of them.
+    pub fn find(request: &Request<'_>, now: OffsetDateTime) -> Option<Self> {
+        let view = RequestView::new(*request);
+        let now = now - OffsetDateTime::UNIX_EPOCH;
+
+        let mut presets = Vec::new();
+        let mut lifetime = Duration::ZERO;
+        for rule in RULES.iter() {
+            let Some(signed_at) = rule.signed_at(&view) else {
+                continue;
+            };
+            if now.saturating_sub(signed_at) <= rule.lifetime {
+                return None;
+            }
+
+            presets.push(rule.preset);
+            lifetime = lifetime.max(rule.lifetime);
+        }
+
+        if presets.is_empty() {
+            return None;
+        }
+        presets.dedup();
+        Some(Self {
+            presets,
+            lifetime: lifetime.unsigned_abs(),
+        })
+    }
+}
+
+/// For how long the provider's libraries accept a signature of this `verifier`. `None` if it does
+/// not expire. Of several alternatives, the shortest lifetime counts.
+pub fn signature_lifetime(verifier: &Value) -> Option<std::time::Duration> {
+    let shortest = plan::tables(verifier).iter().filter_map(lifetime).min()?;
+    Some(shortest.unsigned_abs())
+}
+
+fn lifetime(table: &Table) -> Option<Duration> {
+    let report = ValidationReport::default();
+    let time = time_rule::read(&table.fields(&report), &VerifierSettings::default());
+    let token_seconds = table.map.get("token_lifetime").and_then(Value::as_i64);
+
+    let limits = [
+        time.sdk_max_age,
+        time.stale_after,
+        token_seconds.map(Duration::seconds),
+    ];
+    limits.into_iter().flatten().min()
+}
+
+/// Where a preset has its signature and its time, and for how long they are valid.
+struct ExpiryRule {
+    preset: &'static str,
+    signature: Vec<Selector>,
+    /// Text before a token, such as `Bearer `.
+    prefix: String,
+    /// `None` for a token, whose time is a claim.
+    format: Option<Format>,
+    time: TimeFrom,
+    unit: TimeUnit,
+    lifetime: Duration,
+}
+
+impl ExpiryRule {
+    /// Returns `None` if the table's signatures do not expire.
+    fn read(preset: &'static str, table: &Table) -> Option<Self> {
+        let report = ValidationReport::default();
+        let fields = table.fields(&report);
+        let time = time_rule::read(&fields, &VerifierSettings::default());
+
+        let mut rule = Self {
+            preset,
+            signature: fields.parsed("signature", Selector::parse),
+            prefix: fields.text("prefix").unwrap_or_default().to_owned(),
+            format: signature::read_format(&fields),
+            time: time.from,
+            unit: time.unit,
+            lifetime: lifetime(table)?,
+        };
+
+        match table.scheme_type()? {
+            SchemeType::Jws => rule.format = None,
+            SchemeType::Contentful => {
+                rule.signature = vec![Selector::Header(contentful::SIGNATURE.into())];
+                rule.time =
+                    TimeFrom::Selectors(vec![Selector::Header(contentful::TIMESTAMP.into())]);
+                rule.unit = TimeUnit::Millis;
+            }
+            _ => {}
+        }
+        Some(rule)
+    }
+
+    /// When a request was signed, as a duration since 1970. `None` if it has another format.
+    fn signed_at(&self, view: &RequestView<'_>) -> Option<Duration> {
+        let value = selector::first(&self.signature, view).ok()??;
+        let Some(format) = &self.format else {
+            return self.issued_at(&value);
+        };
+
+        let mut offered = OfferedSignatures::default();
+        format.read(&value, &mut offered).ok()?;
+        if offered.candidates.is_empty() {
+            return None;
+        }
+
+        let text = match &self.time {
+            TimeFrom::Selectors(places) => selector::peek_first(places, view)?.into_owned(),
+            TimeFrom::Signature | TimeFrom::Nowhere => offered.time?,
+        };
+        self.unit.read(&text)
+    }
+
+    /// When a token was issued. If the preset reads no time, that follows from the token's end.
+    fn issued_at(&self, value: &[u8]) -> Option<Duration> {
+        let claims = jws::unverified_claims(value.strip_prefix(self.prefix.as_bytes())?)?;
+        if let TimeFrom::Selectors(places) = &self.time
+            && let [Selector::Claim(name)] = places.as_slice()
+        {
+            let text = selector::scalar(claims.get(name)?)?;
+            return self.unit.read(&text);
+        }
+
+        let expires_at = Duration::seconds(claims.get("exp")?.as_i64()?);
+        Some(expires_at.saturating_sub(self.lifetime))
+    }
+}
