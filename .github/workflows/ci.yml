@@ -64,7 +64,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - steps: full_size download destinations sources failover soak deploy
+          - steps: full_size download destinations sources failover soak deploy applications
           - steps: docs platforms tests_as_root aged model bench power_cut packet_loss pg_upgrade queue pods provider_sdks
     steps:
       - uses: actions/checkout@v4

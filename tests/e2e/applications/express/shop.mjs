@@ -1,0 +1,40 @@
+import { appendFileSync } from "node:fs";
+import { env } from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
+import "@shopify/shopify-api/adapters/node";
+import { ApiVersion, shopifyApi } from "@shopify/shopify-api";
+import express from "express";
+import twilio from "twilio";
+
+async function process(id) {
+  await sleep(env.WORK_SECONDS * 1000);
+  appendFileSync(env.PROCESSED, `${id}\n`);
+}
+
+const app = express();
+const shopify = shopifyApi({
+  apiKey: "shop",
+  apiSecretKey: env.SECRET,
+  apiVersion: ApiVersion.April26,
+  hostName: "localhost",
+  isEmbeddedApp: false,
+});
+
+app.post("/shopify", express.text({ type: "*/*" }), async (request, response) => {
+  const webhook = await shopify.webhooks.validate({ rawBody: request.body, rawRequest: request });
+  if (!webhook.valid) return response.status(401).send(webhook.reason);
+
+  await process(webhook.webhookId);
+  response.end();
+});
+
+async function handleMessage(request, response) {
+  await process(request.body.MessageSid);
+  response.end();
+}
+
+const form = express.urlencoded();
+app.post("/twilio", form, twilio.webhook(env.SECRET, { url: env.TWILIO_URL }), handleMessage);
+app.post("/twilio-own-url", form, twilio.webhook(env.SECRET), handleMessage);
+
+app.listen(env.PORT, "127.0.0.1");

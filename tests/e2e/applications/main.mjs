@@ -1,0 +1,10 @@
+import { describe, it } from "node:test";
+import advice from "./advice.mjs";
+import backlogs from "./backlogs.mjs";
+import deliveries from "./deliveries.mjs";
+
+// The two backlogs mostly sleep, so they start first, and the other tests pass them three at a time.
+describe("applications", { concurrency: 5 }, () => {
+  for (const [name, test] of Object.entries({ ...backlogs, ...deliveries, ...advice }))
+    it(name, test);
+});

@@ -1,0 +1,3 @@
+Rails.application.routes.draw do
+  post "github", to: "webhooks#github"
+end
