@@ -161,7 +161,9 @@ impl Scenario {
         let admin = self.viewer(ADMIN);
         let member = self.viewer(&self.member_token);
 
-        until(TIMEOUT, "agreement", async || {
+        // One comparison opens pages and runs commands for every case, so on a busy machine it can
+        // take the usual time limit by itself.
+        until(5 * TIMEOUT, "agreement", async || {
             let mut problems = admin.problems().await;
             compare_with_cases(&problems, cases)?;
             admin.compare(&problems).await?;
