@@ -199,11 +199,11 @@ export default {
     // A subscription of Paddle starts with 3 seconds, which spares us a handler that needs 35.
     assert.match(
       await source.subscribe(app.url("/paddle"), "--retry", "1h"),
-      /time out after 3s.*safe to raise/,
+      /time out after 3s.*is safe only if/,
     );
     await app.untilProcessed(await source.receive());
     await source.untilFailure();
-    await source.untilAdvice(/raise --timeout.*safe to raise/);
+    await source.untilAdvice(/hooks waits 3s.*--timeout above 3s is safe only if/);
 
     // This handler hides rejections, so a longer timeout is safe only without a backlog.
     await source.update("--timeout", "20s");
