@@ -233,7 +233,8 @@ impl<'a> Options<'a> {
                 .input(self.errors))
             (Field::new("timeout", "Timeout")
                 .hint("How long to wait for a response. A handler that takes longer gets the event \
-                       again.")
+                       again. With Paddle’s signature, more than 3s can lose events, unless your \
+                       handler responds to an invalid signature with an error.")
                 .value(&entered.typed_or("timeout", own_timeout.unwrap_or_default()))
                 .placeholder(&default_timeout.to_string())
                 .short()
