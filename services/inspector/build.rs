@@ -1,4 +1,4 @@
-//! Lists the documents and images in `shared/docs` for `src/help/document.rs`, which embeds them.
+//! Lists the documents and images in `shared/docs` for `src/console/help/document.rs`, which embeds them.
 
 use std::error::Error;
 use std::fmt::Write as _;

@@ -2,9 +2,9 @@
 //! use it; nothing else is served. Handlers run on the process's own runtime, so they finish their
 //! work even if the client disconnects.
 //!
-//! Each feature is a folder with its rules, `api`, `pages` and `store`. `http`, `ui` and
-//! `event_log` lie below the features. The doc comments of types that derive `ToSchema`, and of
-//! their fields, appear in the API description.
+//! Each feature is a folder with its rules, `api` and `store`. The pages of `console` lie above the
+//! features, and `http`, `ui` and `event_log` below them. The doc comments of types that derive
+//! `ToSchema`, and of their fields, appear in the API description.
 
 pub mod app;
 pub mod config;
@@ -20,17 +20,15 @@ pub mod routes;
 mod accounts;
 mod alerts;
 mod audit;
+mod console;
 mod erasure;
 mod event_log;
 mod findings;
-mod help;
-mod jump;
 mod overview;
 mod problems;
 mod push;
 mod sources;
 mod state;
-mod subscribed;
 mod ui;
 
 use hooks_core::db::Sql;

@@ -38,7 +38,8 @@ pub fn table() -> &'static [Route] {
 }
 
 fn overview() -> Vec<Route> {
-    use crate::overview::{api, pages};
+    use crate::console::overview;
+    use crate::overview::api;
     vec![
         route!(Get "/api/overview" Reader api::show)
             .about("getOverview", "Show the status of the relay"),
@@ -49,9 +50,9 @@ fn overview() -> Vec<Route> {
             "Dismiss a warning about missing webhooks or a stopped service; `id` is its \
              `next_step.occurrence_id`",
         ),
-        route!(Post "/problems/{id}/dismiss" Admin pages::dismiss),
-        route!(Get "/" Reader pages::show),
-        route!(Post "/start/hide" Admin pages::first_visit::hide),
+        route!(Post "/problems/{id}/dismiss" Admin overview::dismiss),
+        route!(Get "/" Reader overview::show),
+        route!(Post "/start/hide" Admin overview::first_visit::hide),
     ]
 }
 
@@ -92,28 +93,28 @@ fn events_api() -> Vec<Route> {
 }
 
 fn events_pages() -> Vec<Route> {
-    use crate::events::pages;
+    use crate::console::{event, list, replay};
     vec![
-        route!(Get "/events" Reader pages::workspace::show),
-        route!(Get "/events/live" Reader pages::workspace::live::stream)
-            .media(&["text/event-stream"]),
-        route!(Get "/events/export" Reader pages::export::download)
+        route!(Get "/events" Reader list::show),
+        route!(Get "/events/live" Reader list::live::stream).media(&["text/event-stream"]),
+        route!(Get "/events/export" Reader list::export::download)
             .media(&[hooks_subscribe_api::export::MEDIA_TYPE]),
-        route!(Get "/events/replay" Reader pages::replay::plan),
-        route!(Post "/events/replay" Reader pages::replay::many),
-        route!(Get "/events/replay-all" Operator pages::replay_all::show),
-        route!(Post "/events/replay-all" Operator pages::replay_all::advance),
-        route!(Get "/events/compare" Reader pages::compare::pick),
-        route!(Get "/events/{source}/{sequence}" Reader pages::detail::show),
-        route!(Get "/events/{source}/{sequence}/body" Reader pages::detail::raw),
-        route!(Get "/events/{source}/{sequence}/compare" Reader pages::compare::show),
-        route!(Post "/events/{source}/{sequence}/forward" Reader pages::laptop::send),
-        route!(Post "/events/{source}/{sequence}/replay" Reader pages::replay::single),
+        route!(Get "/events/replay" Reader replay::chosen::plan),
+        route!(Post "/events/replay" Reader replay::chosen::many),
+        route!(Get "/events/replay-all" Operator replay::all::show),
+        route!(Post "/events/replay-all" Operator replay::all::advance),
+        route!(Get "/events/compare" Reader event::compare::pick),
+        route!(Get "/events/{source}/{sequence}" Reader event::detail::show),
+        route!(Get "/events/{source}/{sequence}/body" Reader event::detail::raw),
+        route!(Get "/events/{source}/{sequence}/compare" Reader event::compare::show),
+        route!(Post "/events/{source}/{sequence}/forward" Reader event::laptop::send),
+        route!(Post "/events/{source}/{sequence}/replay" Reader replay::chosen::single),
     ]
 }
 
 fn erasure() -> Vec<Route> {
-    use crate::erasure::{api, pages};
+    use crate::console::event;
+    use crate::erasure::api;
     vec![
         route!(Post "/api/erasures/plan" Admin api::plan)
             .large_body()
@@ -124,8 +125,8 @@ fn erasure() -> Vec<Route> {
                 "eraseEvents",
                 "Erase the content of events and cancel their deliveries, for good",
             ),
-        route!(Get "/events/{source}/{sequence}/erase" Admin pages::confirm),
-        route!(Post "/events/{source}/{sequence}/erase" Admin pages::erase),
+        route!(Get "/events/{source}/{sequence}/erase" Admin event::erase::confirm),
+        route!(Post "/events/{source}/{sequence}/erase" Admin event::erase::erase),
     ]
 }
 
@@ -226,36 +227,35 @@ fn deliveries_api() -> Vec<Route> {
 }
 
 fn push_pages() -> Vec<Route> {
-    use crate::push::pages;
-    use crate::subscribed;
+    use crate::console::{deliveries, event, subscriptions};
     vec![
-        route!(Get "/deliveries" Reader pages::delivery::redirect_list),
-        route!(Get "/deliveries/retry" Operator pages::bulk::plan_retry),
-        route!(Post "/deliveries/retry" Operator pages::bulk::retry),
-        route!(Get "/deliveries/cancel" Operator pages::bulk::plan_cancel),
-        route!(Post "/deliveries/cancel" Operator pages::bulk::cancel),
-        route!(Get "/deliveries/{id}" Reader crate::events::pages::lone_delivery::show),
-        route!(Post "/deliveries/{id}/retry" Operator pages::delivery::retry),
-        route!(Post "/deliveries/{id}/cancel" Operator pages::delivery::cancel),
-        route!(Get "/push" Reader pages::subscriptions::list),
-        route!(Post "/push" Admin subscribed::create).large_body(),
-        route!(Get "/push/new" Admin pages::new_subscription::show),
-        route!(Post "/push/new" Admin pages::new_subscription::preview).large_body(),
-        route!(Get "/push/{id}" Reader pages::subscription::show),
-        route!(Get "/push/{id}/deliveries" Reader pages::delivery::redirect_list),
-        route!(Get "/push/{id}/settings" Admin pages::settings::show),
-        route!(Post "/push/{id}/change" Admin pages::settings::change).large_body(),
-        route!(Post "/push/{id}/try" Admin pages::settings::preview).large_body(),
-        route!(Post "/push/{id}/preview" Admin pages::script_preview::show).large_body(),
-        route!(Post "/push/{id}/pause" Operator pages::subscriptions::pause),
-        route!(Post "/push/{id}/resume" Operator pages::subscriptions::resume),
-        route!(Post "/push/{id}/test" Operator pages::subscriptions::test),
-        route!(Get "/push/{id}/tests/{test}" Operator pages::subscriptions::show_test),
-        route!(Get "/push/{id}/findings" Reader findings::page::show),
-        route!(Post "/push/{id}/trial" Admin subscribed::trial::start),
-        route!(Get "/push/{id}/trial" Admin subscribed::trial::show),
-        route!(Post "/push/{id}/rotate-secret" Admin pages::subscriptions::rotate),
-        route!(Post "/push/{id}/delete" Admin pages::subscriptions::delete),
+        route!(Get "/deliveries" Reader deliveries::delivery::redirect_list),
+        route!(Get "/deliveries/retry" Operator deliveries::bulk::plan_retry),
+        route!(Post "/deliveries/retry" Operator deliveries::bulk::retry),
+        route!(Get "/deliveries/cancel" Operator deliveries::bulk::plan_cancel),
+        route!(Post "/deliveries/cancel" Operator deliveries::bulk::cancel),
+        route!(Get "/deliveries/{id}" Reader event::lone_delivery::show),
+        route!(Post "/deliveries/{id}/retry" Operator deliveries::delivery::retry),
+        route!(Post "/deliveries/{id}/cancel" Operator deliveries::delivery::cancel),
+        route!(Get "/push" Reader subscriptions::list::list),
+        route!(Post "/push" Admin subscriptions::created::create).large_body(),
+        route!(Get "/push/new" Admin subscriptions::new_subscription::show),
+        route!(Post "/push/new" Admin subscriptions::new_subscription::preview).large_body(),
+        route!(Get "/push/{id}" Reader subscriptions::subscription::show),
+        route!(Get "/push/{id}/deliveries" Reader deliveries::delivery::redirect_list),
+        route!(Get "/push/{id}/settings" Admin subscriptions::settings::show),
+        route!(Post "/push/{id}/change" Admin subscriptions::settings::change).large_body(),
+        route!(Post "/push/{id}/try" Admin subscriptions::settings::preview).large_body(),
+        route!(Post "/push/{id}/preview" Admin subscriptions::script_preview::show).large_body(),
+        route!(Post "/push/{id}/pause" Operator subscriptions::list::pause),
+        route!(Post "/push/{id}/resume" Operator subscriptions::list::resume),
+        route!(Post "/push/{id}/test" Operator subscriptions::list::test),
+        route!(Get "/push/{id}/tests/{test}" Operator subscriptions::list::show_test),
+        route!(Get "/push/{id}/findings" Reader subscriptions::findings::show),
+        route!(Post "/push/{id}/trial" Admin subscriptions::created::trial::start),
+        route!(Get "/push/{id}/trial" Admin subscriptions::created::trial::show),
+        route!(Post "/push/{id}/rotate-secret" Admin subscriptions::list::rotate),
+        route!(Post "/push/{id}/delete" Admin subscriptions::list::delete),
     ]
 }
 
@@ -308,25 +308,25 @@ fn sources_api() -> Vec<Route> {
 }
 
 fn sources_pages() -> Vec<Route> {
-    use crate::sources::pages;
+    use crate::console::{list, sources};
     vec![
-        route!(Get "/sources" Reader pages::sources::list),
-        route!(Get "/sources/{name}" Reader crate::push::pages::source::show),
-        route!(Post "/sources" Admin pages::add_source::create),
-        route!(Post "/sources/preview" Admin pages::add_source::preview),
-        route!(Get "/sources/{name}/setup" Admin pages::setup::show),
-        route!(Post "/sources/{name}/secret" Admin pages::setup::set_secret),
-        route!(Get "/sources/{name}/settings" Admin pages::settings::show),
-        route!(Post "/sources/{name}/settings" Admin pages::settings::save),
-        route!(Post "/sources/{name}/recover" Operator pages::recovery::request),
-        route!(Post "/sources/{name}/settings/recover" Admin pages::recovery::save),
-        route!(Get "/sources/{name}/delete" Admin pages::removal::confirm),
-        route!(Post "/sources/{name}/delete" Admin pages::removal::delete),
-        route!(Post "/sources/{name}/restore" Admin pages::removal::restore),
-        route!(Post "/sources/{source}/renew-secret" Admin pages::sources::renew_secret),
-        route!(Get "/sources/{source}/rejected/{id}" Admin pages::rejected::show),
-        route!(Get "/rejected" Admin crate::events::pages::workspace::rejected::list),
-        route!(Get "/listeners" Reader pages::sources::listeners),
+        route!(Get "/sources" Reader sources::list::list),
+        route!(Get "/sources/{name}" Reader sources::source::show),
+        route!(Post "/sources" Admin sources::add_source::create),
+        route!(Post "/sources/preview" Admin sources::add_source::preview),
+        route!(Get "/sources/{name}/setup" Admin sources::setup::show),
+        route!(Post "/sources/{name}/secret" Admin sources::setup::set_secret),
+        route!(Get "/sources/{name}/settings" Admin sources::settings::show),
+        route!(Post "/sources/{name}/settings" Admin sources::settings::save),
+        route!(Post "/sources/{name}/recover" Operator sources::recovery::request),
+        route!(Post "/sources/{name}/settings/recover" Admin sources::recovery::save),
+        route!(Get "/sources/{name}/delete" Admin sources::removal::confirm),
+        route!(Post "/sources/{name}/delete" Admin sources::removal::delete),
+        route!(Post "/sources/{name}/restore" Admin sources::removal::restore),
+        route!(Post "/sources/{source}/renew-secret" Admin sources::list::renew_secret),
+        route!(Get "/sources/{source}/rejected/{id}" Admin sources::rejected::show),
+        route!(Get "/rejected" Admin list::rejected::list),
+        route!(Get "/listeners" Reader sources::list::listeners),
     ]
 }
 
@@ -424,40 +424,41 @@ fn accounts_admin_api() -> Vec<Route> {
 }
 
 fn accounts_pages() -> Vec<Route> {
-    use crate::accounts::pages;
+    use crate::console::accounts;
     vec![
-        route!(Get "/login" Public pages::login::login),
-        route!(Post "/login" Public pages::login::sign_in),
-        route!(Post "/login/oidc" Public pages::oidc::start),
-        route!(Get "/login/oidc" Public pages::oidc::finish),
-        route!(Post "/me/oidc" Browser pages::oidc::connect),
-        route!(Post "/logout" Browser pages::login::sign_out),
-        route!(Get "/enter" Public pages::login::enter),
-        route!(Post "/enter" Public pages::login::use_link),
-        route!(Get "/signup" Public pages::login::signup),
-        route!(Post "/signup" Public pages::login::sign_up),
-        route!(Get "/device" Browser pages::login::device),
-        route!(Post "/device" Browser pages::login::decide_device),
-        route!(Get "/me" Browser pages::account::show),
-        route!(Post "/me/tokens" Browser pages::account::create_token),
-        route!(Post "/me/tokens/{id}/revoke" Browser pages::account::revoke_token),
-        route!(Post "/me/password" Browser pages::account::password),
-        route!(Post "/me/sessions/{id}/end" Browser pages::account::end_session),
-        route!(Get "/tokens" Admin pages::tokens::list),
-        route!(Post "/tokens" Admin pages::tokens::create),
-        route!(Post "/tokens/{id}/revoke" Admin pages::tokens::revoke),
-        route!(Get "/users" Admin pages::users::list),
-        route!(Post "/users/invites" Admin pages::users::invite),
-        route!(Post "/users/invites/{id}/revoke" Admin pages::users::revoke_invite),
-        route!(Post "/users/{id}/change" Admin pages::users::change),
-        route!(Post "/users/{id}/connect-link" Admin pages::users::connect_link),
-        route!(Post "/users/{id}/deactivate" Admin pages::users::deactivate),
-        route!(Post "/users/{id}/reactivate" Admin pages::users::reactivate),
+        route!(Get "/login" Public accounts::login::login),
+        route!(Post "/login" Public accounts::login::sign_in),
+        route!(Post "/login/oidc" Public accounts::oidc::start),
+        route!(Get "/login/oidc" Public accounts::oidc::finish),
+        route!(Post "/me/oidc" Browser accounts::oidc::connect),
+        route!(Post "/logout" Browser accounts::login::sign_out),
+        route!(Get "/enter" Public accounts::login::enter),
+        route!(Post "/enter" Public accounts::login::use_link),
+        route!(Get "/signup" Public accounts::login::signup),
+        route!(Post "/signup" Public accounts::login::sign_up),
+        route!(Get "/device" Browser accounts::login::device),
+        route!(Post "/device" Browser accounts::login::decide_device),
+        route!(Get "/me" Browser accounts::account::show),
+        route!(Post "/me/tokens" Browser accounts::account::create_token),
+        route!(Post "/me/tokens/{id}/revoke" Browser accounts::account::revoke_token),
+        route!(Post "/me/password" Browser accounts::account::password),
+        route!(Post "/me/sessions/{id}/end" Browser accounts::account::end_session),
+        route!(Get "/tokens" Admin accounts::tokens::list),
+        route!(Post "/tokens" Admin accounts::tokens::create),
+        route!(Post "/tokens/{id}/revoke" Admin accounts::tokens::revoke),
+        route!(Get "/users" Admin accounts::users::list),
+        route!(Post "/users/invites" Admin accounts::users::invite),
+        route!(Post "/users/invites/{id}/revoke" Admin accounts::users::revoke_invite),
+        route!(Post "/users/{id}/change" Admin accounts::users::change),
+        route!(Post "/users/{id}/connect-link" Admin accounts::users::connect_link),
+        route!(Post "/users/{id}/deactivate" Admin accounts::users::deactivate),
+        route!(Post "/users/{id}/reactivate" Admin accounts::users::reactivate),
     ]
 }
 
 fn audit() -> Vec<Route> {
-    use crate::audit::{api, pages};
+    use crate::audit::api;
+    use crate::console::audit;
     vec![
         route!(Get "/api/audit" Admin api::list)
             .about("listAuditEntries", "List the audit log, newest first"),
@@ -466,19 +467,20 @@ fn audit() -> Vec<Route> {
             .media(&["text/csv", "application/jsonl"]),
         route!(Get "/api/audit/{id}" Admin api::show)
             .about("getAuditEntry", "Show an entry of the audit log"),
-        route!(Get "/audit" Admin pages::list),
+        route!(Get "/audit" Admin audit::list),
     ]
 }
 
 fn service() -> Vec<Route> {
+    use crate::console::{help, jump};
     vec![
         route!(Get "/api/openapi.json" Public description)
             .about("getOpenapi", "Get this API description")
             .media(&["application/json"]),
         route!(Get "/assets/{file}" Public ui::assets::file),
-        route!(Get "/jump" Reader crate::jump::show),
-        route!(Get "/help" Reader crate::help::index),
-        route!(Get "/help/{folder}/{name}" Reader crate::help::show),
+        route!(Get "/jump" Reader jump::show),
+        route!(Get "/help" Reader help::index),
+        route!(Get "/help/{folder}/{name}" Reader help::show),
     ]
 }
 

@@ -27,8 +27,8 @@ const LAYERS: [(&str, &str); 6] = [
     ),
     (
         "inspector",
-        "app routes jump alerts help overview erasure subscribed findings events push accounts sources \
-         problems audit event_log ui http state",
+        "app routes console alerts overview erasure findings events push accounts sources problems \
+         audit event_log ui http state",
     ),
     ("inspector/actions", "push event_log phrases"),
     (

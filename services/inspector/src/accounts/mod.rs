@@ -6,7 +6,6 @@ pub mod invites;
 mod known_browser;
 pub mod login_link;
 pub mod oidc;
-pub(crate) mod pages;
 pub mod password;
 pub mod rate_limit;
 mod rejected_tokens;

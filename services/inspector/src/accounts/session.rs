@@ -224,7 +224,7 @@ fn loggable(account: &str) -> String {
 }
 
 /// Creates a session and ends the one whose cookie came along.
-pub(super) async fn begin(
+pub async fn begin(
     state: &State,
     db: &Connection,
     incoming: &Incoming,

@@ -1,5 +1,4 @@
-//! Shows and exports the audit log. [`hooks_inspector_api::store::audit`] writes it.
+//! Lists and exports the audit log. [`hooks_inspector_api::store::audit`] writes it.
 
 pub mod api;
-pub mod pages;
 pub mod store;

@@ -3,7 +3,6 @@
 
 pub mod api;
 mod needle;
-pub mod pages;
 mod plan;
 mod scan;
 pub mod store;
@@ -17,7 +16,7 @@ use std::collections::BTreeSet;
 
 /// Erases the events, deletes the rejected requests and adds one entry to the audit log, in one
 /// transaction.
-async fn erase(
+pub async fn erase(
     db: &Connection,
     actor: &Actor,
     erasure: &NewErasure,

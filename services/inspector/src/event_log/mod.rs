@@ -1,10 +1,8 @@
 //! Stored events as every feature reads them: rows, positions in the log, and the masking of
 //! credentials.
 
-pub mod facts;
 pub mod position;
 pub mod preview_row;
-pub mod source_tile;
 pub mod titles;
 
 pub use hooks_actions::event_log::{filter_input, schemes, store};

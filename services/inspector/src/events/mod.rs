@@ -5,7 +5,6 @@
 pub mod api;
 pub mod bulk_replay;
 pub mod feed;
-pub(crate) mod pages;
 pub mod replay;
 pub mod search;
 pub mod store;

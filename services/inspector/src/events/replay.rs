@@ -24,10 +24,7 @@ pub async fn replay(
     Ok(replay_event(&db, &context.actor(), source, sequence, targets).await?)
 }
 
-pub(super) fn check_permissions(
-    context: &RequestContext,
-    targets: &ReplayTargets,
-) -> Result<(), Error> {
+pub fn check_permissions(context: &RequestContext, targets: &ReplayTargets) -> Result<(), Error> {
     if !context.caller.is_operator() && !context.caller.acts_as_user() {
         return Err(Error::Forbidden(
             "replaying requires a signed-in user, or a token with the scope `account`, `operator` \

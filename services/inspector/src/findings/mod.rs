@@ -1,12 +1,11 @@
 //! Says what the failing events of a subscription have in common (ADR 58).
 //!
-//! A finding quotes events. It is computed on request and only kept in memory, and nothing but the
-//! routes of this module may use it: no problem, alert, log or metric.
+//! A finding quotes events. It is computed on request and only kept in memory, and nothing but its
+//! own route and page may use it: no problem, alert, log or metric.
 
 mod conditions;
 mod examine;
 mod fields;
-pub mod page;
 mod rule;
 mod samples;
 mod search;
@@ -35,7 +34,7 @@ pub async fn list(context: RequestContext) -> Result<Json<Findings>, Error> {
 /// source.
 ///
 /// The process examines one subscription at a time, and those who wait hold no connection.
-async fn of(state: &State, subscription: &Subscription) -> Result<Vec<Finding>, Error> {
+pub async fn of(state: &State, subscription: &Subscription) -> Result<Vec<Finding>, Error> {
     if let Some(findings) = recent(state, subscription).await? {
         return Ok(findings);
     }

@@ -1,7 +1,6 @@
 //! The one place that decides what is wrong with a source, a subscription or the relay (ADR 47).
 //!
-//! `store` reads facts. `relay`, `source` and `subscription` have the rules. `view` renders the
-//! result.
+//! `store` reads facts. `relay`, `source` and `subscription` have the rules.
 
 pub mod draft;
 pub mod missing;
@@ -10,7 +9,6 @@ pub mod resend;
 pub mod source;
 pub mod store;
 mod subscription;
-pub mod view;
 
 pub use draft::{Finding, Presence};
 pub use subscription::{BRIEF_BLOCK, BRIEF_FAILURE};

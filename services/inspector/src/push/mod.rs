@@ -1,13 +1,12 @@
-//! The API and the pages of push subscriptions and deliveries. The actions behind them are in the
-//! crate `hooks-actions`.
+//! The API of push subscriptions and deliveries. The actions behind it are in the crate
+//! `hooks-actions`.
 
 pub mod api;
 pub mod credential;
 mod error;
-mod explain;
+pub mod explain;
 pub mod filter;
 pub mod ordering;
-pub mod pages;
 pub mod rights;
 pub mod script_preview;
 pub mod status;

@@ -11,7 +11,7 @@ pub fn may_change(caller: &Caller, delivery: &Delivery) -> bool {
 }
 
 /// The only source whose deliveries to this subscription the caller may change. None: any source.
-pub(super) fn only_source<'a>(caller: &Caller, subscription: &'a Subscription) -> Option<&'a str> {
+pub fn only_source<'a>(caller: &Caller, subscription: &'a Subscription) -> Option<&'a str> {
     if caller.is_admin() {
         return None;
     }

@@ -3,7 +3,6 @@
 pub mod api;
 pub mod laptops;
 pub mod managed;
-pub(crate) mod pages;
 pub mod series;
 pub mod store;
 

@@ -104,10 +104,7 @@ pub(super) async fn rejected_contents(
 }
 
 /// Finds an event. Returns `None` if it is missing or erased.
-pub(super) async fn find(
-    db: &Connection,
-    event: &EventKey,
-) -> Result<Option<PlannedEvent>, StoreError> {
+pub async fn find(db: &Connection, event: &EventKey) -> Result<Option<PlannedEvent>, StoreError> {
     let Some(day) = day_containing(db, &event.source, event.sequence).await? else {
         return Ok(None);
     };

@@ -1,0 +1,296 @@
+//! The audit log, one sentence per entry.
+
+use crate::audit::api::filter;
+use crate::audit::store;
+use crate::audit::store::entries::AuditFilter;
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response, encode, paging};
+use crate::ui::fields::{choice, paging as paging_links, text, timestamp_field};
+use crate::ui::layout::page_with;
+use crate::ui::phrases::{counted, duration};
+use crate::ui::words::{Tone, date_time, sign};
+use hooks_inspector_api::audit::{AuditEvent, AuditOutcome};
+use maud::{Markup, html};
+use serde_json::Value;
+use std::collections::HashMap;
+
+const PAGE_SIZE: i64 = 100;
+/// The prefixes of actions by which the list can be filtered, each with its label.
+const ACTION_GROUPS: [(&str, &str); 10] = [
+    ("", "All"),
+    ("session.", "Sign-ins"),
+    ("user.", "Users"),
+    ("invite.", "Invites"),
+    ("token.", "Tokens"),
+    ("device_pairing.", "Command lines"),
+    ("source.", "Sources"),
+    ("push.", "Subscriptions"),
+    ("delivery.", "Deliveries"),
+    ("event.", "Replays"),
+];
+
+pub async fn list(context: RequestContext) -> Result<Response, Error> {
+    let filter = AuditFilter {
+        limit: PAGE_SIZE,
+        ..filter(context.query.deserialize()?)?
+    };
+
+    let db = context.connection().await?;
+    let page = store::entries::page(&db, &filter).await?;
+    let next = page.next.map(|id| paging::link(&context, &id));
+    let events: Vec<AuditEvent> = page.rows.into_iter().map(AuditEvent::from).collect();
+
+    let ids: Vec<&str> = events.iter().flat_map(named_ids).collect();
+    let names = store::entries::names(&db, &ids).await?;
+    drop(db);
+
+    let content = html! {
+        (filters(&context))
+        div.card.scroll { table.records {
+            thead { tr { th { "Time" } th { "Action" } th { "IP address" } th { "Details" } } }
+            tbody {
+                @for event in &events { (row(event, &names)) }
+                @if events.is_empty() { tr { td.none colspan="4" {
+                    // A page scans a limited number of entries, so older ones may still match.
+                    @if next.is_some() {
+                        "No matches among the newest entries. Go on to older ones."
+                    }
+                    @else { "No entries match. " a href="/audit" { "Clear filters" } }
+                } } }
+            }
+        } }
+        (paging_links(&context, next.as_deref()))
+    };
+
+    let query = context.query.with("cursor", None);
+    let separator = if query.is_empty() { "" } else { "&" };
+    let export = html! {
+        a.button href=(format!("/api/audit/export?{query}")) { "Download CSV" }
+        a.button href=(format!("/api/audit/export?{query}{separator}format=jsonl")) {
+            "JSON lines"
+        }
+    };
+    Ok(page_with(&context, "Audit log", export, content))
+}
+
+fn filters(context: &RequestContext) -> Markup {
+    let has_filter = !context.query.with("cursor", None).is_empty();
+    let outcomes = [("", "All"), ("done", "Done"), ("rejected", "Rejected")];
+
+    // Links can ask for a single action, which is not one of the groups.
+    let requested = context.query.get("action");
+    let mut groups = ACTION_GROUPS.to_vec();
+    if let Some(action) = requested
+        && groups.iter().all(|(group, _)| *group != action)
+    {
+        groups.push((action, action));
+    }
+
+    html! { form.inputs method="get" action="/audit" {
+        (text(context, "actor", "User", "ada@example.com"))
+        (choice("action", "Action", &groups, requested))
+        (text(context, "target", "Target", "source:orders"))
+        (choice("outcome", "Result", &outcomes, context.query.get("outcome")))
+        (timestamp_field(context, "from", "Since"))
+        button { "Show" }
+        @if has_filter { a.button href="/audit" { "Clear" } }
+    } }
+}
+
+/// The ids in an entry for which a name can be looked up.
+fn named_ids(event: &AuditEvent) -> impl Iterator<Item = &str> {
+    [event.actor.as_str(), event.target_id.as_str()]
+        .into_iter()
+        .chain(detail(event, "subscription").as_str())
+}
+
+/// A member of an entry's details, or null if it is missing.
+fn detail<'a>(event: &'a AuditEvent, name: &str) -> &'a Value {
+    match &event.metadata {
+        Some(details) => &details[name],
+        None => &Value::Null,
+    }
+}
+
+/// Names an actor who is not a known user.
+fn actor_label(actor: &str) -> String {
+    match actor.strip_prefix("token ") {
+        Some(name) => format!("The token “{name}”"),
+        None => actor.to_owned(),
+    }
+}
+
+fn row(event: &AuditEvent, names: &HashMap<String, String>) -> Markup {
+    let rejected = event.outcome == AuditOutcome::Rejected;
+    let lookup_name = |id: &str| names.get(&id.to_lowercase()).cloned();
+    let actor = lookup_name(&event.actor).unwrap_or_else(|| actor_label(&event.actor));
+    let target_name = lookup_name(&event.target_id);
+
+    html! { tr {
+        td { (date_time(event.at.0)) }
+        td.wrap title=(format!("{} {}", event.action, event.target_id)) {
+            @if rejected { (sign(Tone::Bad)) " " }
+            a href=(format!("/audit?actor={}", encode(&event.actor))) title=(event.actor) {
+                strong { (actor) }
+            }
+            " " (phrase(event)) " " (target(event, target_name.as_deref()))
+            @if event.action == "event.replay_to_listeners" { " to its listeners" }
+            @if event.action == "event.send_to_forward" { " to their own laptop" }
+        }
+        td { (event.address.as_deref().unwrap_or("–")) }
+        td.wrap { @for (name, value) in details(event, target_name.as_deref()) {
+            @let value = match name.as_str() {
+                "subscription" => lookup_name(&value).unwrap_or(value),
+                _ => value,
+            };
+            div { span.quiet { (name.replace('_', " ")) ": " } (value) }
+        } }
+    } }
+}
+
+/// What somebody did, as the middle of a sentence between their name and the target.
+fn phrase(event: &AuditEvent) -> String {
+    let rejected = event.outcome == AuditOutcome::Rejected;
+
+    let text = match event.action.as_str() {
+        "session.create" if rejected => "failed to sign in as",
+        "session.create" => "signed in",
+        "session.delete" => "signed out",
+        "user.create" => "created an account",
+        "user.update" => "changed the account of",
+        "user.deactivate" => "deactivated",
+        "user.reactivate" => "reactivated",
+        "user.connect" => "connected single sign-on for",
+        "user.password_reset" => "set a new password for",
+        "user.password_change" | "device_pairing.approve" if rejected => "entered a wrong password",
+        "user.password_change" => "changed their password",
+        "invite.create" => "created an invite",
+        "invite.revoke" => "revoked an invite",
+        "invite.consume" if rejected => "used an invalid invite",
+        "invite.consume" => "accepted an invite",
+        "token.create" => "created the token",
+        "token.revoke" => "revoked the token",
+        "token.transfer_owner" => "changed the owner of the token",
+        "token.use" => "used an invalid token",
+        "device_pairing.start" => "asked to sign in to the command line",
+        "device_pairing.approve" => "signed in to the command line",
+        "device_pairing.deny" => "denied a sign-in to the command line",
+        "source.create" => "created",
+        "source.restore" => "restored",
+        "source.update" => "changed",
+        "source.delete" => "deleted",
+        "source.set_secret" => "set the secret of",
+        "source.recover" => "asked for the missed events of",
+        "problem.dismiss" if detail(event, "service").is_string() => {
+            "dismissed the warning about a stopped service"
+        }
+        "problem.dismiss" => "dismissed the warning about missing webhooks",
+        "source.renew_secret" => "allowed a new secret for",
+        "source.show_secret" => "showed the secret of",
+        "push.create" => "created the subscription",
+        "push.update" => "changed the settings of",
+        "push.delete" => "deleted the subscription",
+        "push.paused" => "paused",
+        "push.active" => "resumed",
+        "push.disabled" => "disabled",
+        "push.rotate_secret" => "rotated the secret of",
+        "push.test" => "sent a test to",
+        "delivery.retry" => "retried the delivery of",
+        "delivery.cancel" => "cancelled the delivery of",
+        "delivery.retry_many" => return format!("retried {}", counted(event.affected, "delivery")),
+        "delivery.cancel_many" => {
+            return format!("cancelled {} to", counted(event.affected, "delivery"));
+        }
+        "event.replay" => return replay_phrase(event),
+        "event.replay_many" => return format!("replayed {} to", counted(event.affected, "event")),
+        "event.replay_to_listeners" => "replayed",
+        "event.send_to_forward" => "sent",
+        // The id of a single event has a slash, as in `orders/17`.
+        "event.erase" if event.target_id.contains('/') => "erased",
+        "event.erase" => return erasure_phrase(event),
+        "event.export" => "exported events",
+        "event.redeliver" => "sent again",
+        other => other,
+    };
+    text.to_owned()
+}
+
+fn replay_phrase(event: &AuditEvent) -> String {
+    let source = detail(event, "source").as_str().unwrap_or("an event");
+    let sequence = detail(event, "sequence").as_i64().unwrap_or_default();
+
+    if detail(event, "ignored_filter").as_bool() == Some(true) {
+        format!("replayed {source}/{sequence}, ignoring the filter, to")
+    } else {
+        format!("replayed {source}/{sequence} to")
+    }
+}
+
+fn erasure_phrase(event: &AuditEvent) -> String {
+    match detail(event, "deleted_rejected_requests").as_i64() {
+        Some(requests @ 1..) if event.affected == 0 => {
+            format!("deleted {}", counted(requests, "rejected request"))
+        }
+        _ => format!("erased {}", counted(event.affected, "event")),
+    }
+}
+
+/// The target of an action by its name, linked to its page. Some phrases say everything without it.
+fn target(event: &AuditEvent, name: Option<&str>) -> Markup {
+    let id = event.target_id.as_str();
+    let path = match event.target_type.as_str() {
+        "push_subscription" => format!("/push/{id}"),
+        "delivery" => format!("/deliveries/{id}"),
+        "source" => format!("/sources/{}", encode(id)),
+        "user" if event.action == "user.create" || event.action == "user.password_change" => {
+            return html! {};
+        }
+        "user" => "/users".to_owned(),
+        "token" if event.action == "token.use" => return html! {},
+        "token" => "/tokens".to_owned(),
+        "account" => return html! { (id) },
+        "" if id.contains('/') => format!("/events/{id}"),
+        _ => return html! {},
+    };
+
+    let label = name.unwrap_or(id);
+    html! { a href=(path) { (label) } }
+}
+
+/// The details that the sentence does not say already.
+fn details(event: &AuditEvent, target_name: Option<&str>) -> Vec<(String, String)> {
+    let Some(Value::Object(members)) = &event.metadata else {
+        return Vec::new();
+    };
+    if event.action == "event.replay" {
+        return Vec::new();
+    }
+
+    members
+        .iter()
+        .map(|(name, value)| label_and_text(name, value))
+        .filter(|(_, text)| !text.is_empty() && target_name != Some(text.as_str()))
+        .collect()
+}
+
+/// Puts a detail into words. Seconds become a duration.
+fn label_and_text(name: &str, value: &Value) -> (String, String) {
+    match (name.strip_suffix("_seconds"), value.as_f64()) {
+        (Some("ttl"), Some(seconds)) => ("valid for".to_owned(), duration(seconds)),
+        (Some(label), Some(seconds)) => (label.to_owned(), duration(seconds)),
+        _ => (name.to_owned(), value_text(value)),
+    }
+}
+
+fn value_text(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items
+            .iter()
+            .filter_map(Value::as_str)
+            .collect::<Vec<_>>()
+            .join(", "),
+        Value::Null => String::new(),
+        other => other.to_string(),
+    }
+}

@@ -1,0 +1,4 @@
+//! The pages that retry and cancel deliveries.
+
+pub mod bulk;
+pub mod delivery;

@@ -1,0 +1,226 @@
+//! One event: who received it and who did not, what happened when, and its payload.
+
+use super::detail_data::{EventData, MAX_BODY_BYTES};
+use super::event_tab::Tab;
+use super::pane::Pane;
+use super::payload::Payload;
+use super::timeline::{Timeline, recording_offer};
+use super::{laptop, payload, result};
+use crate::console::deliveries::delivery;
+use crate::console::parts::facts::readable_fact;
+use crate::console::replay::chosen;
+use crate::event_log::store::events::ListPosition;
+use crate::event_log::titles::Title;
+use crate::events::api::find;
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response, encode};
+use crate::ui::fields::{copy_icon, copyable};
+use crate::ui::icons::{icon, styled_icon};
+use crate::ui::links::{event_path, list_query, with_query};
+use crate::ui::words::{date_and_age, date_and_age_or, recent_time, sentence_case};
+use hooks_core::config::SYSTEM_SOURCE;
+use maud::{Markup, html};
+
+pub async fn show(context: RequestContext) -> Result<Response, Error> {
+    let data = match EventData::read(&context).await {
+        Err(Error::EventErased {
+            source_name,
+            sequence,
+        }) => {
+            return super::erased::show(&context, &source_name, sequence).await;
+        }
+        data => data?,
+    };
+
+    let event = &data.event;
+    let title = Title::of(&context.state.schemes, event);
+    let here = event_path(&event.source, event.sequence, "");
+    let tab = Tab::chosen(&context);
+
+    // The payload never changes, so a refresh leaves it out.
+    let mut payload = None;
+    if tab == Tab::Payload && !context.incoming.is_background() {
+        payload = Some(Payload::read(&context, &data).await?);
+    }
+
+    let content = html! {
+        section id="result" data-fresh=(data.refresh_seconds()) aria-label="Result" {
+            (result::show(&context, &data))
+        }
+        div.event-bar {
+            (tabs(&context, &data, tab))
+            @if tab == Tab::Headers { (copy_icon("body", "Copy the headers")) }
+            @if let Some(payload) = &payload { (payload.controls()) }
+        }
+        @match tab {
+            Tab::Payload => (payload_tab(&context, &data, payload.as_ref())),
+            Tab::Deliveries => (deliveries_tab(&context, &data)),
+            Tab::Headers => (headers_tab(&context, &data)),
+        }
+    };
+
+    let pane = Pane {
+        event: ListPosition::of_event(event),
+        buttons: html! { (laptop::button(&context, &data, &here)) (chosen::menu(&context, &data, &here)) },
+        menu: menu(&context, &data, &here),
+        facts: about(&context, &data, &title),
+        title: title.name,
+        content,
+    };
+    pane.page(&context).await
+}
+
+fn tabs(context: &RequestContext, data: &EventData, current: Tab) -> Markup {
+    let link = |tab: Tab, name: Markup| {
+        html! { a href=(tab.path(context, data)) aria-current=[(tab == current).then_some("page")] { (name) } }
+    };
+    let count = data.deliveries.len();
+
+    html! { nav.tabs aria-label="Parts of the event" {
+        (link(Tab::Payload, html! { "Payload" }))
+        (link(Tab::Deliveries, html! { "Deliveries" @if count > 0 { " " span.count { (count) } } }))
+        (link(Tab::Headers, html! { "Headers" }))
+    } }
+}
+
+fn menu(context: &RequestContext, data: &EventData, here: &str) -> Markup {
+    let curl = with_query(here, list_query(&context.query).with("view", Some("curl")));
+
+    html! {
+        a href={ (here) "/compare" } { (icon("compare")) "Compare with previous" }
+        a href=(curl) { (icon("terminal")) "Show as curl" }
+        @if data.body_bytes > 0 { a href={ (here) "/body" } { (icon("download")) "Download" } }
+        @if context.caller.is_admin() {
+            hr;
+            a.bad href={ (here) "/erase" } { (icon("trash")) "Erase…" }
+        }
+    }
+}
+
+/// The payload, and on wide screens a short timeline beside it.
+fn payload_tab(
+    context: &RequestContext,
+    data: &EventData,
+    payload: Option<&Payload<'_>>,
+) -> Markup {
+    html! {
+        div.panes {
+            @if let Some(payload) = payload { (payload.panel()) }
+            section.brief id="brief" data-fresh=(data.refresh_seconds()) {
+                h3 { "Timeline" }
+                (Timeline::of_event(data).brief(&Tab::Deliveries.path(context, data)))
+            }
+        }
+        @if let Some(payload) = payload { (payload.foot()) }
+    }
+}
+
+fn deliveries_tab(context: &RequestContext, data: &EventData) -> Markup {
+    html! { div.panel tabindex="0" role="group" aria-label="Deliveries" {
+        div id="timeline" data-fresh=(data.refresh_seconds()) { (Timeline::of_event(data).full()) }
+        (result::exclusions(data))
+        (recording_offer(context, data))
+        @for detail in &data.deliveries { (delivery::facts(detail)) }
+    } }
+}
+
+fn headers_tab(context: &RequestContext, data: &EventData) -> Markup {
+    let event = &data.event;
+    let target = context
+        .state
+        .schemes
+        .shown_target(&event.source, &event.target);
+
+    html! {
+        div.panel tabindex="0" role="group" aria-label="Headers" {
+            (payload::headers(context, event))
+            h3 { "Details" }
+            (facts(context, data))
+        }
+        p.foot { code.cut { (event.method) " " (target) } }
+    }
+}
+
+/// The line below the title: what the event is about, when it arrived, and how it was verified.
+fn about(context: &RequestContext, data: &EventData, title: &Title) -> Markup {
+    let event = &data.event;
+    let scheme = context.state.schemes.get(&event.source);
+
+    html! {
+        @for fact in &title.facts { li { (readable_fact(fact)) } }
+        li {
+            a href=(event_path(&event.source, event.sequence, "")) {
+                (event.source) "/" (event.sequence)
+            }
+        }
+        li { (recent_time(event.received_at)) }
+        @match scheme {
+            _ if context.state.is_published(&event.source) => li { "Published by your application" },
+            Some(scheme) => li title=(scheme.title()) {
+                (styled_icon("shield", "good"))
+                @if scheme.body_protected { "Signature verified" } @else { "Verified" }
+            },
+            None if event.source == SYSTEM_SOURCE => li { "Sent by the relay itself" },
+            None => li { "Source no longer configured" },
+        }
+    }
+}
+
+fn facts(context: &RequestContext, data: &EventData) -> Markup {
+    let event = &data.event;
+    let schemes = &context.state.schemes;
+    let target = schemes.shown_target(&event.source, &event.target);
+    let request = format!("{} {target}", event.method);
+
+    html! { dl.facts {
+        dt { "Event id" } dd { (copyable("event-id", &event.event_id)) }
+        dt { "Provider's id" } dd { (copyable("provider-id", event.delivery_id())) }
+        dt { "Request" } dd { (copyable("request", &request)) }
+        dt { "SHA-256" } dd { (copyable("sha256", &hex::encode(&event.body_sha256))) }
+        dt { "Provider's time" } dd { (date_and_age_or(event.provider_timestamp, "none given")) }
+        dt { "Source" }
+        dd { a href=(format!("/sources/{}", encode(&event.source))) { (event.source) } }
+        @if let Some(scheme) = schemes.get(&event.source)
+            && !context.state.is_published(&event.source)
+        {
+            dt { "Verification" }
+            dd {
+                div { (scheme.title()) }
+                @for what in &scheme.checks { div { (sentence_case(what)) } }
+                @if !scheme.body_protected { div.quiet { "No signature covers the body." } }
+                @if !scheme.time_protected {
+                    div.quiet { "The time is not signed. An old request could be sent again." }
+                }
+            }
+        }
+        @if !data.duplicates.redelivered_at.is_empty() {
+            dt { "Redelivered" }
+            dd { @for at in &data.duplicates.redelivered_at { div { (date_and_age(*at)) } } }
+        }
+        @if hooks_core::event::header(&event.headers, "X-Hooks-Recovered").is_some() {
+            dt { "Recovered" }
+            dd {
+                "The provider could not deliver this event. Ingest fetched it from the provider's \
+                 API and signed it."
+            }
+        } @else if !event.has_raw_headers {
+            dt { "Headers" } dd { "Order and spelling may differ from the original request." }
+        }
+    } }
+}
+
+/// Serves the body as a download. With `inline`, serves an image for display in the page.
+pub async fn raw(context: RequestContext) -> Result<Response, Error> {
+    if !context.query.flag("inline") {
+        return crate::events::api::body(context).await;
+    }
+
+    let (event, _) = find(&context, MAX_BODY_BYTES).await?;
+    let media_type = crate::events::api::content_type(&event);
+    if !crate::ui::body::is_image(&media_type) {
+        return crate::events::api::body(context).await;
+    }
+
+    Ok(Response::new(200, &media_type, event.body)
+        .with_header("Content-Security-Policy", "default-src 'none'; sandbox"))
+}

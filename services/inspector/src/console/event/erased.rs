@@ -1,0 +1,66 @@
+//! The page of an erased event: what remains of it, and who had received it.
+
+use super::pane::Pane;
+use super::timeline::Timeline;
+use crate::console::deliveries::delivery;
+use crate::console::parts::outcome::{Card, buttons, card};
+use crate::event_log::store::erased::ErasedEvent;
+use crate::event_log::store::events::ListPosition;
+use crate::events::api::find_erased;
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response};
+use crate::push::api::deliveries::details;
+use crate::push::store::deliveries::ids_by_event;
+use crate::ui::fields::copyable;
+use crate::ui::links::event_name;
+use crate::ui::words::{Tone, date_and_age, date_and_age_or, recent_time, time_ago};
+use maud::html;
+
+pub async fn show(
+    context: &RequestContext,
+    source: &str,
+    sequence: i64,
+) -> Result<Response, Error> {
+    let ErasedEvent { event, erased_at } = find_erased(context, source, sequence).await?;
+    let deliveries = {
+        let db = context.connection().await?;
+        let ids = ids_by_event(&db, source, sequence).await?;
+        details(context, &db, &ids).await?
+    };
+
+    let notice = Card::new(
+        Tone::Idle,
+        html! { "This event was erased " (time_ago(erased_at)) },
+        html! { "Its body, headers, path and sender are gone, and it cannot be sent again." },
+    );
+    let content = html! {
+        section id="result" aria-label="Result" {
+            (notice)
+            @for detail in deliveries.iter().filter(|detail| !detail.delivery.is_delivered()) {
+                (card(detail).with_buttons(buttons(context, detail, false)))
+            }
+        }
+        div.panel tabindex="0" role="group" aria-label="What remains" {
+            (Timeline::of_deliveries(event.received_at, &deliveries).full())
+            dl.facts {
+                dt { "Event id" } dd { (copyable("event-id", &event.event_id)) }
+                dt { "Provider's id" } dd { (copyable("provider-id", event.delivery_id())) }
+                dt { "Provider's time" } dd {
+                    (date_and_age_or(event.provider_timestamp, "none given"))
+                }
+                dt { "Erased" } dd { (date_and_age(erased_at)) }
+            }
+            @for detail in &deliveries { (delivery::facts(detail)) }
+        }
+    };
+
+    let pane = Pane {
+        event: ListPosition::of_event(&event),
+        title: event_name(event.event_type.as_deref(), &event.method),
+        buttons: html! {},
+        menu: html! {},
+        facts: html! { li { (source) "/" (sequence) } li { (recent_time(event.received_at)) } },
+        content,
+    };
+    pane.page(context).await
+}

@@ -1,0 +1,289 @@
+//! "Send to my laptop", and what `hooksctl forward` has reported for an event.
+//!
+//! A report is a claim of a client. It is shown with its sender, and changes nothing else.
+
+use super::detail_data::EventData;
+use super::event_tab::Tab;
+use crate::console::parts::outcome::{Card, error_block};
+use crate::events::replay::check_permissions;
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response};
+use crate::push::event_replay::send_to_forward;
+use crate::sources::api::sources::visible_listeners;
+use crate::sources::laptops;
+use crate::sources::store::forwards::{ForwardRequest, ReportedResult};
+use crate::ui::icons::{icon, styled_icon};
+use crate::ui::layout::csrf;
+use crate::ui::links::{event_path, list_query, with_query};
+use crate::ui::phrases::status_text;
+use crate::ui::words::{Tone, duration, time_ago, without_scheme};
+use hooks_core::event::Event;
+use hooks_inspector_api::events::ReplayTargets;
+use hooks_inspector_api::sources::Listener;
+use hooks_subscribe_api::forward::ForwardError;
+use maud::{Markup, html};
+use time::Duration;
+use uuid::Uuid;
+
+/// After this many seconds without a result, the page says why there may be none.
+const PATIENCE_SECONDS: f64 = 5.0;
+/// The age from which the SDKs of Stripe, Slack and Standard Webhooks reject a signature.
+const USUAL_TOLERANCE: Duration = Duration::minutes(5);
+
+/// Sending needs the same rights as a replay to listeners.
+fn check_may_send(context: &RequestContext) -> Result<(), Error> {
+    check_permissions(
+        context,
+        &ReplayTargets {
+            listeners: true,
+            ..ReplayTargets::default()
+        },
+    )
+}
+
+pub async fn send(context: RequestContext) -> Result<Response, Error> {
+    let source = context.param("source");
+    let sequence = context.sequence()?;
+    if !context.caller.visible_sources().covers(source) {
+        return Err(Error::NotFound("event"));
+    }
+    check_may_send(&context)?;
+
+    // A `forward` that has reconnected is another listener, so the form also names its target.
+    let form = context.form()?;
+    let listeners = visible_listeners(&context, Some(source)).await?;
+    let mut own = listeners
+        .iter()
+        .filter(|listener| laptops::is_own_forward(&context, listener));
+    let chosen = own
+        .clone()
+        .find(|listener| form.get("listener") == Some(&listener.id.to_string()));
+    let listener = chosen
+        .or_else(|| own.rfind(|listener| listener.forward_target.as_deref() == form.get("target")));
+    let listener = listener.ok_or(Error::invalid(
+        "nothing was sent, because this `hooksctl forward` of yours is no longer connected",
+    ))?;
+
+    send_to_forward(
+        &*context.connection().await?,
+        &context.actor(),
+        listener,
+        sequence,
+    )
+    .await?;
+
+    let query = list_query(&context.query).with("tab", context.query.get("tab"));
+    Ok(Response::see_other(event_path(source, sequence, &query)))
+}
+
+/// The button, while a `forward` of the caller is connected. With several, it opens a menu.
+pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Markup {
+    let own: Vec<&Listener> = data
+        .listeners
+        .iter()
+        .filter(|listener| laptops::is_own_forward(context, listener))
+        .collect();
+    if check_may_send(context).is_err() {
+        return html! {};
+    }
+
+    let query = list_query(&context.query).with("tab", context.query.get("tab"));
+    let action = with_query(&format!("{here}/forward"), query);
+    let form = |id: Uuid, target: &str, button: Markup| {
+        html! { form.inline method="post" action=(action) {
+            (csrf(&context.caller))
+            input type="hidden" name="listener" value=(id);
+            input type="hidden" name="target" value=(target);
+            (button)
+        } }
+    };
+    let target = |listener: &Listener| listener.forward_target.clone().unwrap_or_default();
+    let label = html! { (icon("laptop")) span.laptop-label { "Send to my laptop" } };
+
+    html! { @match own[..] {
+        [] => {},
+        [only] => (form(only.id, &target(only), html! { button id="to-laptop" { (label) } })),
+        _ => details.menu.right id="laptops" {
+            summary.button id="to-laptop" { (label) }
+            div { @for listener in &own {
+                @let target = target(listener);
+                (form(listener.id, &target, html! { button.plain {
+                    span.cut { (without_scheme(&target)) } " "
+                    span.quiet.cut {
+                        (listener.token_name.as_deref().unwrap_or_default())
+                        ", connected " (time_ago(listener.since))
+                    }
+                } }))
+            } }
+        },
+    } }
+}
+
+/// A chip for each handler of the caller that has accepted the event.
+pub fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
+    let has_several = data.laptops.newest_own().len() > 1;
+    let chip = |result: &ReportedResult| {
+        let name = if has_several {
+            without_scheme(&result.target)
+        } else {
+            "Your laptop"
+        };
+        html! { li { a href=(Tab::Deliveries.path(context, data)) {
+            (styled_icon("laptop", "good")) (name) " "
+            span.quiet { (result.status.map(status_text).unwrap_or_default()) }
+        } } }
+    };
+
+    let results = current_results(data).into_iter();
+    results
+        .filter(|result| result.is_success())
+        .map(chip)
+        .collect()
+}
+
+/// A card for each result of the caller that is a failure or is missing.
+pub fn cards(context: &RequestContext, data: &EventData) -> Vec<Card> {
+    let mut cards = Vec::new();
+    if let Some(request) = &data.laptops.unanswered {
+        cards.push(unanswered_card(data, request));
+    }
+
+    for result in current_results(data) {
+        if !result.is_success() {
+            cards.push(failure_card(context, &data.event, result));
+        }
+    }
+    cards
+}
+
+/// The newest result of each `forward` of the caller, except of the one that is asked again.
+fn current_results(data: &EventData) -> Vec<&ReportedResult> {
+    let mut results = data.laptops.newest_own();
+    if let Some(request) = &data.laptops.unanswered {
+        results.retain(|result| result.target != request.target);
+    }
+    results
+}
+
+fn failure_card(context: &RequestContext, event: &Event, result: &ReportedResult) -> Card {
+    let text = html! { (outcome(result)) " " (old_signature_advice(context, event, result)) };
+    let card = match error_of(result) {
+        Some(ForwardError::Cancelled) => {
+            Card::new(Tone::Idle, html! { "Not sent to your laptop" }, text)
+        }
+        _ => Card::new(Tone::Bad, html! { "Failed on your laptop" }, text),
+    };
+    Card {
+        response: error_block(result.response.as_deref()),
+        ..card
+    }
+}
+
+fn unanswered_card(data: &EventData, request: &ForwardRequest) -> Card {
+    let place = without_scheme(&request.target);
+    if request.age_seconds < PATIENCE_SECONDS {
+        return Card::new(
+            Tone::Busy,
+            html! { "Sending to your laptop…" },
+            html! { "Waiting for " (place) "." },
+        );
+    }
+
+    // `forward` reports once that nothing listens, and then waits silently.
+    let is_app_down = data.laptops.newest_own().iter().any(|result| {
+        result.target == request.target && error_of(result) == Some(ForwardError::NotListening)
+    });
+    if is_app_down {
+        let text = html! {
+            "Nothing was listening on " (place) ". Start your app, and " code { "forward" }
+            " sends the event."
+        };
+        return Card::new(Tone::Warning, html! { "Waiting for your app" }, text);
+    }
+
+    let text = html! {
+        code { "forward" } " hasn’t reported a response of " (place) ". It may still be waiting for "
+        "your app, or its " code { "--where" } " may exclude this event. Look at its terminal."
+    };
+    Card::new(Tone::Warning, html! { "No result from your laptop" }, text)
+}
+
+/// What to call a listener: a `forward` by its target, and another by its token.
+pub fn listener_name(listener: &Listener) -> Option<&str> {
+    let target = listener.forward_target.as_deref().map(without_scheme);
+    target.or(listener.token_name.as_deref())
+}
+
+fn error_of(result: &ReportedResult) -> Option<ForwardError> {
+    result.error.as_ref()?.parse().ok()
+}
+
+/// A status code, or a word such as `timeout`.
+pub fn short_outcome(result: &ReportedResult) -> String {
+    match (result.status, error_of(result)) {
+        (Some(status), _) => status.to_string(),
+        (None, Some(ForwardError::NotListening)) => "refused".to_owned(),
+        (None, Some(ForwardError::Tls)) => "TLS error".to_owned(),
+        (None, Some(ForwardError::NotHttp)) => "not HTTP".to_owned(),
+        (None, Some(error)) => error.as_str().replace('_', " "),
+        (None, None) => "error".to_owned(),
+    }
+}
+
+/// What has happened, as a sentence.
+pub fn outcome(result: &ReportedResult) -> String {
+    let place = without_scheme(&result.target);
+    if let Some(status) = result.status {
+        return format!("{place} responded with {}.", status_text(status));
+    }
+
+    match error_of(result) {
+        Some(ForwardError::NotListening) => format!("Nothing is listening on {place}."),
+        Some(ForwardError::Unreachable) => format!("{place} can’t be reached."),
+        Some(ForwardError::Tls) => format!("The TLS connection to {place} failed."),
+        Some(ForwardError::Closed) => format!("{place} closed the connection without a response."),
+        Some(ForwardError::Timeout) => format!("{place} didn’t respond in time."),
+        Some(ForwardError::NotHttp) => format!("{place} didn’t respond with HTTP/1.1."),
+        Some(ForwardError::Cancelled) => "The script of forward cancelled it.".to_owned(),
+        Some(ForwardError::NotSent) | None => {
+            "It wasn’t sent. The terminal of forward says why.".to_owned()
+        }
+    }
+}
+
+/// Says how to get a fresh signature, if the handler has rejected an event whose own was too old.
+fn old_signature_advice(
+    context: &RequestContext,
+    event: &Event,
+    result: &ReportedResult,
+) -> Markup {
+    let (Some(signed_at), Some(source)) = (
+        event.provider_timestamp,
+        context.state.source(&event.source),
+    ) else {
+        return html! {};
+    };
+    let Some(scheme) = context.state.schemes.get(&event.source) else {
+        return html! {};
+    };
+
+    let age = result.reported_at - signed_at;
+    let is_rejection = result.status.is_some_and(|status| status >= 400);
+    if !is_rejection || result.is_signed || !scheme.time_protected || age <= USUAL_TOLERANCE {
+        return html! {};
+    }
+
+    html! {
+        "The event’s signature was " (duration(age.as_seconds_f64()))
+        " old, which is more than most handlers accept. "
+        @if !hooks_verify::can_sign(&source.verifier) {
+            "Only the provider can sign it again, so turn off your handler’s check of the time."
+        } @else if laptops::has_ownerless_tokens(context) || hooks_verify::preset(&scheme.verifier).is_none() {
+            "For a fresh one, restart " code { "forward" } " beside the relay’s hooks.yaml with "
+            code { "--sign-with auto" } "."
+        } @else {
+            "For a fresh one, set " code { "WEBHOOK_SECRET" } " to your handler’s secret, and restart "
+            code { "forward" } " with " code { "--sign-with " (scheme.verifier) ":env:WEBHOOK_SECRET" } "."
+        }
+    }
+}

@@ -1,0 +1,362 @@
+//! The result of an event: who has it, who does not and why, and a button that sends it again.
+
+use super::detail_data::EventData;
+use super::event_tab::Tab;
+use super::laptop;
+use crate::console::parts::outcome::{Card, buttons, card, has_failed, resume_hint, success};
+use crate::console::subscriptions::status::blocker;
+use crate::http::{RequestContext, encode};
+use crate::push::status::Status;
+use crate::ui::icons::styled_icon;
+use crate::ui::layout::csrf;
+use crate::ui::links::{event_path, list_query, new_subscription_path};
+use crate::ui::phrases::counted;
+use crate::ui::words::{Tone, took};
+use hooks_core::event::Event;
+use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
+use hooks_filter::Exclusion;
+use hooks_inspector_api::push::{DeliveryDetail, Subscription};
+use hooks_inspector_api::sources::Listener;
+use hooks_push_api::SubscriptionState;
+use maud::{Markup, html};
+
+/// How many cards are shown at first. The others are folded.
+const MAX_CARDS: usize = 2;
+/// How many of the subscriptions that have the event are named. The others are counted.
+const MAX_CHIPS: usize = 5;
+/// How many subscriptions whose filter excludes the event are named. The others are counted.
+const MAX_FILTERED: usize = 20;
+
+/// Renders a card for everything that needs words, and a chip for each success.
+pub fn show(context: &RequestContext, data: &EventData) -> Markup {
+    // A handler may have dropped an event whose signature had expired, so that needs words too.
+    let (delivered, undelivered): (Vec<_>, Vec<_>) = data.deliveries.iter().partition(|detail| {
+        detail.delivery.is_delivered() && detail.stale_signature_seconds.is_none()
+    });
+
+    let mut cards = subscription_cards(context, data, &undelivered);
+    let has_recipients = !cards.is_empty() || !delivered.is_empty();
+    if !has_recipients {
+        cards = cards_without_deliveries(context, data);
+    }
+    let folded_cards = cards.split_off(cards.len().min(MAX_CARDS));
+
+    html! {
+        @for card in laptop::cards(context, data) { (card) }
+        @for card in &cards { (card) }
+        @if !folded_cards.is_empty() { details {
+            summary { (folded_cards.len()) " more" }
+            @for card in &folded_cards { (card) }
+        } }
+        (chips(context, data, &delivered, has_recipients))
+    }
+}
+
+fn chips(
+    context: &RequestContext,
+    data: &EventData,
+    delivered: &[&DeliveryDetail],
+    has_recipients: bool,
+) -> Markup {
+    let path = Tab::Deliveries.path(context, data);
+    let (named, others) = delivered.split_at(delivered.len().min(MAX_CHIPS));
+    // Without recipients, each exclusion has a card.
+    let excluded = if has_recipients {
+        data.exclusions.len()
+    } else {
+        0
+    };
+    let laptops = laptop::chips(context, data);
+
+    html! { @if !delivered.is_empty() || excluded > 0 || !laptops.is_empty() { ul.results aria-label="Results" {
+        @for detail in named { li { a href=(path) {
+            (styled_icon("check", "good"))
+            span.sr { "Delivered to " }
+            span.cut { (detail.delivery.subscription_name) } " "
+            span.quiet { (effort(detail)) }
+        } } }
+        @if !others.is_empty() {
+            li { a href=(path) { (styled_icon("check", "good")) (others.len()) " more" } }
+        }
+        @for chip in &laptops { (chip) }
+        @if excluded > 0 {
+            li { a href=(path) {
+                (styled_icon("idle", "quiet")) "Filtered out "
+                span.quiet { "by " (counted(excluded as i64, "subscription")) }
+            } }
+        }
+    } } }
+}
+
+/// What it took to deliver an event: the time of the request, or the attempts if it took several.
+fn effort(detail: &DeliveryDetail) -> String {
+    let delivery = &detail.delivery;
+    if delivery.delivered_before_cancel {
+        return "replay cancelled".to_owned();
+    }
+    if delivery.tries > 1 {
+        return counted(delivery.tries, "attempt");
+    }
+    success(detail)
+        .map(|attempt| took(attempt.duration_ms))
+        .unwrap_or_default()
+}
+
+/// One card for each subscription that lacks the event. That of the open row comes first, and then
+/// the most urgent.
+fn subscription_cards(
+    context: &RequestContext,
+    data: &EventData,
+    undelivered: &[&DeliveryDetail],
+) -> Vec<Card> {
+    let recipient = context
+        .query
+        .get("recipient")
+        .or(context.query.get("subscription"));
+    let rank = |id: &SubscriptionId, urgency: u8| (recipient != Some(id.as_str()), urgency);
+
+    let mut cards = Vec::new();
+    for detail in undelivered {
+        let urgency = match detail.delivery.state {
+            _ if has_failed(detail) => 0,
+            DeliveryState::Cancelled => 4,
+            _ => 1,
+        };
+        cards.push((
+            rank(&detail.delivery.subscription_id, urgency),
+            Lack::Delivery(detail),
+        ));
+    }
+    for (subscription, status) in &data.pending_subscriptions {
+        cards.push((
+            rank(&subscription.id, 2),
+            Lack::Backlog(subscription, status),
+        ));
+    }
+    for subscription in &data.skipping_subscriptions {
+        cards.push((rank(&subscription.id, 3), Lack::Skipped(subscription)));
+    }
+    cards.sort_by_key(|(rank, _)| *rank);
+
+    let cards = cards
+        .into_iter()
+        .enumerate()
+        .map(|(index, (_, lack))| match lack {
+            // The retry in the first card is the main button of the page.
+            Lack::Delivery(detail) => delivery_card(context, data, detail, index == 0),
+            Lack::Backlog(subscription, status) => {
+                pending_card(context, data, subscription, status)
+            }
+            Lack::Skipped(subscription) => skipped_card(context, data, subscription),
+        });
+    cards.collect()
+}
+
+/// Why a subscription lacks an event.
+enum Lack<'a> {
+    Delivery(&'a DeliveryDetail),
+    Backlog(&'a Subscription, &'a Status),
+    Skipped(&'a Subscription),
+}
+
+/// The card of a delivery. If a user has cancelled it, the card offers a replay.
+fn delivery_card(
+    context: &RequestContext,
+    data: &EventData,
+    detail: &DeliveryDetail,
+    is_first: bool,
+) -> Card {
+    let delivery = &detail.delivery;
+    let is_automatic = delivery.cancelled_by_script || delivery.replaced_by.is_some();
+
+    let buttons = if delivery.state == DeliveryState::Cancelled && !is_automatic {
+        offer_replay(context, data, &delivery.subscription_id)
+    } else {
+        buttons(context, detail, is_first)
+    };
+    card(detail).with_buttons(buttons)
+}
+
+fn pending_card(
+    context: &RequestContext,
+    data: &EventData,
+    subscription: &Subscription,
+    status: &Status,
+) -> Card {
+    let title = html! { "Pending for " (subscription_link(subscription)) };
+    let text = html! { (status.message) (blocker(subscription, &status.activity)) };
+    Card::new(Tone::Busy, title, text).with_buttons(send_now(context, data, subscription))
+}
+
+fn subscription_link(subscription: &Subscription) -> Markup {
+    html! { a href=(format!("/push/{}", subscription.id)) { (subscription.settings.name) } }
+}
+
+/// The cards of an event that no subscription gets: its listeners, and why nothing is pushed.
+fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<Card> {
+    // Other listeners would bury the caller's own result, and the timeline has them too.
+    let mut cards = Vec::new();
+    if data.laptops.newest_own().is_empty() && data.laptops.unanswered.is_none() {
+        let listeners = data.silent_listeners();
+        cards.extend(listeners.map(|listener| listener_card(listener, &data.event)));
+    }
+
+    if data.listeners.is_empty() && data.laptops.results.is_empty() && data.had_listener {
+        let title = html! { "A listener was connected at that time" };
+        let text =
+            html! { "It has disconnected. The relay does not record which events it received." };
+        cards.push(Card::new(Tone::Idle, title, text));
+    }
+
+    if data.exclusions.is_empty() {
+        cards.push(no_receivers(context, data));
+    }
+    cards.extend(exclusion_cards(data));
+    cards
+}
+
+/// The button that sends an event before its subscription reaches it, unless the subscription keeps
+/// the order. An inactive subscription gets a hint to resume it instead.
+fn send_now(context: &RequestContext, data: &EventData, subscription: &Subscription) -> Markup {
+    let is_active = subscription.state == SubscriptionState::Active;
+
+    html! {
+        @if context.caller.is_operator() && !is_active { (resume_hint(context)) }
+        @else if context.caller.is_admin() && !subscription.settings.keeps_order() {
+            (replay_button(context, data, &subscription.id, "Send now"))
+        }
+    }
+}
+
+fn skipped_card(context: &RequestContext, data: &EventData, subscription: &Subscription) -> Card {
+    let title = html! { "Not sent to " (subscription_link(subscription)) };
+    let text = html! { "It was cancelled with the backlog." };
+    Card::new(Tone::Idle, title, text).with_buttons(offer_replay(context, data, &subscription.id))
+}
+
+/// The button that sends a cancelled event after all, if the subscription would still accept it.
+fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId) -> Markup {
+    let subscription = data
+        .subscriptions
+        .iter()
+        .find(|subscription| subscription.id == *id);
+    let Some(subscription) = subscription else {
+        return html! {};
+    };
+    if !context.caller.is_operator() || data.excluding_ids.contains(id) {
+        return html! {};
+    }
+
+    // The plan warns that this can send older state last.
+    if subscription.settings.latest_only.is_some() {
+        let event = format!("{}/{}", encode(&data.event.source), data.event.sequence);
+        let plan = format!("/events/replay?id={event}&recipient={id}");
+        return html! { a.button href=(plan) { "Replay…" } };
+    }
+    replay_button(context, data, id, "Replay")
+}
+
+fn replay_button(
+    context: &RequestContext,
+    data: &EventData,
+    id: &SubscriptionId,
+    label: &str,
+) -> Markup {
+    let here = event_path(&data.event.source, data.event.sequence, "");
+    let query = list_query(&context.query);
+
+    html! { form.inline method="post" action=(format!("{here}/replay?{query}")) {
+        (csrf(&context.caller))
+        input type="hidden" name="to" value="subscription";
+        input type="hidden" name="subscription" value=(id);
+        button { (label) }
+    } }
+}
+
+/// Whether a connected listener has received the event. Whether its application accepted the event
+/// is not known.
+fn listener_card(listener: &Listener, event: &Event) -> Card {
+    let name = laptop::listener_name(listener).unwrap_or("A listener");
+
+    match listener.events_until(event.sequence) {
+        ..=0 if listener.since.0 > event.received_at => Card::new(
+            Tone::Idle,
+            html! { (name) " has passed this event" },
+            html! { "It connected later, and received the event unless it started at a newer one." },
+        ),
+        ..=0 => {
+            let name = laptop::listener_name(listener).unwrap_or("a listener");
+            Card::new(Tone::Idle, html! { "Sent to " (name) }, html! {})
+        }
+        1 => Card::new(Tone::Busy, html! { (name) " receives it next" }, html! {}),
+        behind => Card::new(
+            Tone::Busy,
+            html! { (name) " is " (behind) " events behind" },
+            html! {},
+        ),
+    }
+}
+
+/// Renders the subscriptions whose filter excludes the event, unless the result shows them.
+pub fn exclusions(data: &EventData) -> Markup {
+    let has_recipients = !data.deliveries.is_empty()
+        || !data.pending_subscriptions.is_empty()
+        || !data.skipping_subscriptions.is_empty();
+
+    html! { @if has_recipients { div.excluded { @for card in exclusion_cards(data) { (card) } } } }
+}
+
+fn exclusion_cards(data: &EventData) -> Vec<Card> {
+    let mut cards = Vec::new();
+    for (subscription, exclusion) in data.exclusions.iter().take(MAX_FILTERED) {
+        cards.push(exclusion_card(subscription, exclusion));
+    }
+
+    let unnamed_count = data.exclusions.len() - cards.len();
+    if unnamed_count > 0 {
+        let others = counted(unnamed_count as i64, "other subscription");
+        let title = html! { "Does not match the current filters of " (others) };
+        cards.push(Card::new(Tone::Idle, title, html! {}));
+    }
+    cards
+}
+
+fn exclusion_card(subscription: &Subscription, exclusion: &Exclusion) -> Card {
+    let title = html! { "Does not match the current filter of " (subscription_link(subscription)) };
+    let text = html! {
+        @if let Some(reason) = exclusion.unreadable {
+            "The filter cannot read the body: " (reason) "."
+        } @else {
+            "Excluded by " code { (exclusion) }
+        }
+    };
+    Card::new(Tone::Idle, title, text)
+}
+
+fn no_receivers(context: &RequestContext, data: &EventData) -> Card {
+    let source = &data.event.source;
+    let has_filter = data
+        .subscriptions
+        .iter()
+        .any(|subscription| subscription.settings.r#where.is_some());
+
+    if !data.subscriptions.is_empty() {
+        let verb = if has_filter { "matched" } else { "existed" };
+        let title = html! { "No subscription " (verb) " when it arrived" };
+        return Card::new(Tone::Idle, title, html! { "Replay it to send it now." });
+    }
+
+    let text = html! { @if data.listeners.is_empty() && data.laptops.results.is_empty() && !data.had_listener {
+        "The event is stored, and listeners can read it. To get events while you develop: "
+        code { "hooksctl forward " (source) " --to http://localhost:3000/webhooks" }
+    } };
+    let button = html! { @if context.caller.is_admin() {
+        a.button href=(new_subscription_path(source)) { "New subscription" }
+    } };
+    Card::new(
+        Tone::Idle,
+        html! { "No subscription for this source" },
+        text,
+    )
+    .with_buttons(button)
+}

@@ -1,0 +1,487 @@
+//! What happened to an event, in order.
+
+use super::detail_data::EventData;
+use super::laptop;
+use super::laptop_data::LaptopResult;
+use crate::audit::store::entries::AuditRow;
+use crate::console::parts::outcome::{
+    full_text, offer_to_record, preview, replaced_by, response, short_response, text_of,
+};
+use crate::http::RequestContext;
+use crate::ui::icons::styled_icon;
+use crate::ui::phrases::{counted, signature, status_text};
+use crate::ui::words::{
+    date_time, duration, short_time, time_ago, to_the_second, took, without_scheme,
+};
+use hooks_core::Timestamp;
+use hooks_core::event::delivery::DeliveryState;
+use hooks_inspector_api::push::{Attempt, DeliveryDetail, Try};
+use hooks_inspector_api::sources::Listener;
+use hooks_push_api::Outcome;
+use maud::{Markup, html};
+use time::OffsetDateTime;
+
+/// How many of the newest steps are shown at first. Earlier ones are folded.
+const MAX_STEPS: usize = 20;
+
+/// Something that happened, or is planned.
+#[derive(Debug)]
+struct Step {
+    /// None for the state of a listener, whose times are not recorded.
+    at: Option<OffsetDateTime>,
+    /// The name and the CSS class of its icon.
+    icon: (&'static str, &'static str),
+    name: String,
+    /// What the short timeline leaves out.
+    note: Markup,
+    tries: Option<Tries>,
+}
+
+/// The result of one try, or of several equal ones.
+#[derive(Debug)]
+struct Tries {
+    /// A status code, or a word such as `timeout`.
+    status: String,
+    is_success: bool,
+    /// The time that a single try took, or else their number.
+    effort: String,
+    /// The request and the response.
+    exchange: Markup,
+}
+
+impl Step {
+    fn new(at: Option<OffsetDateTime>, icon: &'static str, name: &str, note: Markup) -> Self {
+        Self {
+            at,
+            icon: (icon, "quiet"),
+            name: name.to_owned(),
+            note,
+            tries: None,
+        }
+    }
+
+    fn status(&self) -> Markup {
+        html! { @if let Some(tries) = &self.tries {
+            " " span.status.end.bad[!tries.is_success] { (tries.status) }
+        } }
+    }
+
+    fn full(&self) -> Markup {
+        let words = html! { b { (self.name) } " " span.quiet { (self.note) } };
+
+        html! { @match &self.tries {
+            Some(tries) => details.fold {
+                summary {
+                    span.cut { (words) } (self.status()) " " span.took { (tries.effort) }
+                    (styled_icon("right", "small turn"))
+                }
+                (tries.exchange)
+            },
+            None => p { (words) },
+        } }
+    }
+}
+
+/// The steps from the arrival of an event to what is planned for it.
+#[derive(Debug)]
+pub struct Timeline {
+    received_at: OffsetDateTime,
+    arrival: Step,
+    /// Oldest first.
+    past: Vec<Step>,
+    /// Planned attempts, and where the listeners are.
+    outlook: Vec<Step>,
+}
+
+impl Timeline {
+    /// The timeline of deliveries whose event cannot be read.
+    pub fn of_deliveries(received_at: OffsetDateTime, deliveries: &[DeliveryDetail]) -> Self {
+        Self::new(received_at, deliveries, &[], Vec::new())
+    }
+
+    pub fn of_event(data: &EventData) -> Self {
+        let event = &data.event;
+        let actions = data
+            .actions
+            .iter()
+            .filter_map(|row| operator_step(row, data));
+        let duplicates = data.duplicates.latest.iter();
+        let duplicates =
+            duplicates.map(|at| Step::new(Some(at.0), "inbox", "Duplicate received", html! {}));
+        let laptops = data.laptops.results.iter().map(laptop_step);
+        let other_steps = actions.chain(duplicates).chain(laptops).collect();
+
+        let mut timeline = Self::new(
+            event.received_at,
+            &data.deliveries,
+            &data.actions,
+            other_steps,
+        );
+        timeline.arrival.note =
+            html! { @if let Some(address) = event.remote_addr { "from " (address) } };
+        for listener in data.targeted_listeners() {
+            timeline
+                .outlook
+                .push(listener_step(listener, event.sequence));
+        }
+        timeline
+    }
+
+    fn new(
+        received_at: OffsetDateTime,
+        deliveries: &[DeliveryDetail],
+        actions: &[AuditRow],
+        other_steps: Vec<Step>,
+    ) -> Self {
+        let mut past: Vec<Step> = deliveries
+            .iter()
+            .flat_map(|detail| delivery_steps(detail, actions))
+            .collect();
+        past.extend(other_steps);
+        past.sort_by_key(|step| step.at);
+
+        Self {
+            received_at,
+            arrival: Step::new(Some(received_at), "inbox", "Received", html! {}),
+            past,
+            outlook: deliveries.iter().filter_map(next_attempt).collect(),
+        }
+    }
+
+    /// Renders all steps. Each attempt opens to its request and response.
+    pub fn full(&self) -> Markup {
+        self.render(&Step::full)
+    }
+
+    /// Renders only names and results, each as a link to the full timeline at `path`.
+    pub fn brief(&self, path: &str) -> Markup {
+        self.render(&|step| html! { a.line href=(path) { b.cut { (step.name) } (step.status()) } })
+    }
+
+    fn render(&self, describe: &dyn Fn(&Step) -> Markup) -> Markup {
+        let row = |step: &Step, time: Markup| {
+            let (icon, class) = step.icon;
+            html! { li { (time) (styled_icon(icon, class)) (describe(step)) } }
+        };
+        let past_row = |step: &Step| row(step, time_since(self.received_at, step.at));
+        let (folded, recent) = self
+            .past
+            .split_at(self.past.len().saturating_sub(MAX_STEPS));
+
+        html! { ol.timeline {
+            (row(&self.arrival, short_time(self.received_at)))
+            @if !folded.is_empty() { li.earlier { details {
+                summary { (counted(folded.len() as i64, "earlier step")) }
+                ol.timeline { @for step in folded { (past_row(step)) } }
+            } } }
+            @for step in recent { (past_row(step)) }
+            @for step in &self.outlook {
+                (row(step, step.at.map_or_else(|| html! { span {} }, time_ago)))
+            }
+        } }
+    }
+}
+
+fn time_since(received: OffsetDateTime, at: Option<OffsetDateTime>) -> Markup {
+    let at = at.unwrap_or(received);
+    html! { time datetime=(Timestamp(at)) title={ (to_the_second(at)) " UTC" } {
+        "+" (duration((at - received).as_seconds_f64()))
+    } }
+}
+
+fn listener_step(listener: &Listener, sequence: i64) -> Step {
+    let name = laptop::listener_name(listener);
+    if listener.cursor >= sequence {
+        let words = format!("Sent to {}", name.unwrap_or("a listener"));
+        return Step::new(None, "laptop", &words, html! {});
+    }
+
+    let note = html! { "is " (counted(listener.events_until(sequence), "event")) " behind" };
+    Step::new(None, "clock", name.unwrap_or("A listener"), note)
+}
+
+/// What a `forward` says about one of its requests.
+fn laptop_step(result: &LaptopResult) -> Step {
+    let reported = &result.reported;
+    let is_success = reported.is_success();
+
+    let exchange = html! { dl.exchange {
+        div {
+            dt { "Sent to" }
+            dd { pre { (reported.target) } @if reported.is_signed { small { "With a new signature" } } }
+        }
+        div {
+            dt { "Response" }
+            dd {
+                (laptop::outcome(reported))
+                @if let Some(text) = &reported.response { pre { (preview(text)) } (full_text(text)) }
+            }
+        }
+        div {
+            dt { "Reported" }
+            dd { (date_time(reported.reported_at)) ", with the token “" (reported.token_name) "”" }
+        }
+    } };
+
+    Step {
+        at: Some(reported.reported_at),
+        icon: ("laptop", if is_success { "good" } else { "bad" }),
+        name: result.name.clone(),
+        note: html! { (without_scheme(&reported.target)) @if reported.is_replay { " · sent again" } },
+        tries: Some(Tries {
+            status: laptop::short_outcome(reported),
+            is_success,
+            effort: took(reported.duration_ms),
+            exchange,
+        }),
+    }
+}
+
+/// When a try began.
+fn time_of(entry: &Try<'_>) -> OffsetDateTime {
+    match entry {
+        Try::Sent(attempt) => attempt.started_at.0,
+        Try::Unsent(unsent) => unsent.at.0,
+    }
+}
+
+/// Whether two tries ended alike, so that they can share a step.
+fn same_result(a: &Try<'_>, b: &Try<'_>) -> bool {
+    match (a, b) {
+        (Try::Sent(a), Try::Sent(b)) => {
+            a.outcome == b.outcome
+                && a.status == b.status
+                && a.error == b.error
+                && a.response == b.response
+                && a.late == b.late
+                && a.signature == b.signature
+                && a.url == b.url
+        }
+        (Try::Unsent(a), Try::Unsent(b)) => a.reason == b.reason,
+        _ => false,
+    }
+}
+
+/// The tries of a delivery, and its end if it did not succeed.
+fn delivery_steps(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<Step> {
+    let delivery = &detail.delivery;
+
+    // Successive tries with the same result are one step, unless an operator acted in between.
+    let all_tries = detail.tries();
+    let runs = all_tries.chunk_by(|(_, earlier), (_, later)| {
+        let between = time_of(earlier)..time_of(later);
+        let has_action = actions
+            .iter()
+            .any(|row| row.subject == delivery.id.as_str() && between.contains(&row.at));
+        let has_same_origin = origin(detail, earlier) == origin(detail, later);
+        same_result(earlier, later) && has_same_origin && !has_action
+    });
+    let mut steps: Vec<Step> = runs.map(|run| run_step(detail, run)).collect();
+
+    let name = &delivery.subscription_name;
+    let (end, note) = match (delivery.state, delivery.replaced_by) {
+        (DeliveryState::Failed, _) => ("Gave up", html! { "on " (name) }),
+        (DeliveryState::Cancelled, Some(sequence)) => (
+            "Not sent",
+            html! { (replaced_by(&delivery.source, sequence)) " for " (name) },
+        ),
+        (DeliveryState::Cancelled, _) if delivery.delivered_before_cancel => {
+            ("Replay cancelled", html! { "for " (name) })
+        }
+        (DeliveryState::Cancelled, _) => ("Cancelled", html! { "for " (name) }),
+        (DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Delivered, _) => {
+            return steps;
+        }
+    };
+    if let Some(at) = delivery.completed_at {
+        steps.push(Step::new(Some(at.0), "idle", end, note));
+    }
+    steps
+}
+
+/// Why a request was sent, unless it belongs to the event's ordinary delivery.
+#[derive(PartialEq)]
+enum Origin {
+    Replay,
+    /// After failures, a replay and an operator's retry leave the same traces.
+    ReplayOrRetry,
+}
+
+/// Derives the origin of a try from the delivery's history, because attempts do not store it.
+fn origin(detail: &DeliveryDetail, this_try: &Try<'_>) -> Option<Origin> {
+    let delivery = &detail.delivery;
+    if !delivery.replayed {
+        return None;
+    }
+
+    let follows_success = detail.attempt_history.iter().any(|attempt| {
+        attempt.outcome == Outcome::Succeeded
+            && !attempt.late
+            && attempt.started_at.0 < time_of(this_try)
+    });
+    if follows_success {
+        return Some(Origin::Replay);
+    }
+
+    let Try::Sent(attempt) = this_try else {
+        return None;
+    };
+    let earlier_attempts = delivery.attempts - delivery.cycle_attempts;
+    if attempt.number <= earlier_attempts {
+        None
+    } else if earlier_attempts == 0 && delivery.tries == delivery.attempts {
+        Some(Origin::Replay)
+    } else {
+        Some(Origin::ReplayOrRetry)
+    }
+}
+
+/// One step for equal tries, at the time of the first.
+fn run_step(detail: &DeliveryDetail, run: &[(i32, Try<'_>)]) -> Step {
+    let (number, first) = &run[0];
+
+    let mut notes = Vec::new();
+    if let Try::Sent(attempt) = first {
+        notes.extend(host(&attempt.url));
+        notes.extend(attempt.late.then(|| "late".to_owned()));
+    }
+    match origin(detail, first) {
+        Some(Origin::Replay) => notes.push("replay".to_owned()),
+        Some(Origin::ReplayOrRetry) => notes.push("sent again".to_owned()),
+        None if *number > 1 && run.len() == 1 => notes.push(format!("attempt {number}")),
+        None => {}
+    }
+
+    let mut tries = match first {
+        Try::Sent(attempt) => Tries {
+            status: short_response(
+                attempt.status,
+                Some(attempt.outcome.into()),
+                attempt.error_kind,
+            )
+            .unwrap_or_default(),
+            is_success: attempt.outcome == Outcome::Succeeded,
+            effort: took(attempt.duration_ms),
+            exchange: exchange(run, attempt_details(attempt)),
+        },
+        Try::Unsent(unsent) => Tries {
+            status: "not sent".to_owned(),
+            is_success: false,
+            effort: String::new(),
+            exchange: exchange(
+                run,
+                html! { div { dt { "Reason" } dd { (unsent.reason) } } },
+            ),
+        },
+    };
+    if run.len() > 1 {
+        tries.effort = format!("× {}", run.len());
+    }
+
+    Step {
+        at: Some(time_of(first)),
+        icon: if tries.is_success {
+            ("ok", "good")
+        } else {
+            ("failed", "bad")
+        },
+        name: detail.delivery.subscription_name.clone(),
+        note: html! { (notes.join(" · ")) },
+        tries: Some(tries),
+    }
+}
+
+fn host(url: &str) -> Option<String> {
+    Some(url::Url::parse(url).ok()?.host_str()?.to_owned())
+}
+
+/// The details that equal tries share, and the time of each.
+fn exchange(run: &[(i32, Try<'_>)], details: Markup) -> Markup {
+    html! { dl.exchange {
+        (details)
+        div {
+            dt { @if run.len() > 1 { "Attempts" } @else { "Attempt" } }
+            dd { @for (number, entry) in run { div {
+                (number) ". " (date_time(time_of(entry)))
+                @if let Try::Sent(attempt) = entry { ", " (took(attempt.duration_ms)) }
+            } } }
+        }
+    } }
+}
+
+fn attempt_details(attempt: &Attempt) -> Markup {
+    let outcome = response(None, Some(attempt.outcome.into()), attempt.error_kind);
+
+    html! {
+        div {
+            dt { "Sent to" }
+            dd {
+                pre { (attempt.url) }
+                @if let Some(renewal) = attempt.signature { small { (signature(renewal)) } }
+            }
+        }
+        div {
+            dt { "Response" }
+            dd {
+                @match attempt.status {
+                    Some(code) => (status_text(code)),
+                    None => { "It " (outcome.unwrap_or_default()) "." },
+                }
+                @if attempt.late { " (late, because another worker had taken over)" }
+                @if let (Some(300..400), Some(error)) = (attempt.status, &attempt.error) { p { (error) } }
+                @if let Some(text) = text_of(attempt) { pre { (preview(text)) } (full_text(text)) }
+            }
+        }
+    }
+}
+
+/// The step for a replay or a retry in the audit log. None for other actions.
+fn operator_step(row: &AuditRow, data: &EventData) -> Option<Step> {
+    let (name, note) = match row.action.as_str() {
+        "event.replay_to_listeners" => ("Replayed", html! { "to listeners by " (row.actor) }),
+        "event.send_to_forward" => ("Sent to a laptop", html! { "by " (row.actor) }),
+        "delivery.retry" => {
+            let mut deliveries = data.deliveries.iter().map(|detail| &detail.delivery);
+            let delivery = deliveries.find(|delivery| delivery.id.as_str() == row.subject)?;
+            (
+                "Retried",
+                html! { "for " (delivery.subscription_name) " by " (row.actor) },
+            )
+        }
+        _ => return None,
+    };
+    Some(Step::new(Some(row.at), "retry", name, note))
+}
+
+/// The next attempt, if its time is known.
+fn next_attempt(detail: &DeliveryDetail) -> Option<Step> {
+    let delivery = &detail.delivery;
+    let note = html! { (delivery.subscription_name) ", attempt " (delivery.tries + 1) };
+    Some(Step::new(
+        Some(detail.planned_at?.0),
+        "clock",
+        "Planned",
+        note,
+    ))
+}
+
+/// Offers to record responses, where one would help.
+pub fn recording_offer(context: &RequestContext, data: &EventData) -> Markup {
+    let Some(detail) = data.deliveries.iter().find(|detail| lacks_response(detail)) else {
+        return html! {};
+    };
+
+    data.subscriptions
+        .iter()
+        .find(|subscription| subscription.id == detail.delivery.subscription_id)
+        .map(|subscription| offer_to_record(context, subscription))
+        .unwrap_or_default()
+}
+
+/// Whether the last attempt got an error response that was not recorded.
+fn lacks_response(detail: &DeliveryDetail) -> bool {
+    let Some(last) = detail.attempt_history.last() else {
+        return false;
+    };
+    last.status >= Some(400) && last.outcome != Outcome::Succeeded && last.response.is_none()
+}

@@ -1,0 +1,341 @@
+//! The results of the palette: whatever has the typed id or name, and the caller may open.
+//! `palette.js` shows them while somebody types. Without scripts they are a page.
+
+use crate::console::help::best_sections;
+use crate::event_log::store::events::{self as store, ListPosition, WITHOUT_BODY};
+use crate::event_log::titles::Titles;
+use crate::events::search::Search;
+use crate::events::{self, EventFilter};
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response, encode};
+use crate::push::store::deliveries;
+use crate::push::subscriptions;
+use crate::sources::store::sources::heads;
+use crate::ui::icons::icon;
+use crate::ui::layout::{SETTINGS, page_with};
+use crate::ui::links::{event_path, parse_event_number};
+use hooks_core::db::Connection;
+use hooks_inspector_api::push::Subscription;
+use maud::{Markup, html};
+
+/// How many results of one kind are shown.
+const MAX_RESULTS: usize = 5;
+/// How many sections of the guide are shown.
+const MAX_SECTIONS: usize = 3;
+/// The longest text that is looked up, in characters. It is that of the search box.
+const MAX_TEXT_CHARS: usize = 1_000;
+
+/// The pages that everybody may open, each with the key that leads there after `g`.
+const PAGES: [(&str, &str, &str); 7] = [
+    ("/", "Overview", "O"),
+    ("/events", "Events", "E"),
+    ("/events?push=failed", "Failed deliveries", "D"),
+    ("/sources", "Sources", "S"),
+    ("/push", "Subscriptions", "U"),
+    ("/events?push=pending", "Pending deliveries", ""),
+    ("/help", "Guide", ""),
+];
+
+/// One result.
+struct Link {
+    icon: &'static str,
+    text: String,
+    path: String,
+    /// What stands at the end of its line.
+    remark: Markup,
+}
+
+impl Link {
+    fn new(icon: &'static str, text: impl Into<String>, path: impl Into<String>) -> Self {
+        Self {
+            icon,
+            text: text.into(),
+            path: path.into(),
+            remark: html! {},
+        }
+    }
+
+    fn remark(self, remark: &str) -> Self {
+        Self {
+            remark: html! { span.end.hint.cut { (remark) } },
+            ..self
+        }
+    }
+}
+
+pub async fn show(context: RequestContext) -> Result<Response, Error> {
+    let typed = context.query.get("q").unwrap_or_default();
+    let text: String = typed
+        .trim()
+        .chars()
+        .filter(|c| !c.is_control())
+        .take(MAX_TEXT_CHARS)
+        .collect();
+
+    let db = context.reader().await?;
+    let visible = context.caller.visible_sources();
+    let mut subscriptions = subscriptions::list(&db, None).await?;
+    subscriptions.retain(|subscription| visible.covers(&subscription.source));
+
+    let groups = if text.is_empty() {
+        vec![
+            ("Needs attention", failures(&subscriptions)),
+            ("Go to", best(pages(&context), "")),
+            ("Actions", actions(&context, "")),
+        ]
+    } else {
+        vec![
+            ("Events", event_links(&context, &db, &text).await?),
+            ("Sources", best(sources(&context), &text)),
+            ("Subscriptions", subscription_links(&subscriptions, &text)),
+            ("Go to", best(pages(&context), &text)),
+            ("Actions", actions(&context, &text)),
+            ("Search", vec![search_link(&text)]),
+            ("Guide", guide(&text)),
+        ]
+    };
+
+    let form = html! { form.lookup action="/jump" role="search" {
+        input type="search" name="q" value=(text) aria-label="An id, a name or an action";
+        button { "Find" }
+    } };
+    let results = html! { nav.card.targets id="found" aria-label="Results" {
+        @for (heading, links) in groups.iter().filter(|(_, links)| !links.is_empty()) {
+            div role="group" aria-label=(heading) {
+                h2 { (heading) }
+                @for link in links {
+                    a href=(link.path) { (icon(link.icon)) span.cut { (emphasize(&link.text, &text)) } (link.remark) }
+                }
+            }
+        }
+    } };
+    Ok(page_with(&context, "Jump to", form, results))
+}
+
+/// The text with the first occurrence of what was typed in bold.
+fn emphasize(text: &str, typed: &str) -> Markup {
+    let Some(start) = text.to_ascii_lowercase().find(&typed.to_ascii_lowercase()) else {
+        return html! { (text) };
+    };
+    let end = start + typed.len();
+    html! { (text[..start]) b { (text[start..end]) } (text[end..]) }
+}
+
+/// Keeps the links that contain all typed words. The same name comes first, then those that begin
+/// with it.
+fn best(mut links: Vec<Link>, typed: &str) -> Vec<Link> {
+    let typed = typed.to_lowercase();
+    links.retain(|link| {
+        let text = link.text.to_lowercase();
+        typed.split_whitespace().all(|word| text.contains(word))
+    });
+
+    links.sort_by_key(|link| {
+        let text = link.text.to_lowercase();
+        (text != typed, !text.starts_with(&typed))
+    });
+    links.truncate(MAX_RESULTS);
+    links
+}
+
+async fn event_links(
+    context: &RequestContext,
+    db: &Connection,
+    text: &str,
+) -> Result<Vec<Link>, Error> {
+    let mut positions = by_number(context, db, text).await?;
+    if !text.contains(char::is_whitespace) {
+        positions.extend(by_id(context, db, text).await?);
+    }
+    positions.dedup();
+
+    let titles = Titles::read(db, &context.state.schemes, &positions).await?;
+    let link = |ListPosition {
+                    source, sequence, ..
+                }: &ListPosition| {
+        let number = format!("{source}/{sequence}");
+        let title = titles
+            .get(source, *sequence)
+            .map_or(number.clone(), |title| title.text());
+        Link::new("inbox", title, event_path(source, *sequence, "")).remark(&number)
+    };
+    Ok(positions.iter().map(link).collect())
+}
+
+/// The event `demo/42`, or for `42` alone, that event of each source.
+async fn by_number(
+    context: &RequestContext,
+    db: &Connection,
+    text: &str,
+) -> Result<Vec<ListPosition>, Error> {
+    let without_source = text.parse().ok().map(|sequence| ("", sequence));
+    let Some((source, sequence)) = parse_event_number(text).or(without_source) else {
+        return Ok(Vec::new());
+    };
+
+    let visible = context.caller.visible_sources();
+    let mut heads = heads(db).await?;
+    heads.retain(|head| visible.covers(&head.source) && (1..=head.sequence).contains(&sequence));
+    heads.retain(|head| source.is_empty() || head.source == source);
+
+    let mut positions = Vec::new();
+    for head in heads.into_iter().take(MAX_RESULTS) {
+        let stored = store::show(db, &head.source, sequence, WITHOUT_BODY).await?;
+        positions.extend(stored.map(|(event, _)| ListPosition::of_event(&event)));
+    }
+    Ok(positions)
+}
+
+/// The events with this id, be it ours, the provider's or that of a delivery.
+async fn by_id(
+    context: &RequestContext,
+    db: &Connection,
+    id: &str,
+) -> Result<Vec<ListPosition>, Error> {
+    let visible = context.caller.visible_sources();
+    let filter = EventFilter {
+        search: Search::default().with_word(id),
+        schemes: context.state.schemes.clone(),
+        limit: MAX_RESULTS,
+        ..EventFilter::default()
+    };
+
+    // The word also finds the events of a type.
+    let page = events::list(db, &visible, &filter).await?;
+    let rows = page.rows.iter().map(|(row, _)| row);
+    let mut positions: Vec<_> = rows
+        .filter(|row| row.ids().contains(&id))
+        .map(|row| row.position())
+        .collect();
+
+    for delivery in deliveries::by_ids(db, &[id.into()]).await? {
+        if visible.covers(&delivery.source) {
+            positions.push(ListPosition::of_delivery(&delivery));
+        }
+    }
+    Ok(positions)
+}
+
+fn sources(context: &RequestContext) -> Vec<Link> {
+    let visible = context.caller.visible_sources();
+    let names = context
+        .state
+        .sources
+        .names()
+        .filter(|name| visible.covers(name));
+    names
+        .map(|name| Link::new("bolt", name, format!("/sources/{}", encode(name))))
+        .collect()
+}
+
+fn subscription_links(subscriptions: &[Subscription], text: &str) -> Vec<Link> {
+    let link = |subscription: &Subscription| {
+        Link::new(
+            "send",
+            &subscription.settings.name,
+            format!("/push/{}", subscription.id),
+        )
+        .remark(&subscription.source)
+    };
+
+    match subscriptions
+        .iter()
+        .find(|subscription| subscription.id.to_string() == text)
+    {
+        Some(subscription) => vec![link(subscription)],
+        None => best(subscriptions.iter().map(link).collect(), text),
+    }
+}
+
+fn failures(subscriptions: &[Subscription]) -> Vec<Link> {
+    let link = |subscription: &Subscription| {
+        let text = format!("Failed deliveries of {}", subscription.settings.name);
+        Link::new(
+            "failed",
+            text,
+            format!("/events?push=failed&subscription={}", subscription.id),
+        )
+    };
+
+    let failing = subscriptions
+        .iter()
+        .filter(|subscription| subscription.failed > 0);
+    failing.take(MAX_RESULTS).map(link).collect()
+}
+
+fn pages(context: &RequestContext) -> Vec<Link> {
+    let page = |(path, name, key): (&str, &str, &str)| Link {
+        remark: html! { @if !key.is_empty() { span.end.keys aria-hidden="true" { kbd { "G" } kbd { (key) } } } },
+        ..Link::new("arrow", name, path)
+    };
+
+    let mut links: Vec<_> = PAGES.map(page).into();
+    if context.caller.browser.is_some() {
+        links.push(Link::new("arrow", "Your account", "/me"));
+    }
+    if context.caller.is_admin() {
+        links.push(Link::new("arrow", "Rejected requests", "/rejected"));
+        links
+            .extend(SETTINGS.map(|(path, name)| Link::new("arrow", name, path).remark("Settings")));
+    }
+    links
+}
+
+fn actions(context: &RequestContext, text: &str) -> Vec<Link> {
+    if !context.caller.is_admin() {
+        return Vec::new();
+    }
+
+    let mut links = vec![
+        Link::new("plus", "New subscription", "/push/new"),
+        Link::new("plus", "Add a source", "/sources?new"),
+    ];
+    if text.is_empty() {
+        return links;
+    }
+
+    links.push(Link::new("plus", "New token", "/tokens?new"));
+    links.push(Link::new("plus", "Invite a user", "/users?new"));
+    if context.state.config.managed_sources {
+        links.extend(provider_links(text));
+    }
+    best(links, text)
+}
+
+/// Links that add a source for the providers whose name begins with a typed word.
+fn provider_links(text: &str) -> Vec<Link> {
+    let text = text.to_lowercase();
+    let is_named = |title: &str| {
+        let mut words = text.split_whitespace().filter(|word| word.len() > 1);
+        words.any(|word| title.to_lowercase().starts_with(word))
+    };
+
+    hooks_verify::presets()
+        .filter(|preset| !preset.is_synonym && is_named(preset.title))
+        .map(|preset| {
+            let path = format!("/sources?new&verifier={}", preset.name);
+            Link::new("plus", format!("Add a source for {}", preset.title), path)
+        })
+        .collect()
+}
+
+fn search_link(text: &str) -> Link {
+    Link::new(
+        "search",
+        format!("Search events for “{text}”"),
+        format!("/events?q={}", encode(text)),
+    )
+}
+
+fn guide(text: &str) -> Vec<Link> {
+    let mut links = Vec::new();
+    for section in best_sections(text, MAX_SECTIONS) {
+        let document = if section.heading == section.title {
+            ""
+        } else {
+            section.title
+        };
+        links.push(Link::new("book", section.heading, section.path).remark(document));
+    }
+    links
+}

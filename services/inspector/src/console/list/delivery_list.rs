@@ -1,0 +1,439 @@
+//! The tabs Failed and Pending, whose rows are one event for one subscription.
+
+use super::causes::Causes;
+use super::count::{Count, Undelivered};
+use super::event_list::select_all;
+use super::tab::Tab;
+use super::{ListPage, PAGE_ROWS, View, empty};
+use crate::console::event::lone_delivery::is_shown_by_event;
+use crate::console::parts::outcome::short_response;
+use crate::console::parts::rows::{Row, RowResult, facts_of, row_id};
+use crate::event_log::store::events::ListPosition;
+use crate::event_log::titles::Titles;
+use crate::events::EventFilter;
+use crate::events::api::{cursor_key, parse_cursor_key};
+use crate::events::undelivered::{Entries, Entry, FailedCursor, Part};
+use crate::http::error::Error;
+use crate::http::{RequestContext, paging};
+use crate::push::rights::may_change;
+use crate::push::store::deliveries::{by_ids, ids_by_event};
+use crate::push::subscriptions;
+use crate::ui::icons::icon;
+use crate::ui::layout::csrf;
+use crate::ui::links::{event_path, list_query, with_query};
+use crate::ui::phrases::counted;
+use crate::ui::words::{Tone, grouped, time_until};
+use hooks_core::db::Connection;
+use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
+use hooks_inspector_api::push::{Delivery, Subscription};
+use hooks_push_api::SubscriptionState;
+use maud::{Markup, html};
+use time::OffsetDateTime;
+
+pub(super) async fn failed(
+    view: &View<'_>,
+    db: &Connection,
+    newest: &Undelivered,
+    causes: &Causes,
+    open: Option<&ListPosition>,
+) -> Result<ListPage, Error> {
+    let cursor = FailedCursor::parse(view.context.query.get("cursor"))?;
+    let (mut entries, mut next_part) = if cursor.part == Part::default() {
+        (newest.failed.clone(), newest.next_part.clone())
+    } else {
+        view.scope(&view.filter).failed(db, &cursor.part).await?
+    };
+
+    let mut counted = newest.failed.clone();
+    if causes.chosen.is_some() {
+        counted.items.retain(|entry| causes.is_chosen(entry));
+        entries = counted.clone();
+        // Only the first part has its causes read.
+        next_part = None;
+    }
+
+    if let Some(below) = &cursor.below {
+        entries.items.retain(|entry| below.is_before(&entry.event));
+    }
+    let entries = entries.search(db, &view.filter).await?.first(PAGE_ROWS);
+
+    let next = match &entries.end {
+        Some(end) => Some(FailedCursor {
+            below: Some(end.clone()),
+            ..cursor
+        }),
+        None => next_part.map(|part| FailedCursor { part, below: None }),
+    };
+    let head = failed_head(view, newest.count_failed(&counted), &counted, causes);
+    render(
+        view,
+        db,
+        &entries,
+        next.map(|next| next.encode()),
+        head,
+        open,
+    )
+    .await
+}
+
+pub(super) async fn pending(
+    view: &View<'_>,
+    db: &Connection,
+    newest: &Undelivered,
+    open: Option<&ListPosition>,
+) -> Result<ListPage, Error> {
+    let below = parse_cursor_key(paging::cursor(view.context)?)?;
+    let filter = EventFilter {
+        below,
+        ..view.filter.clone()
+    };
+    let scope = view.scope(&filter);
+
+    let untried = match filter.below {
+        Some(_) => scope.untried(db).await?,
+        None => newest.untried.clone(),
+    };
+    let backlog = scope.backlog(db, PAGE_ROWS).await?;
+    let entries = untried
+        .search(db, &filter)
+        .await?
+        .merge(backlog)
+        .first(PAGE_ROWS);
+
+    let next = entries
+        .end
+        .as_ref()
+        .map(|end| paging::encode(&cursor_key(end)));
+    render(view, db, &entries, next, pending_head(view, newest), open).await
+}
+
+/// What the line above the rows says while none is ticked, and its buttons for all of them.
+struct Head {
+    words: Markup,
+    buttons: Markup,
+    /// A remark below the rows.
+    remark: Markup,
+}
+
+/// Whether the bulk statements can select what the tab lists. They know no events.
+fn can_act_on_all(view: &View<'_>) -> bool {
+    view.context.caller.is_operator() && !view.has_search()
+}
+
+fn failed_head(view: &View<'_>, count: Count, entries: &Entries, causes: &Causes) -> Head {
+    let retrying = entries
+        .items
+        .iter()
+        .filter(|entry| entry.is_retrying)
+        .count() as i64;
+    let query = &view.query;
+
+    let words = html! {
+        @if view.has_search() { b { "Failed" } } @else {
+            b { (count) " failed" }
+            @if retrying > 0 { span.wide { " · " (grouped(retrying)) " still retrying" } }
+        }
+    };
+
+    // A retry leaves out what waits for an inactive subscription, and what the caller may not
+    // change. Only the confirmation knows that number.
+    let is_inactive = |id: &SubscriptionId| {
+        let mut subscriptions = view.chosen.iter().chain(&view.subscriptions);
+        subscriptions.any(|one| one.id == *id && one.state != SubscriptionState::Active)
+    };
+    let waits = |entry: &Entry| entry.is_retrying && is_inactive(&entry.subscription_id);
+    let can_retry = !count.is_exact() || !entries.items.iter().all(waits);
+    let takes_all =
+        view.context.caller.is_admin() && count.is_exact() && !entries.items.iter().any(waits);
+
+    let buttons = html! { @if can_act_on_all(view) && !count.is_zero() {
+        // Deliveries cannot be cancelled by their cause.
+        @if causes.chosen.is_none() {
+            a.button href={ "/deliveries/cancel?" (query) } { "Cancel all…" }
+        }
+        @if can_retry && causes.chosen.is_none_or(|cause| cause.can_retry()) {
+            a.button href={ "/deliveries/retry?" (query) } {
+                (icon("retry")) "Retry all" @if takes_all && entries.items.len() > 1 { " " (count) } "…"
+            }
+        }
+    } };
+    Head {
+        words,
+        buttons,
+        remark: html! {},
+    }
+}
+
+fn pending_head(view: &View<'_>, newest: &Undelivered) -> Head {
+    let count = Count::of(&newest.untried);
+    let has_backlog = view.scope(&view.filter).lagging().next().is_some();
+    let query = &view.query;
+
+    let words = html! {
+        @if view.has_search() { b { "Pending" } }
+        @else if count.is_zero() && has_backlog { b { "Backlog" } }
+        @else { b { (count) " queued" } @if has_backlog { span.wide { " · and a backlog" } } }
+    };
+    let buttons = html! { @if can_act_on_all(view) && !count.is_zero() {
+        a.button href={ "/deliveries/cancel?" (query) } { "Cancel queued…" }
+    } };
+
+    // The API and the other pages count these as pending.
+    let has_retries = newest.failed.items.iter().any(|entry| entry.is_retrying);
+    let remark = html! { @if has_retries { p.hint.advice {
+        "Deliveries that wait for a retry are listed under "
+        a.link href=(Tab::Failed.path(view)) { "Failed" } "."
+    } } };
+    Head {
+        words,
+        buttons,
+        remark,
+    }
+}
+
+async fn render(
+    view: &View<'_>,
+    db: &Connection,
+    entries: &Entries,
+    next_cursor: Option<String>,
+    head: Head,
+    open: Option<&ListPosition>,
+) -> Result<ListPage, Error> {
+    let context = view.context;
+    let items = &entries.items;
+    let ids: Vec<_> = items
+        .iter()
+        .filter_map(|entry| entry.delivery_id.clone())
+        .collect();
+    let deliveries = by_ids(db, &ids).await?;
+
+    let mut events: Vec<_> = items.iter().map(|entry| entry.event.clone()).collect();
+    events.dedup();
+    let titles = Titles::read(db, &context.state.schemes, &events).await?;
+
+    let selectable: Vec<_> = deliveries
+        .iter()
+        .filter(|delivery| is_selectable(view, delivery))
+        .collect();
+    let resend_warning = selectable
+        .iter()
+        .find_map(|delivery| delivery.resend_warning());
+    let next = next_cursor.map(|cursor| view.path_with("cursor", Some(&cursor)));
+
+    // With `autocomplete`, Back would restore the ticks by position, although the rows have moved.
+    let listing = html! {
+        form.listing.picking id="deliveries" autocomplete="off" method="post"
+            action={ "/deliveries/retry?" (view.query) }
+        {
+            (csrf(&context.caller))
+            @if !items.is_empty() || next.is_some() { (head_line(view, &head, !selectable.is_empty())) }
+            div.rows id="rows" {
+                @if let Some(warning) = resend_warning { p.note.wait { (warning) } }
+                ol { @for entry in items { (row(view, entry, &deliveries, &titles, open)) } }
+                @if items.is_empty() { (empty::message(view, next.as_deref())) }
+                @if items.len() < PAGE_ROWS { (empty::searched_back_to(entries.end.as_ref())) }
+                (head.remark)
+                @if items.is_empty() { (empty::search_advice(view, db, true).await?) }
+                @else { p.hint.advice {
+                    "To export or replay events, see "
+                    a.link href=(Tab::Undelivered.path(view)) { "all undelivered events" } "."
+                } }
+                (refresh_link(view))
+            }
+        }
+    };
+
+    Ok(ListPage {
+        listing,
+        titles,
+        times: items.iter().map(|entry| entry.event.at).collect(),
+        is_first: view.is_first_page(),
+        next,
+    })
+}
+
+/// `assets/workspace.js` shows this link when the list changes while its rows must stay in place.
+fn refresh_link(view: &View<'_>) -> Markup {
+    let path = view.path_with("cursor", view.context.query.get("cursor"));
+    html! {
+        a.button.primary.outdated id="live-more" href=(path) hidden {
+            (icon("retry")) "This list has changed. Refresh it"
+        }
+    }
+}
+
+fn head_line(view: &View<'_>, head: &Head, has_selectable: bool) -> Markup {
+    html! { div.rows-head.bulk {
+        @if has_selectable { (select_all("")) }
+        span.cut.unless-ticked id="total" { (head.words) }
+        span.line.end.unless-ticked {
+            (head.buttons)
+            @if has_selectable && view.has_search() {
+                span.hint { "Tick rows to retry or cancel them" }
+            }
+        }
+
+        @if has_selectable {
+            b.if-ticked data-ticked-count {}
+            span.line.end.if-ticked {
+                button formaction={ "/deliveries/cancel?" (view.query) } { "Cancel selected" }
+                button id="retry-selected" {
+                    (icon("retry")) @if view.tab == Tab::Failed { "Retry selected" } @else { "Send selected" }
+                }
+            }
+        }
+    } }
+}
+
+fn is_selectable(view: &View<'_>, delivery: &Delivery) -> bool {
+    may_change(&view.context.caller, delivery)
+        && matches!(
+            delivery.state,
+            DeliveryState::Failed | DeliveryState::Pending
+        )
+}
+
+fn row(
+    view: &View<'_>,
+    entry: &Entry,
+    deliveries: &[Delivery],
+    titles: &Titles,
+    open: Option<&ListPosition>,
+) -> Markup {
+    let context = view.context;
+    let event = &entry.event;
+    let mut subscriptions = view.chosen.iter().chain(&view.subscriptions);
+    let Some(subscription) = subscriptions.find(|one| one.id == entry.subscription_id) else {
+        return html! {};
+    };
+    let delivery = deliveries
+        .iter()
+        .find(|one| Some(&one.id) == entry.delivery_id.as_ref());
+
+    let query = list_query(&context.query).with("recipient", Some(&subscription.id));
+    let href = match delivery {
+        Some(delivery) if !is_shown_by_event(delivery, titles) => {
+            with_query(&format!("/deliveries/{}", delivery.id), query)
+        }
+        _ => event_path(&event.source, event.sequence, &query),
+    };
+
+    let name = &subscription.settings.name;
+    let label = format!("{}/{} for {name}", event.source, event.sequence);
+    let title = titles.get(&event.source, event.sequence);
+    let is_recipient = context
+        .query
+        .get("recipient")
+        .is_none_or(|id| id == subscription.id.as_str());
+
+    let row = Row {
+        id: delivery_row_id(event, subscription),
+        event,
+        tick: delivery
+            .filter(|delivery| is_selectable(view, delivery))
+            .map(|delivery| (delivery.id.to_string(), label.clone())),
+        href,
+        tooltip: format!(
+            "{label}, {}",
+            counted(delivery.map_or(0, |one| one.tries), "attempt")
+        ),
+        is_open: open == Some(event) && is_recipient,
+        name: match title {
+            Some(title) => title.name.clone(),
+            None => format!("{}/{}, no longer stored", event.source, event.sequence),
+        },
+        facts: facts_of(title),
+        recipient: view.chosen.is_none().then_some(name),
+        result: result(view.tab, subscription, delivery),
+    };
+    row.render(&context.state.schemes)
+}
+
+fn delivery_row_id(event: &ListPosition, subscription: &Subscription) -> String {
+    format!("{}-{}", row_id(event), subscription.id)
+}
+
+/// The row of the open delivery, with nothing but its result. An event of the backlog has none.
+pub(super) async fn own_row(
+    context: &RequestContext,
+    tab: Tab,
+    event: &ListPosition,
+) -> Result<Markup, Error> {
+    let db = context.connection().await?;
+    let ids = ids_by_event(&db, &event.source, event.sequence).await?;
+    let deliveries = by_ids(&db, &ids).await?;
+
+    let recipient = context.query.get("recipient");
+    let is_open = |delivery: &&Delivery| recipient == Some(delivery.subscription_id.as_str());
+    let Some(delivery) = deliveries.iter().find(is_open) else {
+        return Ok(html! {});
+    };
+    let subscription = subscriptions::show(&db, &delivery.subscription_id).await?;
+
+    let row = Row {
+        id: delivery_row_id(event, &subscription),
+        event,
+        tick: None,
+        href: String::new(),
+        tooltip: String::new(),
+        is_open: false,
+        name: String::new(),
+        facts: &[],
+        recipient: None,
+        result: result(tab, &subscription, Some(delivery)),
+    };
+    Ok(row.render(&context.state.schemes))
+}
+
+/// The whole tab has one colour, so its rows say their state in plain words.
+fn result(listed_in: Tab, subscription: &Subscription, delivery: Option<&Delivery>) -> RowResult {
+    // A row stays in its list for a while after its delivery has ended.
+    let (tab, tone) = match (delivery.map(|delivery| delivery.state), listed_in) {
+        (Some(DeliveryState::Delivered), _) => (Tab::Delivered, Tone::Good),
+        (Some(DeliveryState::Cancelled), _) => (Tab::Cancelled, Tone::Idle),
+        (Some(DeliveryState::Failed), _) | (_, Tab::Failed) => (Tab::Failed, Tone::Bad),
+        _ => (Tab::Pending, Tone::Busy),
+    };
+    let response = delivery
+        .filter(|_| tab == Tab::Failed)
+        .and_then(|delivery| {
+            short_response(
+                delivery.last_status,
+                delivery.last_outcome,
+                delivery.last_error_kind,
+            )
+        });
+
+    RowResult {
+        icon: (tone.icon(), tone.class()),
+        state: tab.name().to_owned(),
+        words: Some(html! {
+            @if let Some(response) = &response { span.cut { (response) } }
+            span { @if response.is_some() { " · " } (next_step(subscription, delivery)) }
+        }),
+        class: "",
+    }
+}
+
+/// What happens next to a delivery, or to an event of the backlog.
+fn next_step(subscription: &Subscription, delivery: Option<&Delivery>) -> Markup {
+    let is_active = subscription.state == SubscriptionState::Active;
+    let Some(delivery) = delivery else {
+        return html! {
+            @if is_active { "backlog" } @else { (subscription.state) }
+            @if subscription.settings.r#where.is_some() { ", if it matches" }
+        };
+    };
+
+    html! { @match (delivery.state, delivery.next_attempt_at) {
+        (DeliveryState::Failed, _) => "gave up",
+        (DeliveryState::Processing, _) => "sending",
+        // It has ended since the list was read.
+        (DeliveryState::Delivered | DeliveryState::Cancelled, _) => (delivery.state),
+        _ if !is_active => (subscription.state),
+        (_, None) => "waits for its key",
+        (_, Some(due)) if delivery.tries > 0 && due.0 <= OffsetDateTime::now_utc() => "retrying",
+        (_, Some(due)) if delivery.tries > 0 => { "retry " (time_until(due.0)) },
+        (_, Some(due)) => { "due " (time_until(due.0)) },
+    } }
+}

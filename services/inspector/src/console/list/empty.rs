@@ -1,0 +1,133 @@
+//! What the list says when it has no rows, or fewer than the reader may expect.
+
+use super::View;
+use super::query_bar::subscribe_link;
+use super::tab::Tab;
+use crate::console::parts::guide::test_command;
+use crate::event_log::store::events::ListPosition;
+use crate::events::search::hints::encoding_advice;
+use crate::http::error::Error;
+use crate::ui::links::EVENT_FILTERS;
+use crate::ui::words::{prose, time_ago};
+use hooks_core::config::SYSTEM_SOURCE;
+use hooks_core::db::Connection;
+use maud::{Markup, html};
+
+/// Explains why the list is empty, and what to do next. `next` is the address of the next page.
+pub(super) fn message(view: &View<'_>, next: Option<&str>) -> Markup {
+    let query = &view.query;
+    let mut provider_heads = view
+        .heads
+        .iter()
+        .filter(|head| head.source != SYSTEM_SOURCE);
+    let chosen_empty_source = provider_heads
+        .clone()
+        .find(|head| head.sequence == 0 && query.get("source") == Some(head.source.as_str()));
+    let example = chosen_empty_source
+        .or(provider_heads.next())
+        .map_or("SOURCE", |head| head.source.as_str());
+
+    let is_narrowed = |name: &&str| query.has(name) && !["push", "subscription"].contains(name);
+    let is_filtered = EVENT_FILTERS.iter().any(is_narrowed) && chosen_empty_source.is_none();
+
+    html! { div.empty id="no-rows" {
+        @if let Some(next) = next {
+            h2 { "No events match in this period" }
+            p { "Older ones may. " a id="search-on" href=(next) { "Continue the search" } }
+        } @else if is_filtered {
+            h2 { "No events match" }
+            p { a href="/events" { "Clear filters" } }
+        } @else if view.tab == Tab::All {
+            h2 { "No events yet" }
+            @match &view.chosen {
+                Some(chosen) => p { "Each new event for " (chosen.settings.name) " appears here." },
+                None => p { "Send a test event: " code { (test_command(view.context, example)) } },
+            }
+        } @else {
+            (empty_tab(view))
+        }
+    } }
+}
+
+fn empty_tab(view: &View<'_>) -> Markup {
+    if view.subscriptions.is_empty() && view.chosen.is_none() {
+        return html! {
+            h2 { "No deliveries yet" }
+            p {
+                "They appear when a source has a subscription. "
+                @if view.context.caller.is_admin() { a href="/push/new" { "New subscription" } }
+            }
+        };
+    }
+
+    html! { @match view.tab {
+        Tab::Failed => {
+            h2 { "No failed deliveries" }
+            p { "Deliveries appear here when they wait for a retry or are given up." }
+        },
+        Tab::Pending => {
+            h2 { "Nothing waits for its first attempt" }
+            p { "Events appear here when a subscription is paused or falls behind." }
+        },
+        _ => {
+            h2 { "No events in this tab" }
+            p { a href=(Tab::All.path(view)) { "Show all events" } }
+        },
+    } }
+}
+
+/// Says how far a search went that stopped before the page was full.
+pub(super) fn searched_back_to(end: Option<&ListPosition>) -> Markup {
+    html! { @if let Some(end) = end { p.hint.advice { "Searched back to " (time_ago(end.at)) "." } } }
+}
+
+/// Says why a search has found nothing, or less than the user may expect.
+pub(super) async fn search_advice(
+    view: &View<'_>,
+    db: &Connection,
+    is_empty: bool,
+) -> Result<Markup, Error> {
+    let search = view.filter.search.query();
+    if search.is_empty() {
+        return Ok(html! {});
+    }
+
+    let mut hints = Vec::new();
+    if is_empty {
+        hints = view.filter.hints(db, &view.visible).await?;
+    }
+    // The workspace has tried the phrase already.
+    hints.retain(|hint| hint.search.is_none() || hint.search != search.as_phrase());
+
+    Ok(html! {
+        @for hint in &hints { p.note {
+            (prose(&hint.message))
+            @if let Some(search) = &hint.search {
+                " " a href=(view.path_with("q", Some(search))) { "Try this search" }
+            }
+        } }
+        @if is_empty && hints.is_empty() { (general_advice(view)) }
+        @if !is_empty && !search.values().is_empty() { p.hint.advice {
+            "Search and export find whole values only. For all of a person's data, an \
+             administrator runs "
+            code { "hooksctl events export --containing TEXT" } "."
+        } }
+        p.hint.advice { (subscribe_link(view)) }
+    })
+}
+
+fn general_advice(view: &View<'_>) -> Markup {
+    let schemes = &view.context.state.schemes;
+    let heads = view.listed_heads();
+    let encoded = heads
+        .iter()
+        .find_map(|head| encoding_advice(schemes, &head.source));
+
+    html! { p.hint.advice {
+        "A value must be complete. To compare a field, use " code { "FIELD=VALUE" } " or "
+        code { "headers.NAME=VALUE" } ", and for a part of one, " code { "FIELD*=TEXT" }
+        ". To find a text anywhere, an administrator runs "
+        code { "hooksctl events list --containing TEXT" } "."
+        @if view.chosen.is_none() && let Some(advice) = encoded { " " (prose(advice)) }
+    } }
+}

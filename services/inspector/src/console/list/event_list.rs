@@ -1,0 +1,143 @@
+//! The tabs whose rows are events.
+
+use super::{ListPage, PAGE_ROWS, View, empty, live};
+use crate::console::parts::rows::event_row;
+use crate::event_log::store::events::{self as store, ListPosition, SequenceRange};
+use crate::event_log::titles::Titles;
+use crate::events::api::{cursor_key, parse_cursor_key};
+use crate::events::{self, EventFilter, EventPage};
+use crate::http::error::Error;
+use crate::http::{RequestContext, paging};
+use crate::ui::icons::{icon, styled_icon};
+use hooks_core::Timestamp;
+use hooks_core::db::Connection;
+use hooks_core::timing::day::Day;
+use maud::{Markup, html};
+use time::OffsetDateTime;
+use time::macros::format_description;
+
+/// Reads and renders the requested page. Beside an event that is older than the newest page, that
+/// is the page which begins with the event.
+pub(super) async fn page(
+    view: &View<'_>,
+    db: &Connection,
+    open: Option<&ListPosition>,
+) -> Result<ListPage, Error> {
+    let context = view.context;
+    let mut below = parse_cursor_key(paging::cursor(context)?)?;
+    let mut page = read(view, db, &below).await?;
+
+    if let (Some(open), Some(end)) = (open, &page.next)
+        && end.is_before(open)
+    {
+        below = Some(ListPosition {
+            sequence: open.sequence + 1,
+            ..open.clone()
+        });
+        page = read(view, db, &below).await?;
+    }
+
+    let positions: Vec<_> = page
+        .rows
+        .iter()
+        .map(|(event, _)| event.position())
+        .collect();
+    let titles = Titles::read(db, &context.state.schemes, &positions).await?;
+    let next = page
+        .next
+        .as_ref()
+        .map(|end| view.path_with("cursor", Some(&paging::encode(&cursor_key(end)))));
+    let is_first = below.is_none();
+
+    let advice = empty::search_advice(view, db, page.rows.is_empty()).await?;
+    let query = view.query.to_string();
+    let stream = live::Stream::new(view, is_first);
+    // With `autocomplete`, Back would restore the ticks by position, although the rows have moved.
+    let listing = html! { form.listing autocomplete="off" method="get" action="/events/replay" {
+        @if let Some(chosen) = &view.chosen {
+            input type="hidden" name="recipient" value=(chosen.id);
+        }
+        (head(view, positions.first().map(|event| event.at)))
+        div.rows id="rows" {
+            ol data-live=(stream.path) data-live-after=(stream.after) data-live-inserts[stream.inserts] {
+                @for ((event, push), position) in page.rows.iter().zip(&positions) {
+                    (event_row(&context.state.schemes, event, push, &titles, &query, open == Some(position)))
+                }
+            }
+            @if page.rows.is_empty() { (empty::message(view, next.as_deref())) }
+            @if page.rows.len() < PAGE_ROWS { (empty::searched_back_to(page.next.as_ref())) }
+            (advice)
+        }
+    } };
+
+    Ok(ListPage {
+        listing,
+        titles,
+        times: positions.iter().map(|event| event.at).collect(),
+        is_first,
+        next,
+    })
+}
+
+async fn read(
+    view: &View<'_>,
+    db: &Connection,
+    below: &Option<ListPosition>,
+) -> Result<EventPage, Error> {
+    let filter = EventFilter {
+        below: below.clone(),
+        ..view.filter.clone()
+    };
+    events::list(db, &view.visible, &filter).await
+}
+
+/// The line above the rows: the day of the first one, or the buttons for those that are ticked.
+fn head(view: &View<'_>, first_at: Option<OffsetDateTime>) -> Markup {
+    let now = OffsetDateTime::now_utc();
+    let at = first_at.unwrap_or(now);
+    let date = at.format(format_description!("[day padding:none] [month repr:long]"));
+
+    html! { div.rows-head {
+        (select_all("if-ticked"))
+        span.if-ticked data-ticked-count {}
+        button.small.end.if-ticked formaction="/events/compare" data-needs="2" { (icon("compare")) "Compare" }
+        button.small.if-ticked { (icon("retry")) "Replay…" }
+
+        span.line.unless-ticked data-day=(Timestamp(at)) {
+            b { @if at.date() == now.date() { "Today" } @else { (at.weekday()) } } " "
+            span { (date.unwrap_or_default()) ", UTC" }
+        }
+        a.link.end.unless-ticked id="live-more" href=(view.path()) hidden {
+            (styled_icon("up", "small")) span {}
+        }
+    } }
+}
+
+/// The checkbox that ticks all rows of the page.
+pub(super) fn select_all(class: &str) -> Markup {
+    html! {
+        input class=(class) type="checkbox" data-all aria-label="Select this page" data-script hidden;
+    }
+}
+
+/// The row of the open event, without its title.
+pub(super) async fn own_row(
+    context: &RequestContext,
+    filter: &EventFilter,
+    at: &ListPosition,
+) -> Result<Markup, Error> {
+    let db = context.connection().await?;
+    let range = SequenceRange {
+        source: at.source.clone(),
+        after: at.sequence - 1,
+        last: at.sequence,
+    };
+    let rows = store::list(&db, Day::containing(at.at), &[range], 1).await?;
+
+    let states = store::push_states(&db, &rows, filter.subscription.as_ref()).await?;
+    let push = states.into_values().next().unwrap_or_default();
+
+    Ok(html! { @for event in &rows {
+        (event_row(&context.state.schemes, event, &push, &Titles::default(), "", false))
+    } })
+}

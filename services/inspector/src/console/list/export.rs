@@ -1,0 +1,175 @@
+//! Downloads the events of the list as JSON lines, newest first.
+
+use super::parse_filter;
+use crate::accounts;
+use crate::event_log::store::events::{EventRow, show_on_day};
+use crate::events::{EventFilter, list};
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response};
+use bytes::Bytes;
+use futures_util::future::{ready, try_join_all};
+use futures_util::{TryStreamExt as _, stream};
+use hooks_core::Timestamp;
+use hooks_core::event::body_memory;
+use hooks_core::timing::day::Day;
+use hooks_inspector_api::store::audit::{self, AuditEntry};
+use hooks_subscribe_api::export::{Endings, MEDIA_TYPE, OpenLine, open_line};
+use serde_json::json;
+
+/// Events per page of the list.
+const PAGE_EVENTS: usize = 200;
+/// The total size of the bodies that are in memory together. A single event can be larger.
+const CHUNK_BYTES: i64 = 4 << 20;
+
+/// A part of the response. Its lines are encoded only when the client reads them.
+type ResponsePart = Box<dyn Iterator<Item = Bytes> + Send>;
+
+/// Streams all events that match the filter of the list.
+///
+/// An error in the middle closes the connection without the last chunk, so that the browser reports
+/// a failed download.
+pub async fn download(context: RequestContext) -> Result<Response, Error> {
+    let filter = parse_filter(&context, &context.query, PAGE_EVENTS)?;
+    // Once the download has begun, an unknown subscription could only break it off.
+    let visible = context.caller.visible_sources();
+    filter
+        .find_subscription(&*context.reader().await?, &visible)
+        .await?;
+    record(&context, &filter).await?;
+
+    let runtime = context.state.runtime.clone();
+    let export = Export {
+        context,
+        filter,
+        page_rest: Vec::new(),
+        has_more: true,
+        endings: Endings::default(),
+    };
+
+    // Statements run on the runtime that owns the connections.
+    let parts = stream::try_unfold(Some(export), move |export| {
+        let step = export.map(|export| runtime.spawn(export.step()));
+        async move {
+            let Some(step) = step else { return Ok(None) };
+            step.await?
+                .map(Some)
+                .map_err(|error| std::io::Error::other(error.to_string()))
+        }
+    });
+    let chunks = parts
+        .map_ok(|part| stream::iter(part.map(Ok::<_, std::io::Error>)))
+        .try_flatten();
+
+    let chunks = chunks.try_filter(|chunk| ready(!chunk.is_empty()));
+    Ok(Response::stream(MEDIA_TYPE, chunks)
+        .with_header(
+            "Content-Disposition",
+            "attachment; filename=\"events.jsonl\"",
+        )
+        .with_header("X-Accel-Buffering", "no"))
+}
+
+/// Writes the audit row. It comes before the first byte, so that an interrupted download has one
+/// too.
+async fn record(context: &RequestContext, filter: &EventFilter) -> Result<(), Error> {
+    // The name comes from the URL, and need not exist.
+    let source = filter.source.as_ref().map(|name| format!("{name:.100}"));
+
+    // The text of a search may be personal data, which no erasure would remove from the audit log.
+    let details = json!({
+        "source": source,
+        "from": filter.from.map(Timestamp),
+        "until": filter.until.map(Timestamp),
+        "filtered": filter.has_conditions(),
+    });
+    let entry = AuditEntry::new("event.export", "events").details(details);
+
+    let db = context.connection().await?;
+    Ok(audit::record(&db, &context.actor(), entry).await?)
+}
+
+/// The state of one download.
+struct Export {
+    context: RequestContext,
+    /// Selects the next page.
+    filter: EventFilter,
+    /// The rest of the current page.
+    page_rest: Vec<EventRow>,
+    /// Whether another page follows.
+    has_more: bool,
+    endings: Endings,
+}
+
+impl Export {
+    /// Reads the next part, which can be empty. Also returns the export, unless it is complete.
+    async fn step(mut self) -> Result<(ResponsePart, Option<Self>), Error> {
+        if self.page_rest.is_empty() && !self.has_more {
+            let ending = Bytes::from(self.endings.finish());
+            return Ok((Box::new(std::iter::once(ending)), None));
+        }
+
+        self.check_access().await?;
+        if self.page_rest.is_empty() {
+            self.read_page().await?;
+        }
+        let lines = self.read_chunk().await?;
+        Ok((Box::new(lines.into_iter().flatten()), Some(self)))
+    }
+
+    /// Fails if the caller's permissions have changed. A download can take hours.
+    async fn check_access(&self) -> Result<(), Error> {
+        if !accounts::has_same_read_access(&self.context.state, &self.context.caller).await? {
+            return Err(Error::Unauthorized);
+        }
+        Ok(())
+    }
+
+    async fn read_page(&mut self) -> Result<(), Error> {
+        let visible = self.context.caller.visible_sources();
+        let page = list(&*self.context.reader().await?, &visible, &self.filter).await?;
+
+        self.page_rest = page.rows.into_iter().map(|(row, _)| row).collect();
+        self.has_more = page.next.is_some();
+        self.filter.below = page.next;
+        Ok(())
+    }
+
+    /// Reads the next events of the page, until their bodies exceed [`CHUNK_BYTES`].
+    async fn read_chunk(&mut self) -> Result<Vec<OpenLine>, Error> {
+        let mut bytes = 0;
+        let mut count = 0;
+        while count < self.page_rest.len() && bytes <= CHUNK_BYTES {
+            bytes += self.page_rest[count].body_bytes;
+            count += 1;
+        }
+        let rows: Vec<EventRow> = self.page_rest.drain(..count).collect();
+
+        // Each wait for memory times out. Queueing again lets smaller downloads pass.
+        let client = self.context.caller.client_id();
+        let memory = loop {
+            let budget = &self.context.state.download_memory;
+            if let Some(memory) = budget.reserve(client, bytes as usize).await {
+                break memory;
+            }
+        };
+        let db = self.context.reader().await?;
+        let _turn = body_memory::turn().await;
+
+        let mut reads = Vec::new();
+        for row in &rows {
+            let day = Day::containing(row.received_at);
+            reads.push(show_on_day(&db, &row.source, row.sequence, day, i64::MAX));
+        }
+
+        let mut lines = Vec::new();
+        // Erased events are not found, nor are those that retention has deleted since they were
+        // listed.
+        for (event, _) in try_join_all(reads).await?.into_iter().flatten() {
+            let locations = self.context.state.schemes.locations(&event.source);
+            let mut line = open_line(&event, &locations).after(&mut self.endings);
+            line.keep_reserved(&memory);
+            lines.push(line);
+        }
+        Ok(lines)
+    }
+}

@@ -1,0 +1,70 @@
+//! The stream that brings new rows to an open list. `live.js` follows it.
+
+use super::{View, parse_filter};
+use crate::console::parts::rows::event_row;
+use crate::event_log::position::Position;
+use crate::event_log::store::events::EventRow;
+use crate::event_log::titles::Titles;
+use crate::events::api::live::{MessageFormat, stream_events};
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response, prefix};
+use crate::ui::links::{EVENT_FILTERS, with_query};
+use hooks_inspector_api::events::PushState;
+
+/// Where a page finds its new events. The stream has the same filter, except for the state of their
+/// deliveries, which new events do not have yet.
+#[derive(Debug)]
+pub(super) struct Stream {
+    pub path: String,
+    /// The end of the log when the page was made.
+    pub after: Position,
+    /// Whether new events belong on this page. Otherwise, they are only counted.
+    pub inserts: bool,
+}
+
+impl Stream {
+    pub fn new(view: &View<'_>, is_first_page: bool) -> Self {
+        let heads = view
+            .heads
+            .iter()
+            .map(|head| (head.source.as_str(), head.sequence));
+
+        Self {
+            path: with_query("/events/live", view.query.without(&["push"])),
+            after: Position::from_heads(heads),
+            inserts: is_first_page && view.filter.push.is_none() && view.chosen.is_none(),
+        }
+    }
+}
+
+/// Streams new rows, or with `count`, empty messages. Those need no look at the event's body.
+pub async fn stream(context: RequestContext) -> Result<Response, Error> {
+    let mut filter = parse_filter(&context, &context.query, 0)?;
+    if filter.subscription.is_some() && filter.source.is_none() {
+        let db = context.reader().await?;
+        let visible = context.caller.visible_sources();
+        let subscription = filter.find_subscription(&db, &visible).await?;
+        filter.source = subscription.map(|subscription| subscription.source);
+    }
+
+    let format = if context.query.flag("count") {
+        MessageFormat::Empty
+    } else {
+        MessageFormat::ListRow(message)
+    };
+    stream_events(context, filter, format).await
+}
+
+/// The data of one message of the stream: a row as HTML in JSON.
+fn message(
+    context: &RequestContext,
+    event: &EventRow,
+    push: &PushState,
+    titles: &Titles,
+) -> String {
+    let query = context.query.only(&EVENT_FILTERS).to_string();
+    let row = event_row(&context.state.schemes, event, push, titles, &query, false);
+
+    let prefixed_row = prefix::in_html(&context.incoming.prefix, &row.into_string());
+    serde_json::json!({"row": prefixed_row}).to_string()
+}

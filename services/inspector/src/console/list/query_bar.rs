@@ -1,0 +1,318 @@
+//! The bar above the list: the search, the filters as chips, and what acts on all that they match.
+
+use super::count::Undelivered;
+use super::tab::Tab;
+use super::{ListPage, View, causes};
+use crate::console::parts::source_tile::source_tile;
+use crate::events::search::{Search, completion};
+use crate::http::error::Error;
+use crate::http::{Pairs, RequestContext};
+use crate::sources::api::sources::count_received;
+use crate::ui::fields::{text, timestamp_field};
+use crate::ui::icons::{icon, styled_icon};
+use crate::ui::links::{EVENT_FILTERS, with_query};
+use crate::ui::words::{grouped, short_time};
+use hooks_core::db::Connection;
+use hooks_inspector_api::push::Subscription;
+use maud::{Markup, Render, html};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+
+/// How many subscriptions their menu offers. Choosing a source narrows them.
+const MAX_SUBSCRIPTIONS: usize = 200;
+/// How many event types their menu offers. Others can be typed.
+const MAX_TYPES: usize = 12;
+
+/// Periods before now: the value of `last`, and its name.
+const PERIODS: [(&str, &str); 4] = [
+    ("15m", "Last 15 minutes"),
+    ("1h", "Last hour"),
+    ("24h", "Last 24 hours"),
+    ("7d", "Last 7 days"),
+];
+
+pub(super) async fn show(
+    view: &View<'_>,
+    db: &Connection,
+    undelivered: &Undelivered,
+    page: &ListPage,
+) -> Result<Markup, Error> {
+    let mut received = HashMap::new();
+    if let (Some(from), None) = (view.filter.from, view.filter.until) {
+        let (counts, undercounted) = count_received(db, &view.heads, from).await?;
+        received = counts;
+        received.retain(|source, _| !undercounted.contains(source));
+    }
+
+    let chips = html! {
+        (source_chip(view, "/events", &received))
+        (type_chip(view, &common_types(view, db, page).await?))
+        (subscription_chip(view, undelivered))
+        @if let Some(cause) = causes::chosen(&view.query)? {
+            div.chip.set {
+                p { span { "Cause" } " " (cause.label()) }
+                (remove_link("Cause", &view.path_with("cause", None)))
+            }
+        }
+        (period_chip(view))
+    };
+
+    // Failed and Pending have no stream, and a search costs too much to be repeated.
+    let stays_current = view.tab.lists_events() || !view.has_search();
+    let buttons = html! {
+        @if stays_current {
+            button.large id="live-state" type="button" aria-pressed="true" data-script hidden {
+                span.pulse {} span { "Live" }
+            }
+        }
+        (actions(view, page, "button large wide"))
+    };
+    Ok(bar(&view.query, chips, buttons))
+}
+
+/// The bar above the rejected requests, which have only a source.
+pub fn for_rejected(view: &View<'_>) -> Markup {
+    bar(
+        &view.query,
+        source_chip(view, "/rejected", &HashMap::new()),
+        html! {},
+    )
+}
+
+/// A bar that keeps what was typed, so that it can be corrected.
+pub(super) fn for_invalid_filter(context: &RequestContext) -> Markup {
+    let clear = html! { a.button.large href="/events" { "Clear filters" } };
+    bar(&context.query.only(&EVENT_FILTERS), html! {}, clear)
+}
+
+/// `search.js` adds completions to the search box.
+fn bar(query: &Pairs, chips: Markup, buttons: Markup) -> Markup {
+    html! { div.query id="query" {
+        div.search {
+            (icon("search"))
+            form method="get" action="/events" role="search" {
+                input type="search" name="q" value=(query.get("q").unwrap_or_default())
+                    maxlength="1000" aria-label="Search events"
+                    placeholder="Search by any value, or by a field such as data.object.currency=eur";
+                (hidden_fields(&query.without(&["q"])))
+            }
+            div.chips { (chips) }
+        }
+        (buttons)
+    } }
+}
+
+/// The links that export or replay the listed events. They select events, so they cannot express a
+/// tab whose rows are deliveries.
+pub(super) fn actions(view: &View<'_>, page: &ListPage, class: &str) -> Markup {
+    let is_filtered = EVENT_FILTERS.iter().any(|name| view.query.has(name));
+    let is_empty = page.times.is_empty() && page.is_whole_list();
+
+    // Cancelled also lists what was skipped on purpose, which a replay of all would leave out.
+    let skips_events = |subscription: &Subscription| {
+        subscription.settings.latest_only.is_some() || subscription.settings.transform.is_some()
+    };
+    let may_list_skipped = view.tab == Tab::Cancelled
+        && view
+            .scope(&view.filter)
+            .subscriptions
+            .iter()
+            .any(skips_events);
+
+    html! { @if view.tab.lists_events() {
+        @if is_filtered && !is_empty && !may_list_skipped {
+            a class=(class) href=(with_query("/events/replay", &view.query)) {
+                (icon("retry")) "Replay all…"
+            }
+        }
+        a class=(class) href=(with_query("/events/export", &view.query)) download
+            title="Download the events that match, as JSON lines"
+        {
+            (icon("download")) "Export"
+        }
+    } }
+}
+
+/// Offers administrators to create a subscription whose filter is the current search.
+pub(super) fn subscribe_link(view: &View<'_>) -> Markup {
+    let text = view.query.get("q").unwrap_or_default();
+    let is_filter = Search::parse(text).is_ok_and(|search| search.is_filter());
+    let query = view.query.only(&["source"]).with("where", Some(text));
+
+    html! { @if is_filter && view.context.caller.is_admin() {
+        a.link href={ "/push/new?" (query) } { "Use as subscription filter" }
+    } }
+}
+
+/// Fields with which a form keeps the other filters.
+fn hidden_fields(query: &Pairs) -> Markup {
+    html! { @for name in EVENT_FILTERS {
+        @if let Some(value) = query.get(name) { input type="hidden" name=(name) value=(value); }
+    } }
+}
+
+/// A filter with its menu. If it has a value, it shows that, and `cleared` is the list without it.
+fn chip(label: &str, value: Option<impl Render>, cleared: &str, menu: Markup) -> Markup {
+    html! { @match value {
+        Some(value) => div.chip.set {
+            details.menu.right name="filter" { summary { span { (label) } " " (value) } div { (menu) } }
+            (remove_link(label, cleared))
+        },
+        None => details.menu.right name="filter" {
+            summary.chip { (label) (styled_icon("down", "small")) }
+            div { (menu) }
+        },
+    } }
+}
+
+fn remove_link(label: &str, href: &str) -> Markup {
+    html! { a href=(href) aria-label={ "Remove the filter " (label) } { (styled_icon("x", "small")) } }
+}
+
+/// One entry of a chip's menu.
+fn choice(href: &str, is_chosen: bool, content: Markup) -> Markup {
+    html! { a href=(href) aria-current=[is_chosen.then_some("true")] { (content) } }
+}
+
+/// `received` has the sources' numbers of events in the chosen period, where they are known.
+fn source_chip(view: &View<'_>, path: &str, received: &HashMap<String, i64>) -> Markup {
+    let chosen = view.query.get("source");
+    let link = |source| with_query(path, view.query.with("source", source));
+
+    let menu = html! { @for head in &view.heads {
+        @let name = head.source.as_str();
+        (choice(&link(Some(name)), chosen == Some(name), html! {
+            (source_tile(&view.context.state.schemes, name))
+            span.cut { (name) }
+            @if let Some(count) = received.get(name) { " " span.end.hint.num { (grouped(*count)) } }
+        }))
+    } };
+    chip("Source", chosen, &link(None), menu)
+}
+
+/// The most frequent types among the newest events of the chosen source, or else of the page.
+async fn common_types(
+    view: &View<'_>,
+    db: &Connection,
+    page: &ListPage,
+) -> Result<Vec<String>, Error> {
+    let subscribed_source = view.chosen.as_ref().map(|chosen| &chosen.source);
+    let source = view.filter.source.as_ref().or(subscribed_source);
+    let types: Vec<String> = match source.filter(|source| view.visible.covers(source)) {
+        Some(source) => {
+            let events = completion::recent(db, std::slice::from_ref(source)).await?;
+            events
+                .into_iter()
+                .filter_map(|event| event.event_type)
+                .collect()
+        }
+        None => page.titles.types().map(str::to_owned).collect(),
+    };
+
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    for name in types {
+        *counts.entry(name).or_default() += 1;
+    }
+
+    let mut names: Vec<String> = counts.keys().cloned().collect();
+    names.sort_by_key(|name| Reverse(counts[name]));
+    names.truncate(MAX_TYPES);
+    names.sort();
+    Ok(names)
+}
+
+fn type_chip(view: &View<'_>, types: &[String]) -> Markup {
+    let chosen = view.query.get("type");
+
+    let menu = html! {
+        @for name in types {
+            (choice(&view.path_with("type", Some(name)), chosen == Some(name), html! { span.cut { (name) } }))
+        }
+        @if !types.is_empty() { hr; }
+        form method="get" action="/events" {
+            (hidden_fields(&view.query.without(&["type"])))
+            (text(view.context, "type", "Type or pattern", "invoice.*"))
+            button { "Show" }
+        }
+    };
+    chip("Type", chosen, &view.path_with("type", None), menu)
+}
+
+/// The choice among the subscriptions of the listed sources. It is left out if they have none.
+fn subscription_chip(view: &View<'_>, undelivered: &Undelivered) -> Markup {
+    let chosen_source = view.filter.source.as_ref();
+    let offered: Vec<_> = view
+        .subscriptions
+        .iter()
+        .filter(|subscription| view.visible.covers(&subscription.source))
+        .filter(|subscription| chosen_source.is_none_or(|name| *name == subscription.source))
+        .collect();
+    if offered.is_empty() && view.chosen.is_none() {
+        return html! {};
+    }
+
+    let mut failed_counts = HashMap::new();
+    if !view.has_search() {
+        for entry in &undelivered.failed.items {
+            *failed_counts.entry(&entry.subscription_id).or_insert(0) += 1;
+        }
+    }
+    let more = if undelivered.next_part.is_some() {
+        "+"
+    } else {
+        ""
+    };
+
+    let others = view.query.without(&["cause"]);
+    let link = |id| with_query("/events", others.with("subscription", id));
+    let menu = html! {
+        @for subscription in offered.iter().take(MAX_SUBSCRIPTIONS) {
+            @let id = &subscription.id;
+            (choice(&link(Some(id)), view.filter.subscription.as_ref() == Some(id), html! {
+                span.cut { (subscription.settings.name) }
+                @if let Some(count) = failed_counts.get(id) {
+                    " " span.end.hint.num { (grouped(*count)) (more) " failed" }
+                }
+            }))
+        }
+        @if offered.len() > MAX_SUBSCRIPTIONS {
+            p.hint { "Only the first " (MAX_SUBSCRIPTIONS) " are listed. Choose a source to see others." }
+        }
+        @if let Some(chosen) = &view.chosen {
+            hr;
+            a href={ "/push/" (chosen.id) } { span.cut { "Open " (chosen.settings.name) } }
+        }
+    };
+
+    let name = view.chosen.as_ref().map(|chosen| &chosen.settings.name);
+    chip("Subscription", name, &link(None), menu)
+}
+
+fn period_chip(view: &View<'_>) -> Markup {
+    let last = view.query.get("last");
+    let preset = PERIODS.iter().find(|(value, _)| last == Some(value));
+    let value = match (preset, view.filter.from, view.filter.until) {
+        (_, None, None) => None,
+        (Some((_, name)), _, None) => Some(html! { (name) }),
+        (_, Some(from), None) => Some(html! { (short_time(from)) " to now" }),
+        (_, None, Some(until)) => Some(html! { "before " (short_time(until)) }),
+        (_, Some(from), Some(until)) => {
+            Some(html! { (short_time(from)) " to " (short_time(until)) })
+        }
+    };
+
+    let menu = html! {
+        @for (value, name) in PERIODS {
+            (choice(&view.path_with_period(&[("last", value)]), last == Some(value), html! { (name) }))
+        }
+        (choice(&view.path_with_period(&[]), !view.has_period(), html! { "All stored events" }))
+        hr;
+        form method="get" action="/events" {
+            (hidden_fields(&view.query.without(&["last", "from", "until"])))
+            (timestamp_field(view.context, "from", "From"))
+            (timestamp_field(view.context, "until", "To"))
+            button { "Show" }
+        }
+    };
+    chip("Period", value, &view.path_with_period(&[]), menu)
+}

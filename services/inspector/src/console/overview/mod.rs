@@ -1,0 +1,247 @@
+//! The first page: whether everything is fine, and where to look if not.
+
+pub mod first_visit;
+
+use crate::console::parts::chart::AttemptChart;
+use crate::console::parts::problem_view;
+use crate::console::parts::routes;
+use crate::console::subscriptions::alerts;
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response};
+use crate::overview::api;
+use crate::problems::Problems;
+use crate::sources;
+use crate::sources::api::sources::{count_received, visible};
+use crate::ui::icons::styled_icon;
+use crate::ui::layout::{page, page_with};
+use crate::ui::period;
+use crate::ui::phrases::{counted, pending_since};
+use crate::ui::plot::{self, Span, Unit};
+use crate::ui::words::{Tone, duration, grouped, percent, status, time_ago};
+use first_visit::FirstVisit;
+use hooks_core::config::SYSTEM_SOURCE;
+use hooks_inspector_api::overview::{Overview, Period};
+use hooks_inspector_api::problems::{NextAction, Problem, ProblemKind, ProblemQuery};
+use hooks_inspector_api::sources::Source;
+use hooks_push_api::Lag;
+use maud::{Markup, html};
+use std::collections::{BTreeSet, HashMap};
+
+/// Everything that the page shows, as far as the caller may see it.
+struct RelayStatus {
+    period: Period,
+    overview: Overview,
+    sources: Vec<Source>,
+    /// Events per source in the period.
+    received: HashMap<String, i64>,
+    /// Whether more events may have arrived before the first sample.
+    is_partial: bool,
+    problems: Problems,
+    attempts: AttemptChart,
+}
+
+pub async fn dismiss(context: RequestContext) -> Result<Response, Error> {
+    crate::problems::dismiss(&context).await?;
+    Ok(Response::see_other("/"))
+}
+
+pub async fn show(context: RequestContext) -> Result<Response, Error> {
+    let mut sources = visible(&context).await?;
+    if sources.is_empty() && !context.caller.is_admin() {
+        let text = "You don’t have access to any source yet. Ask an administrator.";
+        return Ok(page(
+            &context,
+            "Overview",
+            html! { div.card { p { (text) } } },
+        ));
+    }
+
+    let problems = Problems::read(&context, &sources, Some(&ProblemQuery::default())).await?;
+    let mut last_step = None;
+    if let Some(visit) = FirstVisit::read(&context, &sources).await? {
+        match visit.provider() {
+            Some(provider) => last_step = Some(visit.last_step(provider)),
+            None => return visit.page(&problems).await,
+        }
+    }
+
+    let period = period::chosen(&context, Period::Hour);
+    let (overview, span) = api::read(&context, period).await?;
+
+    let since = span.to - period::length(period);
+    let db = context.connection().await?;
+    let heads = sources::store::sources::heads(&db).await?;
+    let (received, partly_counted) = count_received(&db, &heads, since).await?;
+    drop(db);
+
+    let attempts = AttemptChart::of_caller(&context, period, span.axis).await?;
+    let routes = routes::show(&context, &sources, &problems, &received, period, span).await?;
+    let alerts = alerts::offer(&context, &sources);
+
+    // The relay's own events are not what users look for here.
+    sources.retain(|source| source.name != SYSTEM_SOURCE);
+    let is_partial = sources.iter().any(|source| {
+        let has_recent_event = source.last_received_at.is_some_and(|at| at.0 >= since);
+        has_recent_event && partly_counted.contains(&source.name)
+    });
+    let relay = RelayStatus {
+        period,
+        overview,
+        sources,
+        received,
+        is_partial,
+        problems,
+        attempts,
+    };
+
+    // A week has seven times the samples of a day, and changes slowly.
+    let refresh_seconds = if period == Period::Week { 60 } else { 15 };
+    let content = html! {
+        section id="status" data-fresh=(refresh_seconds) {
+            (last_step.unwrap_or_default())
+            (relay.problem_list(&context))
+            (alerts)
+        }
+        div id="routes" data-fresh=(refresh_seconds) { (routes) }
+        section.charts.card id="plots" data-fresh=(refresh_seconds) aria-label="Activity" {
+            (relay.charts(span))
+        }
+        @if context.caller.is_admin() { (relay.services(span)) }
+    };
+
+    let periods = period::links("/", "", period);
+    Ok(page_with(&context, "Overview", periods, content))
+}
+
+impl RelayStatus {
+    fn lag(&self) -> Lag {
+        self.problems
+            .subscriptions
+            .iter()
+            .map(|subscription| subscription.lag)
+            .sum()
+    }
+
+    /// What needs attention, or else a line that says that nothing does. Any brief failures follow.
+    fn problem_list(&self, context: &RequestContext) -> Markup {
+        let brief_failures = problem_view::brief_failures(context, &self.problems.all);
+        if self.problems.all.iter().any(Problem::needs_attention) {
+            return problem_view::attention_list_with(context, &self.problems.all, brief_failures);
+        }
+        html! { ul.problems.card { (self.no_problems()) (brief_failures) } }
+    }
+
+    /// Says only what is known. An empty queue doesn't mean that all events were delivered, because
+    /// they may have been filtered out or cancelled, or be older than their subscription.
+    fn no_problems(&self) -> Markup {
+        let lag = self.lag();
+        let has_events = self.sources.iter().any(|source| source.last_sequence > 0);
+        let is_pushed = |source: &Source| source.push_subscriptions > 0;
+
+        let (tone, text) = if lag.events != 0 {
+            (Tone::Busy, format!("Sending. {}", pending_since(&lag)))
+        } else if !has_events {
+            (Tone::Idle, "No event has arrived yet.".to_owned())
+        } else if !self.sources.iter().any(is_pushed) {
+            let text = "Events have arrived. No subscription pushes them to a URL yet.";
+            (Tone::Good, text.to_owned())
+        } else if !self.problems.all.is_empty() {
+            (Tone::Good, "Nothing needs attention.".to_owned())
+        } else {
+            (Tone::Good, "No delivery is waiting.".to_owned())
+        };
+        html! { li.calm { (styled_icon(tone.icon(), tone.class())) (text) } }
+    }
+
+    fn charts(&self, span: Span) -> Markup {
+        let hours = period::length(self.period).whole_hours();
+        let events: i64 = self
+            .sources
+            .iter()
+            .filter_map(|source| self.received.get(&source.name))
+            .sum();
+        let events = grouped(events) + if self.is_partial { "+" } else { "" };
+        let mut received = plot::lines(
+            "Events received",
+            &self.overview.ingest_rate,
+            ("rejected", &self.overview.rejected_series),
+            Unit::PerMinute,
+            span,
+            "/events",
+        )
+        .with_headline("Events received", &format!("/events?last={hours}h"), events);
+
+        let rejections = self.overview.rejected.iter().flatten();
+        let rejected: i64 = rejections.map(|recent| recent.requests).sum();
+        if rejected > 0 {
+            received = received.with_legend(&format!("{} rejected", grouped(rejected)));
+        }
+
+        let total = self.attempts.total();
+        let success_rate = percent(total.succeeded, total.count());
+        let mut attempts = self.attempts.attempts().with_headline(
+            "Successful attempts",
+            "/events?push=failed",
+            success_rate,
+        );
+        if total.count() > 0 {
+            let failed = grouped(total.failed + total.unsent);
+            attempts =
+                attempts.with_legend(&format!("{failed} of {} failed", grouped(total.count())));
+        }
+
+        let mean = total.mean_seconds();
+        let response_times = self
+            .attempts
+            .response_times()
+            .with_headline(
+                "Response time",
+                "/push",
+                mean.map_or("–".to_owned(), duration),
+            )
+            .with_legend(if mean.is_some() { "on average" } else { "" });
+
+        html! { (received) (attempts) (response_times) }
+    }
+
+    fn services(&self, span: Span) -> Markup {
+        let processes = &self.overview.processes;
+        let running = processes.iter().filter(|process| process.alive).count() as i64;
+        let versions: BTreeSet<&str> = processes
+            .iter()
+            .map(|process| process.version.as_str())
+            .collect();
+        let versions = versions.into_iter().collect::<Vec<_>>().join(", ");
+        let has_problems = self.problems.of_relay().any(|problem| {
+            problem.kind == ProblemKind::ServiceDown
+                || problem.next_step.action == NextAction::CheckServices
+        });
+
+        html! { details.more id="services" open[has_problems] {
+            summary { (counted(running, "service")) " running, version " (versions) }
+            div.card.scroll { table.records {
+                thead { tr {
+                    th { "Service" } th { "Status" } th { "Version" }
+                    th { "Configuration" } th { "Started" }
+                    th { "Last seen" }
+                } }
+                tbody { @for process in processes { tr {
+                    td.lead { (process.service) }
+                    td {
+                        @if process.alive { (status(Tone::Good, "Running")) }
+                        @else { (status(Tone::Bad, "Not responding")) }
+                    }
+                    td data-l="version" { (process.version) }
+                    td data-l="configuration" { code { (process.config_hash) } }
+                    td data-l="started" { (time_ago(process.started_at)) }
+                    td data-l="last seen" { (time_ago(process.seen_at)) }
+                } } }
+            } }
+            div.plots {
+                (plot::line("Pending deliveries", &self.overview.pending_series, Unit::Number, span))
+                (plot::line("Longest wait", &self.overview.lag_series, Unit::Seconds, span))
+                (plot::line("Workers running", &self.overview.workers_series, Unit::Number, span))
+            }
+        } }
+    }
+}

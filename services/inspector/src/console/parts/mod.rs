@@ -1,0 +1,14 @@
+//! The rows, routes, cards and charts that several pages show.
+
+pub mod chart;
+pub mod facts;
+pub mod failures;
+pub mod guide;
+pub mod outcome;
+pub mod preview_row;
+pub mod problem_view;
+pub mod routes;
+pub mod rows;
+pub mod source_tile;
+pub mod status_list;
+pub mod tree;

@@ -1,0 +1,25 @@
+//! A few events beside a form or a list of steps.
+
+use super::facts::Columns;
+use super::source_tile::source_tile;
+use crate::event_log::preview_row::PreviewRow;
+use crate::event_log::schemes::Schemes;
+use crate::ui::links::event_path;
+use crate::ui::words::short_time;
+use maud::{Markup, html};
+
+/// Renders the row. It opens its event in another tab, so that the form keeps its input.
+pub fn preview_row(schemes: &Schemes, row: &PreviewRow) -> Markup {
+    let event = &row.event;
+    let Columns { about, amount } = Columns::of(&row.title.facts);
+
+    html! { li.row { a href=(event_path(&event.source, event.sequence, "")) target="_blank" {
+        (short_time(event.at)) " "
+        span.what {
+            (source_tile(schemes, &event.source))
+            span.type { (row.title.name) } " "
+            span.about.cut { (about) }
+        }
+        (amount)
+    } } }
+}

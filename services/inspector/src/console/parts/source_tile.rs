@@ -1,0 +1,81 @@
+//! The icon that stands for a source.
+
+use crate::event_log::schemes::Schemes;
+use crate::ui::icons::icon;
+use maud::{Markup, html};
+
+/// The kinds of providers that have their own icon, each with its presets.
+const KINDS: [(&str, &[&str]); 3] = [
+    (
+        "payments",
+        &[
+            "adyen",
+            "adyen_platform",
+            "airwallex",
+            "app_store",
+            "braintree",
+            "chargebee",
+            "coinbase_commerce",
+            "gocardless",
+            "lemon_squeezy",
+            "mollie",
+            "paddle",
+            "paypal",
+            "paystack",
+            "paystack_legacy",
+            "plaid",
+            "polar",
+            "polar_legacy",
+            "razorpay",
+            "recurly",
+            "revenuecat",
+            "square",
+            "stripe",
+        ],
+    ),
+    (
+        "code",
+        &[
+            "bitbucket",
+            "buildkite",
+            "circleci",
+            "forgejo",
+            "gitea",
+            "github",
+            "gitlab",
+            "gitlab_signing_token",
+        ],
+    ),
+    ("shop", &["bigcommerce", "shopify", "woocommerce"]),
+];
+
+/// Shows the kind of a source's provider, or a bolt.
+pub fn source_tile(schemes: &Schemes, source: &str) -> Markup {
+    tile(source_icon(schemes, source))
+}
+
+/// The tile with the icon of this name.
+pub fn tile(icon_name: &str) -> Markup {
+    html! { span class={ "tile " (icon_name) } { (icon(icon_name)) } }
+}
+
+/// The name of a source's icon.
+pub fn source_icon(schemes: &Schemes, source: &str) -> &'static str {
+    preset_icon(schemes.get(source).map_or("", |scheme| &scheme.verifier))
+}
+
+/// The name of the icon for a preset's kind.
+pub fn preset_icon(preset: &str) -> &'static str {
+    let kind = KINDS.iter().find(|(_, presets)| presets.contains(&preset));
+    kind.map_or("bolt", |(name, _)| name)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn kinds_name_only_presets_that_exist() {
+        for name in super::KINDS.iter().flat_map(|(_, presets)| *presets) {
+            assert!(hooks_verify::preset(name).is_some(), "{name}");
+        }
+    }
+}

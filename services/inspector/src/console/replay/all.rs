@@ -1,0 +1,370 @@
+//! Replays all events of a search to subscriptions, batch by batch (ADR 48).
+//!
+//! The address holds the progress, so a reloaded page can continue. `replay.js` submits the form
+//! for each batch.
+
+use super::chosen::{SEARCH_TIME, resend_warning, search_facts, totals_text};
+use super::results::{Latest, PATH, Progress, QueuedEvents};
+use crate::console::list::parse_filter;
+use crate::events::bulk_replay::next_batch;
+use crate::http::error::Error;
+use crate::http::{Pairs, RequestContext, Response, paging};
+use crate::push::api::subscriptions::visible;
+use crate::ui::layout::{csrf, detail};
+use crate::ui::links::EVENT_FILTERS;
+use hooks_core::event::delivery::SubscriptionId;
+use hooks_inspector_api::bulk_replay::{
+    BulkReplay, BusySubscription, EventRange, ReplayTotals, ResultCounts,
+};
+use hooks_inspector_api::events::{EventQuery, PushTargets};
+use hooks_inspector_api::push::Subscription;
+use hooks_push_api::SubscriptionState;
+use maud::{Markup, html};
+use std::collections::{BTreeSet, HashMap};
+use std::time::Instant;
+
+/// The request for a search, without its period. The plan turns that into a range.
+fn search_request(query: &Pairs) -> Result<BulkReplay, Error> {
+    let search: EventQuery = query.only(&EVENT_FILTERS).deserialize()?;
+    Ok(BulkReplay {
+        source: search.source.ok_or(Error::invalid("choose a source"))?,
+        q: search.q,
+        event_type: search.event_type,
+        subscription: search.subscription,
+        state: search.push,
+        ..BulkReplay::default()
+    })
+}
+
+fn page(context: &RequestContext, content: Markup) -> Response {
+    detail(context, ("Events", "/events"), "Replay", content)
+}
+
+/// Shows the plan, or how far a replay has got.
+pub async fn show(context: RequestContext) -> Result<Response, Error> {
+    if let Some(progress) = paging::decode(context.query.get("progress"))? {
+        let latest = read_latest(&context, &progress).await?;
+        return progress_page(&context, &progress, &latest, None).await;
+    }
+
+    let filter = parse_filter(&context, &context.query, 0)?;
+    let subscriptions = visible(&context, filter.source.as_deref()).await?;
+
+    let chosen_id = filter.subscription.as_ref();
+    let mut sources: BTreeSet<&str> = BTreeSet::new();
+    for subscription in &subscriptions {
+        let is_chosen = chosen_id.is_none_or(|id| *id == subscription.id);
+        if is_chosen && filter.covers(&subscription.source) {
+            sources.insert(subscription.source.as_str());
+        }
+    }
+    let path_for = |source: &str| format!("{PATH}?{}", context.query.with("source", Some(source)));
+
+    let Some(first_source) = sources.first() else {
+        return Err(Error::invalid(
+            "only a subscription can get so many events: add one, or choose a shorter period",
+        ));
+    };
+    if filter.source.is_some() {
+        return plan_page(&context, &subscriptions).await;
+    }
+    if sources.len() == 1 {
+        return Ok(Response::see_other(path_for(first_source)));
+    }
+
+    let content = html! { div.card.narrow {
+        p { "A large replay covers one source at a time. Choose one:" }
+        @for source in &sources { p { a href=(path_for(source)) { (source) } } }
+    } };
+    Ok(page(&context, content))
+}
+
+/// What each subscription of the source would get.
+struct Plan {
+    range: EventRange,
+    totals: HashMap<SubscriptionId, ReplayTotals>,
+    /// The first sequence that was not counted, if time ran out.
+    uncounted_from: Option<i64>,
+}
+
+/// Counts the events with dry runs, for at most [`SEARCH_TIME`].
+async fn make_plan(context: &RequestContext) -> Result<Plan, Error> {
+    let mut request = BulkReplay {
+        from: context.query.period_start()?.map(hooks_core::Timestamp),
+        until: context.query.timestamp("until")?.map(hooks_core::Timestamp),
+        push: PushTargets::All,
+        dry_run: true,
+        ..search_request(&context.query)?
+    };
+
+    let started_at = Instant::now();
+    let mut batch = next_batch(context, &request).await?;
+    let mut plan = Plan {
+        range: batch.range,
+        totals: HashMap::new(),
+        uncounted_from: None,
+    };
+    loop {
+        for result in batch.subscriptions {
+            plan.totals
+                .entry(result.id.clone())
+                .or_default()
+                .add(&[result]);
+        }
+        if batch.cursor.is_none() {
+            return Ok(plan);
+        }
+        if started_at.elapsed() > SEARCH_TIME {
+            plan.uncounted_from = Some(batch.next_sequence);
+            return Ok(plan);
+        }
+
+        request.cursor = batch.cursor;
+        batch = next_batch(context, &request).await?;
+    }
+}
+
+async fn plan_page(
+    context: &RequestContext,
+    subscriptions: &[Subscription],
+) -> Result<Response, Error> {
+    let Plan {
+        range,
+        totals,
+        uncounted_from,
+    } = make_plan(context).await?;
+    if range.first > range.last {
+        return Err(Error::invalid("no events match this search"));
+    }
+
+    let query = context.query.only(&EVENT_FILTERS);
+    let is_selected = |id: &str| subscriptions.len() == 1 || query.get("subscription") == Some(id);
+    let has_filter = subscriptions
+        .iter()
+        .any(|subscription| subscription.settings.r#where.is_some());
+    let action = format!("{PATH}?{query}");
+
+    let content = html! { form.card.narrow id="batches" method="post" action=(action) {
+        dl.facts {
+            (range_fact(&query, range))
+            (search_facts(&query)?)
+            @for subscription in subscriptions {
+                @let totals = totals.get(&subscription.id).copied().unwrap_or_default();
+                dt { (subscription.settings.name) }
+                dd {
+                    "Would get " @if uncounted_from.is_some() { "at least " }
+                    (totals_text(&totals))
+                }
+            }
+        }
+        @if let Some(sequence) = uncounted_from {
+            p { "Counting stopped at event " (sequence) ". The replay also covers the rest." }
+        }
+        (csrf(&context.caller))
+        input type="hidden" name="first" value=(range.first);
+        input type="hidden" name="last" value=(range.last);
+        (resend_warning(subscriptions))
+        label for="replay-to" { "Send to" }
+        select id="replay-to" name="to" required {
+            option value="" { "Choose…" }
+            @for subscription in subscriptions {
+                option value=(subscription.id) selected[is_selected(subscription.id.as_str())] {
+                    (subscription.settings.name)
+                }
+            }
+            option value="all" { "All subscriptions" }
+        }
+        @if has_filter && context.caller.is_admin() { label.check {
+            input type="checkbox" name="ignore_filter" value="1"; "Ignore its filter"
+        } }
+        (controls("Replay"))
+    } };
+    Ok(page(context, content))
+}
+
+fn range_fact(query: &Pairs, range: EventRange) -> Markup {
+    let source = query.get("source").unwrap_or_default();
+    html! { dt { "Range" } dd { (source) "/" (range.first) ".." (range.last) } }
+}
+
+fn controls(label: &str) -> Markup {
+    html! {
+        p { "Keep this page open until the end. Queued events are sent even if you stop." }
+        p data-notice role="status" {}
+        div.buttons { button.primary { (label) } }
+    }
+}
+
+/// Reads the choices in the form of the plan.
+fn begin(form: &Pairs) -> Result<Progress, Error> {
+    let number = |name| {
+        let number = form.number(name, 1, i64::MAX)?;
+        number.ok_or(Error::invalid_field(name, "is required"))
+    };
+    let range = EventRange {
+        first: number("first")?,
+        last: number("last")?,
+    };
+    let push = match form.text("to")? {
+        Some(word) if word == "all" => PushTargets::All,
+        Some(id) => PushTargets::Only(vec![id.into()]),
+        None => return Err(Error::invalid("choose a subscription")),
+    };
+
+    Ok(Progress {
+        range,
+        push,
+        ignore_filter: form.flag("ignore_filter"),
+        next_sequence: range.first,
+        cursor: None,
+        totals: ReplayTotals::default(),
+        earlier: ResultCounts::default(),
+        latest: Vec::new(),
+        has_stopped: false,
+    })
+}
+
+async fn read_latest(context: &RequestContext, progress: &Progress) -> Result<Latest, Error> {
+    let source = search_request(&context.query)?.source;
+    Latest::read(context, &source, &progress.latest).await
+}
+
+/// Queues the next batch if the results of the latest one allow it, and shows the progress.
+pub async fn advance(context: RequestContext) -> Result<Response, Error> {
+    let Some(mut progress) = paging::decode::<Progress>(context.query.get("progress"))? else {
+        let progress = begin(&context.form()?)?;
+        let latest = read_latest(&context, &progress).await?;
+        return queue_batch(&context, progress, latest).await;
+    };
+
+    let latest = read_latest(&context, &progress).await?;
+    if progress.cursor.is_none() || latest.waiting_for().is_some() {
+        progress.has_stopped = false;
+        return progress_page(&context, &progress, &latest, None).await;
+    }
+    if latest.mostly_fails() && !progress.has_stopped {
+        progress.has_stopped = true;
+        return progress_page(&context, &progress, &latest, None).await;
+    }
+    queue_batch(&context, progress, latest).await
+}
+
+async fn queue_batch(
+    context: &RequestContext,
+    mut progress: Progress,
+    mut latest: Latest,
+) -> Result<Response, Error> {
+    let request = BulkReplay {
+        ranges: Some(vec![progress.range]),
+        push: progress.push.clone(),
+        ignore_filter: progress.ignore_filter,
+        cursor: progress.cursor.take(),
+        ..search_request(&context.query)?
+    };
+
+    let batch = next_batch(context, &request).await?;
+    progress.totals.add(&batch.subscriptions);
+    progress.next_sequence = batch.next_sequence;
+    progress.cursor = batch.cursor;
+
+    if batch.waiting_for.is_none() {
+        progress.earlier = latest.added_to(progress.earlier);
+        progress.has_stopped = false;
+        progress.latest = batch
+            .subscriptions
+            .into_iter()
+            .filter(|result| !result.queued.is_empty())
+            .map(|result| QueuedEvents::new(result.id, &result.queued))
+            .collect();
+        latest = read_latest(context, &progress).await?;
+    }
+    progress_page(context, &progress, &latest, batch.waiting_for).await
+}
+
+/// Names the subscriptions that get the events, and says which of them send nothing now.
+async fn recipient_facts(context: &RequestContext, progress: &Progress) -> Result<Markup, Error> {
+    let source = search_request(&context.query)?.source;
+    let mut subscriptions = visible(context, Some(&source)).await?;
+    if let PushTargets::Only(ids) = &progress.push {
+        subscriptions.retain(|subscription| ids.contains(&subscription.id));
+        // Somebody else's link must not hide a recipient.
+        if subscriptions.len() != ids.len() {
+            return Err(Error::NotFound("push subscription"));
+        }
+    }
+
+    Ok(html! { @for subscription in &subscriptions {
+        dt { "To" }
+        dd {
+            a href={ "/push/" (subscription.id) } target="_blank" { (subscription.settings.name) }
+            @if progress.ignore_filter { ", ignoring its filter" }
+            @if subscription.state != SubscriptionState::Active { ", when it is resumed" }
+        }
+    } })
+}
+
+async fn progress_page(
+    context: &RequestContext,
+    progress: &Progress,
+    latest: &Latest,
+    busy: Option<BusySubscription>,
+) -> Result<Response, Error> {
+    let recipients = recipient_facts(context, progress).await?;
+
+    // The range in `progress` has replaced the period.
+    let query = context
+        .query
+        .only(&["source", "q", "type", "subscription", "push"]);
+    let action = format!(
+        "{PATH}?{}",
+        query.with("progress", Some(&paging::encode(progress)))
+    );
+
+    let range = progress.range;
+    let handled = progress.next_sequence.saturating_sub(range.first);
+    let total = range.last.saturating_sub(range.first).saturating_add(1);
+    let has_more = progress.cursor.is_some();
+
+    // After the user has chosen to continue, a busy subscription is the only reason to wait.
+    let shows_failure = progress.has_stopped && busy.is_none();
+    let busy = busy.or_else(|| latest.waiting_for());
+    let busy = busy.as_ref();
+    let is_stopped = busy.is_some_and(|busy| busy.state != SubscriptionState::Active);
+    let is_running = has_more || busy.is_some();
+
+    let content = html! {
+        form.card.narrow id="batches" method="post" action=(action)
+            data-continues[is_running && !is_stopped && !shows_failure]
+            data-only-reads[is_running && !has_more]
+            data-pending=[busy.map(BusySubscription::pending)]
+        {
+            dl.facts { (range_fact(&query, range)) (search_facts(&query)?) (recipients) }
+            (latest.show(progress.earlier))
+            @if has_more {
+                progress value=(handled) max=(total) aria-label="Progress" {}
+                p {
+                    "Queued so far: " (totals_text(&progress.totals))
+                    " The next event is " (progress.next_sequence) "."
+                }
+                @if shows_failure { p.note.wait role="status" {
+                    "Stopped, because most of the last batch failed. Repair the receiver, retry \
+                     those deliveries, and then continue."
+                } }
+                (csrf(&context.caller))
+                (controls("Continue"))
+            } @else if is_running {
+                p { "Queued " (totals_text(&progress.totals)) " You can leave this page." }
+                (csrf(&context.caller))
+                p data-notice role="status" {}
+                div.buttons { button { "Update" } }
+            } @else {
+                p role="status" { "Finished. Queued " (totals_text(&progress.totals)) }
+                div.buttons { a.button href={ "/events?" (query) } { "Show events" } }
+            }
+            @if let Some(busy) = busy { p {
+                "Waiting: " (busy) "." @if is_stopped { " Resume it, then continue." }
+            } }
+        }
+    };
+    Ok(page(context, content))
+}

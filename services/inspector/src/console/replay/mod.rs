@@ -1,0 +1,5 @@
+//! The pages that send stored events again.
+
+pub mod all;
+pub mod chosen;
+mod results;

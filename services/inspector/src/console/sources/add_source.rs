@@ -1,0 +1,330 @@
+//! The form that creates a managed source.
+//!
+//! It has the fields of all providers, and the style sheet hides those that the chosen one does not
+//! need. So it needs no script, and a change of the provider loses no input.
+
+use super::form_again;
+use super::secret_form::{self, SecretOptions};
+use super::setup::{self, Baseline};
+use crate::console::parts::guide::{address, missing_settings, notes, provider_search, providers};
+use crate::console::parts::source_tile::preset_icon;
+use crate::http::error::Error;
+use crate::http::{Pairs, RequestContext, Response};
+use crate::sources::managed;
+use crate::ui::fields::Field;
+use crate::ui::form_errors::FormErrors;
+use crate::ui::layout::{csrf, detail};
+use crate::ui::links::SOURCES;
+use crate::ui::task::{FlowEnd, TaskPage, flow, heading, preview_button, section};
+use hooks_core::FieldError;
+use hooks_inspector_api::ErrorCode;
+use hooks_inspector_api::sources::{NewSource, SourceSettings};
+use hooks_verify::{ExtraKey, Preset, preset, presets, unknown_preset};
+use maud::{Markup, html};
+use serde_json::{Value, json};
+
+pub const RESTORE_HINT: &str =
+    "Tokens, members and subscriptions that refer to this name get the new events.";
+
+pub fn page(context: &RequestContext) -> Response {
+    if !context.state.config.managed_sources {
+        return detail(context, SOURCES, "Add a source", provider_links());
+    }
+
+    let values = context.query.only(&["verifier", "name", "restore"]);
+    form(context, &values, None)
+}
+
+/// Links to the providers' pages in the guide, which say what to write into `hooks.yaml`.
+fn provider_links() -> Markup {
+    html! { div.card {
+        p {
+            "This relay reads its sources only from " code { "hooks.yaml" } ". "
+            "Your provider's page shows what to add there."
+        }
+        ul {
+            @for preset in providers() {
+                @if preset.setup.is_some() {
+                    li { a href={ "/help/providers/" (preset.name) } { (preset.title) } }
+                }
+            }
+            li { a href="/help/providers/README" { "Other providers" } }
+        }
+    } }
+}
+
+/// Shows the form again with a new preview, and saves nothing.
+pub async fn preview(context: RequestContext) -> Result<Response, Error> {
+    Ok(form(&context, &context.form()?, None))
+}
+
+pub async fn create(context: RequestContext) -> Result<Response, Error> {
+    let values = context.form()?;
+    let result = match parse_form(&context, &values) {
+        Ok(source) => managed::create(&context, source).await,
+        Err(error) => Err(error),
+    };
+
+    match result {
+        Ok(change) => {
+            // A restored source may have events and rejected requests already. An error in reading
+            // them must not hide a generated secret.
+            let baseline = Baseline::now(&context, &change.source)
+                .await
+                .unwrap_or_default();
+            setup::after_change(&context, change, baseline, "source_created").await
+        }
+        Err(error) => form_again(error, |error| form(&context, &values, Some(error))),
+    }
+}
+
+/// Parses only the fields that the chosen provider needs, because browsers also send hidden ones.
+fn parse_form(context: &RequestContext, values: &Pairs) -> Result<NewSource, Error> {
+    let preset_name = values
+        .get("verifier")
+        .ok_or_else(|| FieldError::new("verifier", "choose a provider"))?;
+    let preset = preset(preset_name)
+        .ok_or_else(|| FieldError::new("verifier", unknown_preset(preset_name)))?;
+
+    let needed_values = values.only(&needed_fields(context, preset));
+    let mut settings = preset.source_settings(|key| needed_values.get(key));
+    if let Some(url) = needed_values.get("public_url") {
+        settings.insert("public_url".to_owned(), url.trim().into());
+    }
+    if let Some(networks) = needed_values.get("allow") {
+        settings.insert(
+            "verifier".to_owned(),
+            json!({"preset": preset.name, "allow": split_list(networks)}),
+        );
+    }
+
+    Ok(NewSource {
+        name: source_name(values, preset),
+        secret: secret_form::pasted_secret(&needed_values),
+        generate_secret: needed_values.flag("generate_secret"),
+        restore: values.flag("restore"),
+        settings: SourceSettings::parse(settings)?,
+    })
+}
+
+/// The names of the optional fields that apply to a provider.
+fn needed_fields(context: &RequestContext, preset: Preset) -> Vec<&'static str> {
+    let mut fields = Vec::new();
+    if let Some(secret) = SecretOptions::new(&preset.name.into(), Some(preset)) {
+        // A public key has several lines, so only the next page has a field for it.
+        if !secret.is_public_key {
+            fields.push("secret");
+        }
+        if secret.can_generate {
+            fields.push("generate_secret");
+        }
+    }
+
+    let missing_keys = missing_settings(context, preset.name);
+    for name in ["public_url", "allow"] {
+        if missing_keys.iter().any(|key| key.ends_with(name)) {
+            fields.push(name);
+        }
+    }
+
+    fields.extend(extra_keys(preset).iter().map(|key| key.name.as_str()));
+    fields
+}
+
+fn extra_keys(preset: Preset) -> &'static [ExtraKey] {
+    preset.setup.map_or(&[], |setup| &setup.keys)
+}
+
+pub fn form(context: &RequestContext, values: &Pairs, error: Option<&Error>) -> Response {
+    let errors = &FormErrors::new(error)
+        .rename("verifier.", "")
+        .rename("secrets", "secret");
+    let offers_restore = values.flag("restore")
+        || error.is_some_and(|error| error.code() == ErrorCode::SourceDeleted);
+
+    let content = html! {
+        @if values.has("secret") || values.has("verify_token") {
+            p.note.wait { "Enter secrets and tokens again. Pages never show them." }
+        }
+        form.stack id="new-source" method="post" action="/sources" {
+            (csrf(&context.caller))
+            (provider_field(context, values.get("verifier").and_then(preset), errors))
+            (text_field(
+                "name",
+                "Name",
+                "The last part of the URL. Leave empty for the provider's name.",
+                values,
+                errors,
+            ))
+            div data-field="secret" {
+                (secret_form::input(
+                    "secret",
+                    "Secret (optional)",
+                    "You can also paste it on the next page.",
+                    errors,
+                ))
+            }
+            div data-field="generate_secret" {
+                (Field::new("generate_secret", "Generate a secret")
+                    .hint("The next page shows it once, so that you can enter it at the provider.")
+                    .value("1")
+                    .checkbox(values.flag("generate_secret"), errors))
+            }
+            (extra_fields(values, errors))
+            @if offers_restore {
+                @let label = "Restore the deleted source";
+                (Field::new("restore", label)
+                    .hint(RESTORE_HINT)
+                    .value("1")
+                    .checkbox(values.flag("restore"), errors))
+            }
+            div.buttons {
+                button.primary { "Add source" }
+                (preview_button("/sources/preview"))
+                a.button.plain href="/sources" { "Cancel" }
+            }
+        }
+        p.quiet {
+            "Do you keep your configuration in a file, or is your provider missing? "
+            a href="/help/providers/README" { "Add the source to hooks.yaml" } ". "
+            "You also need the file for outboxes, secrets from variables or files, a verifier with \
+             secrets of its own (to fetch Plaid's keys), and recovery from GitHub Enterprise \
+             Server."
+        }
+    };
+
+    let title = "Add a source";
+    let page = TaskPage {
+        title,
+        work: html! {
+            (heading(title, "A source gives a provider its URL, and checks every request to it."))
+            (errors.above(content))
+        },
+        effect_label: "Preview",
+        effect: effect(context, values),
+    };
+    page.respond(context)
+}
+
+/// Shows the chosen provider, the URL that it will get, and what to know about it.
+fn effect(context: &RequestContext, values: &Pairs) -> Markup {
+    let chosen = values.get("verifier").and_then(preset);
+    let sender = FlowEnd {
+        icon: chosen.map_or("globe", |preset| preset_icon(preset.name)),
+        name: chosen.map_or("Provider", |preset| preset.title),
+        state: if chosen.is_some() {
+            "Not connected"
+        } else {
+            "None yet"
+        },
+        is_connected: false,
+    };
+    let receiver = FlowEnd {
+        icon: "laptop",
+        name: "Your app",
+        state: "Comes next",
+        is_connected: false,
+    };
+
+    let card = html! { div.card {
+        (flow(sender, "Ready", receiver))
+        div.empty { @match chosen {
+            Some(preset) => {
+                h3 { (preset.title) " will send to this address" }
+                p { code { (address(context, &source_name(values, preset))) } }
+            },
+            None => {
+                h3 { "Choose a provider" }
+                p { "The next page shows what to enter there, and waits for its first request." }
+            },
+        } }
+    } };
+    html! { div.stays id="preview" {
+        (section("What you are setting up", card))
+        @if let Some(preset) = chosen { (notes(preset)) }
+    } }
+}
+
+fn source_name(values: &Pairs, preset: Preset) -> String {
+    match values.get("name") {
+        Some(name) => name.trim().to_owned(),
+        None => preset.name.replace('_', "-"),
+    }
+}
+
+fn provider_field(context: &RequestContext, chosen: Option<Preset>, errors: &FormErrors) -> Markup {
+    // The list has no synonyms, so select the preset that one stands for.
+    let chosen_name = chosen.map(|preset| match preset.alias_of {
+        Some(original) if preset.is_synonym => original,
+        _ => preset.name,
+    });
+
+    provider_search(
+        chosen_name,
+        |preset| needed_fields(context, preset).join(" "),
+        errors,
+    )
+}
+
+/// The fields that only some providers need.
+fn extra_fields(values: &Pairs, errors: &FormErrors) -> Markup {
+    let mut keys: Vec<&ExtraKey> = Vec::new();
+    for key in presets().flat_map(extra_keys) {
+        if keys.iter().all(|earlier| earlier.name != key.name) {
+            keys.push(key);
+        }
+    }
+    let url_hint =
+        "The source's full address, exactly as you enter it at the provider, which signs it.";
+
+    html! {
+        @for key in keys { div data-field=(key.name) { (extra_field(key, values, errors)) } }
+        div data-field="public_url" {
+            (text_field("public_url", "Public URL", url_hint, values, errors))
+        }
+        div data-field="allow" {
+            (text_field(
+                "allow",
+                "Allowed networks",
+                "For example 192.0.2.0/24, 2001:db8::/32.",
+                values,
+                errors,
+            ))
+        }
+    }
+}
+
+fn extra_field(key: &ExtraKey, values: &Pairs, errors: &FormErrors) -> Markup {
+    let mut hint = key.text.clone();
+    if key.is_list() {
+        hint.push_str(" Separate several with commas.");
+    }
+
+    let mut field = Field::new(&key.name, &key.name).hint(&hint);
+    // `verify_token` is a secret.
+    if key.name != "verify_token" {
+        field = field.value(values.get(&key.name).unwrap_or_default());
+    }
+    field.input(errors)
+}
+
+/// The items of a field that are separated by commas or spaces.
+pub fn split_list(text: &str) -> Value {
+    text.split([',', ' '])
+        .filter(|item| !item.is_empty())
+        .collect()
+}
+
+/// A field for one line of text, with the value that it has in `values`.
+pub fn text_field(
+    name: &str,
+    label: &str,
+    hint: &str,
+    values: &Pairs,
+    errors: &FormErrors,
+) -> Markup {
+    Field::new(name, label)
+        .hint(hint)
+        .value(values.get(name).unwrap_or_default())
+        .input(errors)
+}

@@ -1,0 +1,36 @@
+//! The pages of sources and listeners.
+
+pub mod add_source;
+pub mod list;
+pub mod recovery;
+pub mod rejected;
+pub mod removal;
+mod secret_form;
+pub mod settings;
+pub mod setup;
+pub mod source;
+pub mod status;
+
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response, encode};
+use hooks_inspector_api::sources::{ManagedBy, Source};
+
+/// The path of a source's page.
+fn path(name: &str) -> String {
+    format!("/sources/{}", encode(name))
+}
+
+/// Whether the caller may change the source on these pages.
+fn is_editable(context: &RequestContext, source: &Source) -> bool {
+    context.caller.is_admin()
+        && context.state.config.managed_sources
+        && source.managed_by == ManagedBy::Api
+}
+
+/// Shows a form again with what was wrong with it. Errors of the server get the usual error page.
+fn form_again(error: Error, page: impl FnOnce(&Error) -> Response) -> Result<Response, Error> {
+    if !error.is_client_error() {
+        return Err(error);
+    }
+    Ok(page(&error).with_status(error.status()))
+}

@@ -1,0 +1,238 @@
+//! The page after creating a subscription. It is the only one that has the signing secret, so its
+//! test with a real event happens in place.
+
+mod request;
+pub mod trial;
+mod verification;
+
+use super::{alerts, new_subscription};
+use crate::console::parts::facts::Columns;
+use crate::console::parts::guide::test_command;
+use crate::event_log::preview_row::PreviewRow;
+use crate::http::error::Error;
+use crate::http::{Pairs, RequestContext, Response};
+use crate::push::api::subscriptions::{listed_url, try_new};
+use crate::push::filter::{DEFAULT_EVENTS, Trial, try_filter};
+use crate::push::ordering::PREVIEW_TIME;
+use crate::ui::icons::icon;
+use crate::ui::layout::{csrf, saved_warnings};
+use crate::ui::phrases::counted;
+use crate::ui::task::{TaskPage, command, heading, section};
+use crate::ui::words::{prose, without_scheme};
+use hooks_core::Secret;
+use hooks_filter::Filter;
+use hooks_inspector_api::push::Subscription;
+use hooks_inspector_api::shell::{can_quote, quoted};
+use maud::{Markup, html};
+use serde_json::json;
+use tokio::time::timeout;
+use verification::Verification;
+
+/// How many events the test offers. `subscription.css` has a rule for each.
+const MAX_PICKS: usize = 3;
+
+/// An event that can be delivered as a test.
+struct Pick {
+    row: PreviewRow,
+    /// The request that the handler would get.
+    request: Markup,
+}
+
+pub async fn create(context: RequestContext) -> Result<Response, Error> {
+    let form = context.form()?;
+    if context.query.raw("alerts").is_some() {
+        return alerts::create(&context, &form).await;
+    }
+
+    match new_subscription::create(&context, &form).await {
+        Ok((subscription, secret)) => Ok(page(&context, &subscription, &secret, &form).await),
+        Err(error) if error.status() < 500 => {
+            new_subscription::page(&context, &form, Some(error)).await
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Never fails and never waits for long, because the secret can't be shown again.
+async fn page(
+    context: &RequestContext,
+    subscription: &Subscription,
+    secret: &Secret,
+    form: &Pairs,
+) -> Response {
+    let ((_, warnings), (trial, picks)) = tokio::join!(
+        try_new(context, subscription),
+        find_picks(context, subscription, secret)
+    );
+    let verification = Verification::of(context, subscription);
+    let sends_stored_events = form.get("start").is_some_and(|start| start != "latest");
+    let picks = if sends_stored_events { &[] } else { &picks[..] };
+
+    let lead = html! {
+        @if sends_stored_events { "Stored and new" } @else { "New" }
+        " events from " b { (subscription.source) } " now go to "
+        b { (without_scheme(&listed_url(subscription))) } "."
+    };
+    let work = html! {
+        (heading("Subscription created", lead))
+        (saved_warnings(&warnings))
+        @if let Some(trial) = &trial { (filter_warning(trial)) }
+        (verification.first(secret))
+        @if !picks.is_empty() { (test(context, subscription, picks)) }
+        @else if !sends_stored_events { (no_test(context, subscription, form)) }
+        (verification.optional_secret(secret))
+        div.buttons {
+            a.button.primary.large id="watch" href={ "/events?subscription=" (subscription.id) } {
+                "Watch events arrive"
+            }
+            a.button.plain.large href={ "/push/" (subscription.id) "/settings" } { "Edit settings" }
+        }
+    };
+
+    let requests = html! { @if picks.is_empty() {
+        div.card { div.empty { p {
+            "Each request has the event’s body and headers as they arrived, and the relay’s own "
+            code { "X-Hooks-…" } " headers."
+        } } }
+    } @else {
+        div.requests { @for pick in picks { (pick.request) } }
+    } };
+    let effect = html! {
+        (section("What your handler receives", requests))
+        div id=(trial::RESPONSE_ID) {}
+    };
+
+    let page = TaskPage {
+        title: "Subscription created",
+        work,
+        effect_label: "The test",
+        effect,
+    };
+    page.respond(context)
+}
+
+/// Tries the filter, and picks some of the events that match. Gives up on whatever fails or is slow.
+async fn find_picks(
+    context: &RequestContext,
+    subscription: &Subscription,
+    secret: &Secret,
+) -> (Option<Trial>, Vec<Pick>) {
+    let setting = subscription.settings.r#where.clone().unwrap_or(json!({}));
+    let Ok(filter) = Filter::try_from(&setting) else {
+        return (None, Vec::new());
+    };
+    let scan = try_filter(context, &subscription.source, filter, DEFAULT_EVENTS);
+    let Ok(Ok(trial)) = timeout(PREVIEW_TIME, scan).await else {
+        return (None, Vec::new());
+    };
+
+    let mut picks = Vec::new();
+    let build_all = async {
+        for row in different_rows(&trial.rows) {
+            let request = request::card(context, subscription, row.event.sequence, secret).await;
+            if let Ok(request) = request {
+                picks.push(Pick { row, request });
+            }
+        }
+    };
+    let _ = timeout(PREVIEW_TIME, build_all).await;
+    (Some(trial), picks)
+}
+
+/// The newest rows, those with a type of their own first.
+fn different_rows(rows: &[PreviewRow]) -> Vec<PreviewRow> {
+    let is_first_of_its_type = |index: usize| {
+        let name = &rows[index].title.name;
+        !rows[..index]
+            .iter()
+            .any(|earlier| earlier.title.name == *name)
+    };
+
+    let mut order: Vec<usize> = (0..rows.len()).collect();
+    order.sort_by_key(|index| !is_first_of_its_type(*index));
+    order.truncate(MAX_PICKS);
+    order.into_iter().map(|index| rows[index].clone()).collect()
+}
+
+fn filter_warning(trial: &Trial) -> Markup {
+    let preview = &trial.preview;
+    let matches_nothing = preview.checked > 0 && preview.matching == 0;
+
+    html! { @if matches_nothing || preview.hint.is_some() { p.note.wait role="alert" {
+        @if matches_nothing {
+            "The filter matches none of the newest " (counted(preview.checked, "event")) ". "
+        }
+        @if let Some(hint) = &preview.hint { (prose(hint)) }
+    } } }
+}
+
+/// The form that replays an event. Without scripts, its result opens in another tab.
+fn test(context: &RequestContext, subscription: &Subscription, picks: &[Pick]) -> Markup {
+    html! { section.block.card {
+        span.tile.large { (icon("send")) }
+        div {
+            h2 { "Test it with a real event" }
+            p { "Your handler will act on it, so choose one that is safe to repeat." }
+            form id="trial" method="post" action={ "/push/" (subscription.id) "/trial" } target="_blank" {
+                (csrf(&context.caller))
+                fieldset.picks {
+                    legend.sr { "Event to deliver" }
+                    @for (index, Pick { row, .. }) in picks.iter().enumerate() { label {
+                        @let Columns { about, amount } = Columns::of(&row.title.facts);
+                        input type="radio" name="sequence" value=(row.event.sequence) checked[index == 0];
+                        b.cut { (row.title.name) } " "
+                        span.quiet.cut {
+                            @if about.is_empty() { (row.event.source) "/" (row.event.sequence) }
+                            @else { (about) }
+                        }
+                        (amount)
+                    } }
+                }
+            }
+            div.trial aria-live="polite" {
+                button.primary.large id="deliver" form="trial" data-into=(trial::PART_IDS) {
+                    (icon("send")) "Deliver this event"
+                }
+                div id=(trial::RESULT_ID) {}
+            }
+        }
+    } }
+}
+
+fn no_test(context: &RequestContext, subscription: &Subscription, form: &Pairs) -> Markup {
+    let sample = sample_command(context, &subscription.source, form);
+
+    html! { section.block.card {
+        span.tile.large { (icon("send")) }
+        div {
+            h2 { "Test it with the next event" }
+            p {
+                "No stored event matches, so there is none to repeat. Choose “Watch events arrive” \
+                 below, and let the provider send one"
+                @if sample.is_some() { ", or send a sample yourself:" } @else { "." }
+            }
+            @if let Some(sample) = &sample { (command("send", sample)) }
+        }
+    } }
+}
+
+/// The command that sends a sample during development, of a ticked type if there is one.
+fn sample_command(context: &RequestContext, name: &str, form: &Pairs) -> Option<String> {
+    context.state.dev.as_ref()?;
+    let source = context.state.source(name)?;
+    if source.is_published() {
+        return Some(test_command(context, name));
+    }
+    if !hooks_verify::can_sign(&source.verifier) {
+        return None;
+    }
+
+    let command = test_command(context, name);
+    let ticked = form
+        .all("type")
+        .find(|kind| !kind.is_empty() && !kind.contains(['*', ',']) && can_quote(kind));
+    Some(match ticked {
+        Some(kind) => format!("{command} --type {}", quoted(kind)),
+        None => command,
+    })
+}

@@ -1,0 +1,174 @@
+//! The test of a new subscription, which is an ordinary replay of one event.
+
+use crate::console::deliveries::delivery::trial_path;
+use crate::console::parts::outcome::{self, CANCEL_QUESTION, Card, has_failed};
+use crate::console::parts::problem_view;
+use crate::events::replay::replay;
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response, encode};
+use crate::problems::Problems;
+use crate::push::api::deliveries::details;
+use crate::push::api::subscriptions::find;
+use crate::ui::icons::styled_icon;
+use crate::ui::layout::csrf;
+use crate::ui::phrases::status_text;
+use crate::ui::task::{TaskPage, heading, section};
+use crate::ui::words::{Tone, took};
+use hooks_core::event::delivery::{DeliveryId, DeliveryState};
+use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::problems::Severity;
+use hooks_inspector_api::push::{DeliveryDetail, Subscription};
+use hooks_inspector_api::response_text::readable;
+use hooks_push_api::Outcome;
+use maud::{Markup, Render, html};
+
+/// The ids of the two parts that the page after creating takes from this one.
+pub const RESULT_ID: &str = "trial-result";
+pub const RESPONSE_ID: &str = "trial-response";
+pub const PART_IDS: &str = "trial-result trial-response";
+
+/// How often the parts are loaded again while the delivery is open, in seconds.
+const REFRESH_SECONDS: u8 = 1;
+
+/// Replays the chosen event to the subscription, and leads to the result.
+pub async fn start(context: RequestContext) -> Result<Response, Error> {
+    let subscription = find(&context).await?;
+    let sequence = context.form()?.number("sequence", 1, i64::MAX)?;
+    let sequence = sequence.ok_or(Error::invalid("choose an event to deliver"))?;
+
+    let targets = ReplayTargets {
+        push: PushTargets::Only(vec![subscription.id.clone()]),
+        ..ReplayTargets::default()
+    };
+    let result = replay(&context, &subscription.source, sequence, &targets).await?;
+    let delivery = result.deliveries.first().ok_or(Error::invalid(
+        "the subscription's filter excludes this event, so it was not sent",
+    ))?;
+    Ok(Response::see_other(trial_path(&subscription.id, delivery)))
+}
+
+pub async fn show(context: RequestContext) -> Result<Response, Error> {
+    let subscription = find(&context).await?;
+    let id = DeliveryId::from(context.query.text("delivery")?.unwrap_or_default());
+
+    let db = context.connection().await?;
+    let detail = details(&context, &db, &[id]).await?.pop();
+    let detail = detail
+        .filter(|detail| detail.delivery.subscription_id == subscription.id)
+        .ok_or(Error::NotFound("delivery"))?;
+    drop(db);
+
+    let problems = Problems::read(&context, &[], None).await?;
+    let stopped_workers = problems.of_relay().filter(|problem| {
+        problem.subject.name == "push-worker" && problem.severity == Severity::Error
+    });
+
+    let delivery = &detail.delivery;
+    let path = trial_path(&subscription.id, &delivery.id);
+    let refresh = (!delivery.state.is_final()).then_some(REFRESH_SECONDS);
+    let title = format!("Test of {}", subscription.settings.name);
+
+    let work = html! {
+        (heading(&title, format!("It is a replay of {}/{}.", delivery.source, delivery.sequence)))
+        div id=(RESULT_ID) data-fresh=[refresh] {
+            (result(&context, &subscription, &detail))
+            @if !delivery.state.is_final() { @for problem in stopped_workers {
+                p.note.bad { strong { "push-worker" } ": " (problem_view::text(problem)) }
+            } }
+            a id="fresh-from" href=(path) hidden {}
+        }
+        noscript { a.button href=(path) { "Check again" } }
+    };
+    let page = TaskPage {
+        title: &title,
+        work,
+        effect_label: "The response",
+        effect: html! { div id=(RESPONSE_ID) data-fresh=[refresh] { (response(&detail)) } },
+    };
+    Ok(page.respond(&context))
+}
+
+fn result(
+    context: &RequestContext,
+    subscription: &Subscription,
+    detail: &DeliveryDetail,
+) -> Markup {
+    let line = |tone: Tone, text: &str| {
+        html! { p class={ "line " (tone.class()) } { (styled_icon(tone.icon(), "")) (text) } }
+    };
+
+    match detail.delivery.state {
+        _ if has_failed(detail) => failure(context, subscription, detail).render(),
+        DeliveryState::Delivered if detail.stale_signature_seconds.is_some() => {
+            line(Tone::Busy, &detail.status_message)
+        }
+        DeliveryState::Delivered => {
+            html! { div.accepted { (line(Tone::Good, "Your handler accepted it.")) } }
+        }
+        DeliveryState::Cancelled => line(Tone::Idle, &detail.status_message),
+        DeliveryState::Processing => line(Tone::Idle, "Sending…"),
+        DeliveryState::Pending | DeliveryState::Failed => line(Tone::Busy, &detail.status_message),
+    }
+}
+
+fn failure(context: &RequestContext, subscription: &Subscription, detail: &DeliveryDetail) -> Card {
+    let card = outcome::card(detail);
+    let settings = &subscription.settings;
+
+    let held_back = if settings.ordering_key.is_some() {
+        " and holds back later events with the same ordering key"
+    } else if settings.keeps_order() {
+        " and holds back all later events"
+    } else {
+        ""
+    };
+    let text = html! {
+        (card.text)
+        @if detail.delivery.state == DeliveryState::Pending {
+            " This is a real delivery, so until you cancel it, hooks keeps retrying it" (held_back) "."
+        }
+    };
+
+    let button = |action: &str, label: &str, question: Option<&str>| {
+        let path = format!(
+            "/deliveries/{}/{action}?back=trial",
+            encode(&detail.delivery.id)
+        );
+        html! { form.inline method="post" action=(path) data-confirm=[question] {
+            (csrf(&context.caller)) button data-into=(PART_IDS) { (label) }
+        } }
+    };
+    Card {
+        title: html! { "Your handler didn’t accept it" },
+        text,
+        buttons: html! {
+            (button("retry", "Retry now", None))
+            (button("cancel", "Cancel", Some(CANCEL_QUESTION)))
+        },
+        // The other column has the response.
+        response: html! {},
+        ..card
+    }
+}
+
+/// The handler's last response, or why there was none.
+fn response(detail: &DeliveryDetail) -> Markup {
+    let Some(attempt) = detail.attempt_history.last() else {
+        return html! {};
+    };
+
+    let card = html! { div.card {
+        header.line {
+            @match attempt.status {
+                Some(status) => {
+                    span.status.bad[attempt.outcome != Outcome::Succeeded] { (status) } " "
+                    b { (status_text(status).trim_start_matches(&status.to_string()).trim()) }
+                },
+                None => b { "No response" },
+            }
+            " " span.end.hint { (took(attempt.duration_ms)) }
+        }
+        @if let Some(text) = outcome::text_of(attempt) { div.request { pre { (readable(text)) } } }
+    } };
+    section("How it responded", card)
+}

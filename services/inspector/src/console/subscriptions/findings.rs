@@ -1,0 +1,83 @@
+//! The findings of a subscription as a page. `findings.js` puts each at its cause on other pages.
+
+use crate::events::search::search_for;
+use crate::http::error::Error;
+use crate::http::{Pairs, RequestContext, Response};
+use crate::push::api::subscriptions::find;
+use crate::ui::icons::{icon, styled_icon};
+use crate::ui::layout::detail;
+use crate::ui::words::prose;
+use hooks_inspector_api::push::{Finding, Subscription};
+use maud::{Markup, html};
+
+pub async fn show(context: RequestContext) -> Result<Response, Error> {
+    let subscription = find(&context).await?;
+    let findings = crate::findings::of(&context.state, &subscription).await?;
+
+    let title = format!(
+        "What the failures of {} have in common",
+        subscription.settings.name
+    );
+    let content = html! {
+        @for finding in &findings { (render(&subscription, finding)) }
+        @if findings.is_empty() { div.card { p {
+            "Nothing sets them apart from the delivered events clearly enough. That takes at least \
+             eight failures with deliveries between them."
+        } } }
+    };
+
+    let path = format!("/push/{}", subscription.id);
+    let back = (subscription.settings.name.as_str(), path.as_str());
+    Ok(detail(&context, back, &title, content))
+}
+
+fn render(subscription: &Subscription, finding: &Finding) -> Markup {
+    let failures = Pairs::from_slice(&[
+        ("subscription", subscription.id.as_str()),
+        ("push", "failed"),
+        ("cause", &finding.cause),
+    ]);
+    let query = failures.with("q", finding.search.as_deref());
+    let link_text = if finding.search.is_some() {
+        "Show these events"
+    } else {
+        "Show the failures"
+    };
+
+    let sequences: Vec<String> = finding.sequences.iter().map(i64::to_string).collect();
+    let line_search = finding.field.as_ref().zip(finding.value.as_ref());
+    let line_search = line_search.and_then(|(field, value)| search_for(field, value));
+
+    html! {
+        div.finding data-cause=(finding.cause) data-source=(subscription.source)
+            data-sequences=(sequences.join(" ")) data-search=[&finding.search]
+            data-field=[&finding.field] data-line-search=[line_search] data-note=(note(finding))
+        {
+            (icon("pattern"))
+            p { strong { (prose(&finding.message)) } }
+            div {
+                p { (prose(&finding.comparison)) }
+                a.link href={ "/events?" (query) } { (link_text) (styled_icon("arrow", "small")) }
+            }
+        }
+    }
+}
+
+/// What stands beside the field in a payload.
+fn note(finding: &Finding) -> String {
+    let likeness = if finding.value.is_some() {
+        "Same"
+    } else {
+        "Alike"
+    };
+    let count = finding.sequences.len() as i64;
+
+    if count == finding.examined {
+        format!("{likeness} in all {count} failed events")
+    } else {
+        format!(
+            "{likeness} in {count} of {} failed events",
+            finding.examined
+        )
+    }
+}

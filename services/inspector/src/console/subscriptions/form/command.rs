@@ -1,0 +1,148 @@
+//! What the form does, as a command of `hooksctl`. It never contains a credential.
+
+use super::entered::Entered;
+use crate::console::subscriptions::{destination, retry_schedule};
+use crate::ui::fields::filter_text;
+use crate::ui::task::{command, section};
+use hooks_http1::destination::origin;
+use hooks_inspector_api::shell::{can_quote, quoted};
+use hooks_push_api::encrypted::{EncryptedSetting, MASK};
+use maud::{Markup, html};
+use serde_json::{Map, Value};
+
+/// An option begins a new line if its line would become longer than this.
+const LINE_LENGTH: usize = 72;
+
+/// Renders the command for these changes. Empty if there is nothing to run, or if a command cannot
+/// contain them.
+pub fn show(entered: &Entered<'_>, mut changes: Map<String, Value>) -> Markup {
+    if !can_quote_all(&changes) {
+        return html! {};
+    }
+
+    let url = changes.remove("url").map(|_| masked_url(entered));
+
+    let mut parts = match (entered.subscription, &url) {
+        (None, None) => return html! {},
+        (Some(_), None) if changes.is_empty() => return html! {},
+        // hooksctl would take it for an option.
+        (None, Some(url)) if url.starts_with('-') => return html! {},
+        (None, Some(url)) => {
+            let source = quoted(entered.source);
+            vec![format!("hooksctl push add {source} {}", quoted(url))]
+        }
+        (Some(subscription), _) => {
+            let name = quoted(&subscription.settings.name);
+            let mut parts = vec![format!("hooksctl push update {name}")];
+            parts.extend(url.iter().map(|url| option("url", url)));
+            parts
+        }
+    };
+
+    for (name, value) in &changes {
+        // Without this, `update` would keep the headers and certificates that the form has removed.
+        if entered.subscription.is_some()
+            && value.is_object()
+            && ["headers", "tls"].contains(&name.as_str())
+        {
+            parts.push(format!("--no-{name}"));
+        }
+        parts.extend(options(name, value));
+    }
+
+    let text = wrapped(&parts);
+    let is_incomplete = text.contains(MASK)
+        || changes
+            .iter()
+            .any(|(name, value)| name.parse::<EncryptedSetting>().is_ok() && !value.is_null());
+    let content = html! {
+        (command("command", &text))
+        @if is_incomplete {
+            p.hint { "Credentials are shown as " code { (MASK) } ", and scripts and certificates as files." }
+        }
+    };
+    section("The same from the command line", content)
+}
+
+/// Whether the command can repeat these texts exactly. It never shows the encrypted settings.
+fn can_quote_all(changes: &Map<String, Value>) -> bool {
+    changes
+        .iter()
+        .filter(|(name, _)| name.parse::<EncryptedSetting>().is_err())
+        .all(|(_, value)| can_quote(&text(value)))
+}
+
+/// The URL without the parts that can be a credential.
+fn masked_url(entered: &Entered<'_>) -> String {
+    let settings = entered.settings();
+    let url = destination::without_user(&settings.url);
+
+    if settings.may_be_chat(entered.source) {
+        return format!("{}/{MASK}", origin(&url));
+    }
+    match url.split_once(['?', '#']) {
+        Some((before, _)) => format!("{before}?{MASK}"),
+        None => url,
+    }
+}
+
+/// The options that set a setting.
+fn options(name: &str, value: &Value) -> Vec<String> {
+    let flag = name.replace('_', "-");
+
+    match (name, value) {
+        (_, Value::Null) => vec![format!("--no-{flag}")],
+        ("headers", Value::Object(headers)) => headers
+            .keys()
+            .filter(|header| destination::can_repeat_name(header))
+            .map(|header| option("header", &format!("{header}: {MASK}")))
+            .collect(),
+        // Some services take an API key as the username.
+        ("basic_auth", _) => vec![option(&flag, &format!("{MASK}:{MASK}"))],
+        ("oauth2", _) => vec![option(&flag, "@oauth2.json")],
+        ("tls", _) => [("ca", "cacert"), ("cert", "cert"), ("key", "key")]
+            .into_iter()
+            .filter(|(member, _)| value.get(member).is_some())
+            .map(|(member, flag)| option(flag, &format!("{member}.pem")))
+            .collect(),
+        ("transform", _) => vec![option(&flag, "transform.js")],
+        ("where", _) => vec![option(&flag, &filter_text(value))],
+        ("retry", _) => vec![option(
+            &flag,
+            &retry_schedule::write(Some(value)).replace(' ', ""),
+        )],
+        ("start", _) => vec![option("after", &text(value))],
+        ("ordering_key", Value::Array(fields)) => fields
+            .iter()
+            .map(|field| option(&flag, &text(field)))
+            .collect(),
+        (_, Value::Array(items)) if items.is_empty() => vec![format!("--no-{flag}")],
+        (_, Value::Array(items)) => {
+            let texts: Vec<String> = items.iter().map(text).collect();
+            vec![option(&flag, &texts.join(","))]
+        }
+        (_, Value::Bool(true)) => vec![format!("--{flag}")],
+        _ => vec![option(&flag, &text(value))],
+    }
+}
+
+fn text(value: &Value) -> String {
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
+}
+
+fn option(flag: &str, value: &str) -> String {
+    format!("--{flag} {}", quoted(value))
+}
+
+fn wrapped(parts: &[String]) -> String {
+    let mut lines: Vec<String> = Vec::new();
+    for part in parts {
+        match lines.last_mut() {
+            Some(line) if line.len() + part.len() < LINE_LENGTH => *line += &format!(" {part}"),
+            _ => lines.push(part.clone()),
+        }
+    }
+    lines.join(" \\\n  ")
+}

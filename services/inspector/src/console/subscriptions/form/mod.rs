@@ -1,0 +1,201 @@
+//! The form that creates or edits a subscription, with its preview beside it.
+
+mod command;
+mod entered;
+mod filter_choice;
+mod options;
+mod preview;
+mod types;
+
+pub use entered::Entered;
+pub use preview::Preview;
+
+use super::{destination, script_preview};
+use crate::console::parts::source_tile::source_tile;
+use crate::http::RequestContext;
+use crate::push::ordering::overtaking_warning;
+use crate::ui::fields::{Field, MAX_URL_LENGTH};
+use crate::ui::form_errors::FormErrors;
+use crate::ui::icons::{icon, styled_icon};
+use crate::ui::layout::{csrf, sentence};
+use crate::ui::task::preview_button;
+use entered::PRESET_KEY;
+use hooks_inspector_api::push::Subscription;
+use hooks_push_api::SubscriptionState;
+use maud::{Markup, html};
+use options::Options;
+use serde_json::{Map, Value};
+
+/// The name of the checkbox that confirms a change despite its [`overtaking_warning`].
+pub const ALLOW_OVERTAKING: &str = "allow_overtaking";
+
+/// The settings that a new subscription shows outside "More options".
+const MAIN_SETTINGS: [&str; 4] = ["url", "where", "ordering_key", "format"];
+
+pub struct Form<'a> {
+    pub context: &'a RequestContext,
+    pub entered: &'a Entered<'a>,
+    pub preview: &'a Preview,
+    pub errors: &'a FormErrors,
+}
+
+impl Form<'_> {
+    /// Renders the left column. It never repeats a secret that was typed.
+    pub fn fields(&self) -> Markup {
+        let Self {
+            context,
+            entered,
+            errors,
+            ..
+        } = *self;
+        let options = Options::new(context, entered, errors);
+        let filter = entered.filter();
+        // A filter must not hide in a fold.
+        let shows_conditions = !filter.conditions.is_empty();
+
+        let action = match entered.subscription {
+            Some(subscription) => format!("/push/{}/change", subscription.id),
+            None => "/push".to_owned(),
+        };
+        // With `autocomplete`, Back would restore the ticks by position, and so tick other types.
+        let form = html! { form.subscription autocomplete="off" method="post" action=(action) {
+            (csrf(&context.caller))
+            @if let Some(subscription) = entered.subscription { (self.overtaking(subscription)) }
+            (self.ends())
+            (options.format_field())
+            (types::field(&filter, self.preview.trial.as_ref(), errors))
+            @if shows_conditions { (options.conditions_field()) }
+
+            div.options.card {
+                (self.order_switch())
+                @match entered.subscription {
+                    Some(_) => (options.render(!shows_conditions)),
+                    None => details.fold open[self.has_options()] {
+                        summary {
+                            b { "More options" } " "
+                            span.quiet.cut { "Name, conditions, past events, authentication, transformation" }
+                            (styled_icon("right", "small turn end"))
+                        }
+                        (options.render(!shows_conditions))
+                    },
+                }
+            }
+            (self.buttons())
+        } };
+
+        html! { (destination::lost_secrets_note(entered.sent)) (errors.above(form)) }
+    }
+
+    /// Renders the right column. The command makes these `changes`.
+    pub fn effect(&self, changes: Option<Map<String, Value>>) -> Markup {
+        html! { div.stays id="preview" {
+            (self.preview.render(self.context, self.entered))
+            @if let Some(changes) = changes { (command::show(self.entered, changes)) }
+        } }
+    }
+
+    fn overtaking(&self, subscription: &Subscription) -> Markup {
+        let warning = overtaking_warning(subscription, &self.entered.settings());
+
+        html! { @if let Some(warning) = warning { div {
+            p.note.wait role="alert" { strong { "Not saved yet. " } (sentence(&warning)) }
+            (Field::new(ALLOW_OVERTAKING, "Let events overtake")
+                .hint("To make this change anyway, select this and save.")
+                .checkbox(self.entered.sent.flag(ALLOW_OVERTAKING), self.errors))
+        } } }
+    }
+
+    /// The source and the URL.
+    fn ends(&self) -> Markup {
+        let entered = self.entered;
+        let typed_url = destination::without_user(&entered.typed_or("url", String::new()));
+        let url_field = |label| {
+            Field::new("url", label)
+                .kind("url")
+                .value(&typed_url)
+                .max_length(MAX_URL_LENGTH)
+        };
+
+        // The stored URL is not filled in, because its query may contain a credential.
+        if entered.subscription.is_some() {
+            return url_field("New URL")
+                .placeholder("Leave empty to keep the current one")
+                .input(self.errors);
+        }
+
+        let state = &self.context.state;
+        let sources = state.source_names();
+        let names: Vec<(&str, &str)> = sources.iter().map(|name| (&**name, &**name)).collect();
+
+        html! { div.ends {
+            div.from {
+                (Field::new("source", "From").value(entered.source).select(&names, self.errors))
+                span id="source-tile" data-of-source { (source_tile(&state.schemes, entered.source)) }
+            }
+            (icon("arrow"))
+            (url_field("To this URL")
+                .placeholder("https://example.com/webhooks")
+                .required()
+                .input(self.errors))
+        } }
+    }
+
+    /// The switch for the ordering key of the source's preset. Empty if it has none.
+    fn order_switch(&self) -> Markup {
+        let (is_on, _) = self.entered.ordering();
+
+        html! { div id="order-switch" data-of-source { @if let Some(key) = self.entered.preset_key {
+            label.option {
+                span {
+                    b { "In order for each " (key.subject) } " "
+                    span.quiet {
+                        "The next event of the same " (key.subject)
+                        " waits until the one before is delivered."
+                    }
+                }
+                input type="checkbox" role="switch" name=(PRESET_KEY) value="true" checked[is_on];
+            }
+        } } }
+    }
+
+    /// Whether "More options" has input or errors. Call it after the main fields have taken theirs.
+    fn has_options(&self) -> bool {
+        let entered = self.entered;
+        let (_, typed_key) = entered.ordering();
+        let has_change = match entered.changes() {
+            Ok(changes) => changes
+                .keys()
+                .any(|name| !MAIN_SETTINGS.contains(&name.as_str())),
+            Err(_) => false,
+        };
+
+        has_change
+            || self.errors.has_any()
+            || !typed_key.is_empty()
+            || entered
+                .sent
+                .get("start")
+                .is_some_and(|start| start != "latest")
+    }
+
+    fn buttons(&self) -> Markup {
+        let Some(subscription) = self.entered.subscription else {
+            return html! { div.buttons {
+                button.primary.large { "Create subscription" }
+                (preview_button("/push/new"))
+                a.button.plain.large href="/push" { "Cancel" }
+            } };
+        };
+
+        // A subscription that is not active has Resume as its main button.
+        let is_active = subscription.state == SubscriptionState::Active;
+        html! {
+            div.buttons.sticky {
+                button.large.primary[is_active] { "Save" }
+                (preview_button(&format!("/push/{}/try", subscription.id)))
+                (script_preview::button(subscription))
+            }
+            div id="script-preview" aria-live="polite" {}
+        }
+    }
+}

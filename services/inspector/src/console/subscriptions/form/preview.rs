@@ -1,0 +1,195 @@
+//! What the entered filter and ordering key do with the newest events.
+
+use super::entered::Entered;
+use crate::console::parts::preview_row::preview_row;
+use crate::http::error::Error;
+use crate::http::{Pairs, RequestContext};
+use crate::push::api::subscriptions::not_renewable;
+use crate::push::filter::{DEFAULT_EVENTS, Trial, try_filter};
+use crate::push::ordering::{KeyFindings, PREVIEW_TIME, try_keys};
+use crate::ui::fields::filter_text;
+use crate::ui::icons::styled_icon;
+use crate::ui::layout::sentence;
+use crate::ui::phrases::counted;
+use crate::ui::task::section;
+use crate::ui::words::{grouped, prose};
+use hooks_filter::Filter;
+use hooks_inspector_api::push::ExcludedBy;
+use hooks_push_api::settings::SubscriptionSettings;
+use maud::{Markup, html};
+use serde_json::{Value, json};
+use time::{Duration, OffsetDateTime};
+
+/// Fewer events than this say nothing about a rate.
+const MIN_EVENTS_FOR_RATE: i64 = 20;
+/// How many of the conditions that exclude events are named.
+const MAX_EXCLUSIONS: usize = 3;
+
+pub struct Preview {
+    settings: SubscriptionSettings,
+    /// None if the events could not be read in time.
+    pub trial: Option<Trial>,
+    /// Why the filter can't be tried. The trial then has none, and only counts the types.
+    filter_error: Option<Error>,
+    keys: KeyFindings,
+}
+
+impl Preview {
+    /// Never fails, because the form must also work while its events can't be read.
+    pub async fn read(context: &RequestContext, entered: &Entered<'_>) -> Self {
+        let settings = entered.settings();
+        let compiled = entered
+            .filter_change()
+            .and_then(|_| compile(settings.r#where.as_ref()));
+        let (filter, filter_error) = match compiled {
+            Ok(filter) => (Ok(filter), None),
+            Err(error) => (compile(None), Some(error)),
+        };
+
+        let mut trial = None;
+        if let Ok(filter) = filter {
+            let scan = try_filter(context, entered.source, filter, DEFAULT_EVENTS);
+            trial = tokio::time::timeout(PREVIEW_TIME, scan)
+                .await
+                .ok()
+                .and_then(Result::ok);
+        }
+
+        let mut keys = KeyFindings::default();
+        match settings.ordering_key.as_ref().map(|key| key.check()) {
+            Some(Err(error)) => keys.warnings.push(error.within("ordering key").to_string()),
+            _ if trial.is_none() || filter_error.is_some() => {}
+            _ => keys = try_keys(context, entered.source, &settings).await,
+        }
+
+        Self {
+            settings,
+            trial,
+            filter_error,
+            keys,
+        }
+    }
+
+    pub fn render(&self, context: &RequestContext, entered: &Entered<'_>) -> Markup {
+        let card = html! { div.card { @match (&self.filter_error, &self.trial) {
+            (Some(error), _) => div.empty { p { (sentence(&problem_of(error))) } },
+            (None, None) => div.empty {
+                p { "The events can’t be read right now, but you can still save the form." }
+            },
+            (None, Some(trial)) if trial.preview.checked == 0 => div.empty {
+                h3 { "No events yet" }
+                p { "Once " (entered.source) " has some, you can see here which of them match." }
+            },
+            (None, Some(trial)) => (self.matches(context, entered, trial)),
+        } } };
+
+        html! {
+            (section("What this URL would have received", card))
+            @if let Some(keys) = &self.keys.preview && keys.checked > 0 { p.quiet { (keys) } }
+            @for warning in &self.keys.warnings { p.note.wait { (sentence(warning)) } }
+            @if self.settings.signing.keeps_provider_signature()
+                && let Some(note) = not_renewable(context, entered.source)
+            {
+                p.note { (sentence(&note)) }
+            }
+        }
+    }
+
+    fn matches(&self, context: &RequestContext, entered: &Entered<'_>, trial: &Trial) -> Markup {
+        let preview = &trial.preview;
+        let newest = counted(preview.checked, "event");
+        let share = preview.matching as f64 / preview.checked as f64 * 100.0;
+
+        let search = self
+            .settings
+            .r#where
+            .as_ref()
+            .map(filter_text)
+            .unwrap_or_default();
+        let query = Pairs::from_slice(&[("source", entered.source), ("q", &search)]);
+        let has_conditions = !entered.filter().conditions.is_empty();
+
+        html! {
+            header.matches.none[preview.matching == 0] {
+                @if preview.matching == 0 {
+                    p.line {
+                        (styled_icon("warn", "wait"))
+                        @if preview.checked == 1 { strong { "The newest event would not be sent." } }
+                        @else { strong { "None of the newest " (newest) " would be sent." } }
+                    }
+                } @else {
+                    p {
+                        b { (grouped(preview.matching)) }
+                        @if preview.checked == 1 { " event" } @else { " of the newest " (newest) }
+                        @if preview.matching == 1 { " matches" } @else { " match" }
+                        @if let Some(rate) = rate(trial) { ", " (rate) }
+                    }
+                    svg.meter aria-hidden="true" {
+                        rect width="100%" height="100%" {}
+                        rect width=(format!("{share:.1}%")) height="100%" {}
+                    }
+                }
+                @if let Some(hint) = &preview.hint { p.advice { (prose(hint)) } }
+                @if has_conditions { @for excluded in preview.excluded.iter().take(MAX_EXCLUSIONS) {
+                    p.hint { (exclusion(excluded)) }
+                } }
+            }
+            @if !trial.rows.is_empty() {
+                ol.rows { @for row in &trial.rows { (preview_row(&context.state.schemes, row)) } }
+            }
+            p.foot {
+                span.cut {
+                    @if entered.subscription.is_some() { "Nothing changes until you save." }
+                    @else { "Nothing is sent until you create it." }
+                }
+                @if preview.matching > 0 {
+                    a.link.end href={ "/events?" (query) } target="_blank" {
+                        "See all" (styled_icon("right", "small"))
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Compiles the setting `where`. Without one, all events match.
+fn compile(setting: Option<&Value>) -> Result<Filter, Error> {
+    Filter::try_from(setting.unwrap_or(&json!({})))
+        .map_err(|errors| Error::invalid_field("where", errors))
+}
+
+/// The message of an error without the name of its field.
+fn problem_of(error: &Error) -> String {
+    let messages: Vec<String> = error
+        .by_field()
+        .into_iter()
+        .map(|error| error.message)
+        .collect();
+    messages.join("; ")
+}
+
+fn exclusion(excluded: &ExcludedBy) -> Markup {
+    html! {
+        (counted(excluded.events, "event"))
+        @if excluded.unreadable { " excluded, because " (excluded.condition) }
+        @else { " excluded by " code { (excluded.condition) } }
+    }
+}
+
+/// How often a matching event has arrived, such as `about 5 per minute`.
+fn rate(trial: &Trial) -> Option<String> {
+    let elapsed = OffsetDateTime::now_utc() - trial.oldest_at?;
+    if trial.preview.checked < MIN_EVENTS_FOR_RATE || elapsed < Duration::MINUTE {
+        return None;
+    }
+
+    let units = [
+        (Duration::MINUTE, "minute"),
+        (Duration::HOUR, "hour"),
+        (Duration::DAY, "day"),
+    ];
+    units.into_iter().find_map(|(unit, name)| {
+        let rate = trial.preview.matching as f64 * (unit / elapsed);
+        (rate >= 1.0).then(|| format!("about {} per {name}", grouped(rate.round() as i64)))
+    })
+}

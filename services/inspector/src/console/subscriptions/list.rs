@@ -1,0 +1,209 @@
+//! Push subscriptions: the list, and actions on one.
+
+use super::alerts;
+use super::new_subscription::PREFILLED;
+use crate::console::parts::outcome::{full_text, preview};
+use crate::console::parts::problem_view;
+use crate::console::parts::status_list::{PAGE_ROWS, StatusList};
+use crate::http::error::Error;
+use crate::http::{Pairs, RequestContext, Response, encode};
+use crate::problems::Problems;
+use crate::push::api::subscriptions::{
+    ensure_visible, find, find_test, instead_of_test, notes, parse_reason, rotate as rotate_secret,
+    secret_advice,
+};
+use crate::push::{subscriptions, test_requests};
+use crate::ui::fields::{button, copyable};
+use crate::ui::layout::{csrf, detail, finding, page_with, sentence};
+use crate::ui::links::{SUBSCRIPTIONS, with_query};
+use crate::ui::phrases::status_text;
+use crate::ui::words::{Tone, prose, took};
+use hooks_core::{ExposeSecret as _, Secret};
+use hooks_inspector_api::problems::ProblemQuery;
+use hooks_inspector_api::push::{
+    REDIRECT_ADVICE, Subscription, SubscriptionTest, TestResult, TestState,
+};
+use maud::{Markup, html};
+
+/// Keeps the offset of a page from overflowing.
+const MAX_PAGE: i64 = 1_000_000;
+
+/// Lists subscriptions. `?alerts` shows administrators a form instead, and `?new` is where 1.0.0
+/// had the form for a new subscription.
+pub async fn list(context: RequestContext) -> Result<Response, Error> {
+    if context.caller.is_admin() && context.query.raw("new").is_some() {
+        let path = with_query("/push/new", context.query.only(&PREFILLED));
+        return Ok(Response::see_other(path));
+    }
+    if context.caller.is_admin() && context.query.raw("alerts").is_some() {
+        return Ok(alerts::page(&context, &Pairs::default(), None));
+    }
+
+    let source = context.query.text("source")?;
+    let page = context.query.number("page", 1, MAX_PAGE)?.unwrap_or(1);
+    let positions = (page - 1) * PAGE_ROWS..page * PAGE_ROWS;
+
+    let query = ProblemQuery {
+        source: source.clone(),
+        subscription: None,
+    };
+    let problems = Problems::read(&context, &[], Some(&query)).await?;
+    let statuses = StatusList::load(&context, &problems, source.as_deref(), positions).await?;
+    if statuses.rows.is_empty() && page > 1 {
+        return Err(Error::NotFound("page"));
+    }
+
+    let table = statuses.table(&context, source.as_deref());
+    let new = statuses.add_button(&context, source.as_deref());
+    let content = html! {
+        (problem_view::attention_list(&context, problems.of_relay()))
+        @if let Some(source) = &source {
+            p { "Subscriptions of " strong { (source) } ". " a href="/push" { "Show all" } }
+        }
+        (table)
+    };
+    Ok(page_with(&context, SUBSCRIPTIONS.0, new, content))
+}
+
+/// Shows a rotated signing secret, which is stored encrypted and never shown again.
+fn secret_page(context: &RequestContext, subscription: &Subscription, secret: &Secret) -> Response {
+    let notes = notes(context, subscription);
+    let secret_advice = secret_advice(context, subscription);
+    let instead_of_test = instead_of_test(context, subscription);
+    let path = format!("/push/{}", subscription.id);
+
+    let content = html! {
+        div.card {
+            @if let Some(advice) = secret_advice {
+                h2 { "Signing secret (optional)" }
+                p { (advice) " It is shown only once." }
+            } @else {
+                h2 { "Signing secret" }
+                p { "Copy it to the service that receives the events. It is shown only once." }
+            }
+            div.command { (copyable("secret", secret.expose_secret())) }
+            @for note in notes { p.quiet { (sentence(&note)) } }
+        }
+        @if let Some(advice) = instead_of_test {
+            p { (advice) }
+            div.buttons { a.button.primary href=(path) { "View subscription" } }
+        } @else {
+            div.buttons {
+                form.inline method="post" action=(format!("{path}/test")) {
+                    (csrf(&context.caller)) button.primary { "Send test" }
+                }
+                a.button href=(path) { "View subscription" }
+            }
+        }
+    };
+
+    detail(context, SUBSCRIPTIONS, &subscription.settings.name, content)
+}
+
+/// Leads back to the subscription, whose page confirms the action.
+fn back(context: &RequestContext, done: &str) -> Response {
+    Response::see_other(format!("/push/{}?done={done}", encode(context.param("id"))))
+}
+
+pub async fn pause(context: RequestContext) -> Result<Response, Error> {
+    ensure_visible(&context).await?;
+    let form = context.form()?;
+    let reason = parse_reason(form.get("reason"))?;
+
+    let db = context.connection().await?;
+    subscriptions::pause(&db, &context.actor(), &context.id(), reason.as_deref()).await?;
+    Ok(back(&context, "paused"))
+}
+
+pub async fn resume(context: RequestContext) -> Result<Response, Error> {
+    ensure_visible(&context).await?;
+
+    let db = context.connection().await?;
+    subscriptions::resume(&db, &context.actor(), &context.id()).await?;
+    Ok(back(&context, "resumed"))
+}
+
+pub async fn test(context: RequestContext) -> Result<Response, Error> {
+    ensure_visible(&context).await?;
+
+    let db = context.connection().await?;
+    let test = test_requests::request(&db, &context.actor(), &context.id()).await?;
+
+    let id = encode(context.param("id"));
+    Ok(Response::see_other(format!("/push/{id}/tests/{test}")))
+}
+
+fn test_tone(test: &SubscriptionTest) -> Tone {
+    match test.state {
+        TestState::Pending | TestState::Sending => Tone::Busy,
+        TestState::Finished if test.status.is_some() && test.error.is_none() => Tone::Good,
+        TestState::Finished | TestState::Expired => Tone::Bad,
+    }
+}
+
+fn test_message(test: &SubscriptionTest) -> Markup {
+    let error = test.error.as_deref().unwrap_or_default();
+
+    match (test.state, test.status) {
+        (TestState::Pending, _) => sentence("Waiting for a push-worker."),
+        (TestState::Sending, _) => sentence("Sending."),
+        (TestState::Expired, _) => {
+            sentence("No push-worker sent the test. Check that one is running.")
+        }
+        (TestState::Finished, None) => sentence(error),
+        (TestState::Finished, Some(300..400)) if test.error.is_some() => sentence(error),
+        (TestState::Finished, Some(status)) => sentence(&format!(
+            "The receiver responded with {} in {}.",
+            status_text(status),
+            took(test.duration_ms.unwrap_or_default())
+        )),
+    }
+}
+
+pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
+    let subscription = find(&context).await?;
+    let TestResult { test, note, advice } = find_test(&context, &subscription).await?;
+
+    let tone = test_tone(&test);
+    let refresh_seconds = if tone == Tone::Busy { 1 } else { 15 };
+    let is_redirect = tone == Tone::Bad && matches!(test.status, Some(300..400));
+    let words = html! {
+        strong { (test_message(&test)) }
+        @for text in note.iter().chain(&advice) { " " (prose(text)) }
+        @if is_redirect && context.caller.is_admin() { " " (prose(REDIRECT_ADVICE)) }
+    };
+    let test_path = format!("/push/{}/test", subscription.id);
+    let repeat_button = button(&context, &test_path, "Send another test", "", None);
+
+    let content = html! {
+        section id="result" data-fresh=(refresh_seconds) aria-label="Result" {
+            ul.findings { (finding(tone, words, repeat_button)) }
+            @if let Some(response) = &test.response {
+                pre.small tabindex="0" { (preview(&response.0)) } (full_text(&response.0))
+            }
+            @if let Some(note) = test.body_note() { p.note { (note) } }
+        }
+        p.quiet {
+            "A test is one request with the type hooks.test. It is not retried, and does not \
+             affect other deliveries."
+        }
+        div.buttons { a.button href=(format!("/push/{}", subscription.id)) { "View subscription" } }
+    };
+
+    let title = format!("Test of {}", subscription.settings.name);
+    Ok(detail(&context, SUBSCRIPTIONS, &title, content))
+}
+
+pub async fn rotate(context: RequestContext) -> Result<Response, Error> {
+    ensure_visible(&context).await?;
+    let (subscription, secret) = rotate_secret(&context, None, None).await?;
+    Ok(secret_page(&context, &subscription, &secret))
+}
+
+pub async fn delete(context: RequestContext) -> Result<Response, Error> {
+    ensure_visible(&context).await?;
+
+    let db = context.connection().await?;
+    subscriptions::delete(&db, &context.actor(), &context.id()).await?;
+    Ok(Response::see_other("/push?done=deleted"))
+}

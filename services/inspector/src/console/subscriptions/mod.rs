@@ -1,0 +1,14 @@
+//! The pages of push subscriptions.
+
+pub mod alerts;
+pub mod created;
+pub mod destination;
+pub mod findings;
+mod form;
+pub mod list;
+pub mod new_subscription;
+mod retry_schedule;
+pub mod script_preview;
+pub mod settings;
+pub mod status;
+pub mod subscription;
