@@ -134,14 +134,14 @@ async fn doctor(db: &TestDb) -> String {
     )
     .await;
 
-    let mut findings = output
+    let mut results = output
         .stdout
         .lines()
         .map(|line| serde_json::from_str::<Value>(line).expect(line));
-    let finding = findings
-        .find(|finding| finding["check"] == "maintenance")
-        .expect("a finding");
-    format!("{}: {}", finding["state"], finding["detail"]).replace('"', "")
+    let result = results
+        .find(|result| result["check"] == "maintenance")
+        .expect("a result");
+    format!("{}: {}", result["state"], result["detail"]).replace('"', "")
 }
 
 /// The worker's metrics: when maintenance has last completed, and when it is late.
@@ -178,11 +178,8 @@ async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
     store_event(&relay, "door", &[], b"1").await;
     relay.receiver.wait_for(1, TIMEOUT).await;
 
-    let finding = doctor(&relay.db).await;
-    assert!(
-        finding.starts_with("warn: has never completed"),
-        "{finding}"
-    );
+    let result = doctor(&relay.db).await;
+    assert!(result.starts_with("warn: has never completed"), "{result}");
     assert_eq!(times(relay.worker()).await, [0, 0]);
 
     let job = start_job(&relay.db, &relay.config);
@@ -194,8 +191,8 @@ async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
         )
         .await;
     relay.db.wait_for(OLD_AUDIT_ROWS, "0").await;
-    let finding = doctor(&relay.db).await;
-    assert!(finding.starts_with("ok: "), "{finding}");
+    let result = doctor(&relay.db).await;
+    assert!(result.starts_with("ok: "), "{result}");
 
     job.signal(Signal::Term);
     assert!(job.wait_exit(TIMEOUT).await.success(), "{}", job.logs());
@@ -203,8 +200,8 @@ async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
     let age = "update last_maintenance
         set completed_at = to_timestamp(1000), late_at = to_timestamp(2000)";
     relay.db.execute(age, &[]).await;
-    let finding = doctor(&relay.db).await;
-    assert!(finding.starts_with("warn: is late"), "{finding}");
+    let result = doctor(&relay.db).await;
+    assert!(result.starts_with("warn: is late"), "{result}");
 
     // A new worker reads the times at once.
     let worker = relay.launch(Program::PushWorker).start_ready(TIMEOUT).await;

@@ -125,11 +125,11 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
         &["150 requests rejected"],
     );
 
-    let findings = [
+    let results = [
         "150 requests rejected in the last hour, with details for 1.",
         "door: Rejecting: too large. 1 request rejected",
     ];
-    assert_has(&output(&relay, "doctor").await, &findings);
+    assert_has(&output(&relay, "doctor").await, &results);
     for list in [
         output(&relay, "sources list").await,
         relay.try_ctl_on_database(&["sources", "list"]).await.stdout,

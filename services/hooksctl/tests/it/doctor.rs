@@ -21,22 +21,22 @@ use tokio::net::{TcpListener, TcpStream};
 
 /// The result of one of doctor's checks.
 #[derive(Debug, PartialEq)]
-struct Finding {
+struct CheckResult {
     state: String,
     detail: String,
 }
 
-/// The findings by the name of their check.
-fn findings(output: &Output) -> BTreeMap<String, Finding> {
+/// The results by the name of their check.
+fn results(output: &Output) -> BTreeMap<String, CheckResult> {
     let mut by_check = BTreeMap::new();
     for line in output.stdout.lines() {
         let fields: Value = serde_json::from_str(line).expect(line);
         let text = |name: &str| fields[name].as_str().unwrap_or_default().to_owned();
-        let finding = Finding {
+        let result = CheckResult {
             state: text("state"),
             detail: text("detail"),
         };
-        by_check.insert(text("check"), finding);
+        by_check.insert(text("check"), result);
     }
     by_check
 }
@@ -70,7 +70,7 @@ async fn healthy_relay_has_no_problems() {
     )
     .await;
 
-    let by_check = findings(&output);
+    let by_check = results(&output);
     for name in [
         "config",
         "database",
@@ -84,7 +84,7 @@ async fn healthy_relay_has_no_problems() {
         "subscribe",
     ] {
         assert_eq!(
-            by_check.get(name).map(|finding| finding.state.as_str()),
+            by_check.get(name).map(|result| result.state.as_str()),
             Some("ok"),
             "{name}: {output:?}"
         );
@@ -112,12 +112,12 @@ async fn old_snapshot_of_another_role_is_named() {
         .expect("a snapshot");
 
     let url = db.url_for("maintenance");
-    let finding = async || {
+    let result = async || {
         let env = [("HOOKS_DATABASE_URL", url.as_str())];
-        findings(&hooks_testkit::process::run("hooksctl", &["doctor", "--json"], &env, b"").await)
+        results(&hooks_testkit::process::run("hooksctl", &["doctor", "--json"], &env, b"").await)
             .remove("old transaction")
     };
-    assert_eq!(finding().await, None);
+    assert_eq!(result().await, None);
 
     let traffic =
         "do $$ begin for n in 1..10000 loop perform pg_current_xact_id(); commit; end loop; end $$";
@@ -126,7 +126,7 @@ async fn old_snapshot_of_another_role_is_named() {
         .batch_execute(traffic)
         .await
         .expect("transactions");
-    let Finding { state, detail } = finding().await.expect("a finding");
+    let CheckResult { state, detail } = result().await.expect("a result");
     assert!(state == "warn" && detail.contains("`pg_dump`"), "{detail}");
 }
 
@@ -141,7 +141,7 @@ async fn empty_source_is_checked_by_its_keepalive() {
     )
     .await;
 
-    assert_eq!(findings(&output)["stream"].state, "ok", "{output:?}");
+    assert_eq!(results(&output)["stream"].state, "ok", "{output:?}");
 }
 
 #[tokio::test]
@@ -150,7 +150,7 @@ async fn unreachable_server_exits_with_5_and_other_problems_with_1() {
 
     let nowhere = format!("http://127.0.0.1:{}", port::free());
     let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &nowhere)]).await;
-    assert_eq!(findings(&output)["inspector"].state, "away");
+    assert_eq!(results(&output)["inspector"].state, "away");
     assert_eq!(output.code(), 5, "{output:?}");
 
     relay
@@ -166,7 +166,7 @@ async fn unreachable_server_exits_with_5_and_other_problems_with_1() {
         &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
     )
     .await;
-    let Finding { state, detail } = &findings(&output)["schema"];
+    let CheckResult { state, detail } = &results(&output)["schema"];
     assert!(
         state == "bad" && detail.contains("newer build"),
         "{output:?}"
@@ -189,7 +189,7 @@ async fn frozen_inspector_is_waited_for_only_once() {
 
     let output = hooks_testkit::process::run("hooksctl", &["doctor", "--json"], &env, b"").await;
 
-    let by_check = findings(&output);
+    let by_check = results(&output);
     assert_eq!(by_check["inspector"].state, "away", "{output:?}");
     assert_eq!(by_check["deliveries"].state, "away", "{output:?}");
 
@@ -216,7 +216,7 @@ async fn read_only_database_and_promotion_are_reported() {
     )
     .await;
 
-    let by_check = findings(&output);
+    let by_check = results(&output);
     assert_eq!(by_check["writable"].state, "bad", "{output:?}");
     assert_eq!(by_check["timeline"].state, "warn", "{output:?}");
     assert!(
@@ -239,7 +239,7 @@ async fn after_failover_raises_every_sequence() {
 
     assert_eq!(output.code(), 0, "{output:?}");
     assert!(
-        findings(&output)["numbers"].detail.contains("were raised"),
+        results(&output)["numbers"].detail.contains("were raised"),
         "{output:?}"
     );
     assert!(store_demo(&relay, "two", b"2").await > 1_000_001);
@@ -431,7 +431,7 @@ async fn buffering_proxy_is_detected_despite_a_backlog() {
 
     let output = doctor(&relay, &["--source", "demo"], &more).await;
 
-    let Finding { state, detail } = &findings(&output)["stream"];
+    let CheckResult { state, detail } = &results(&output)["stream"];
     assert!(state == "bad" && detail.contains("buffer"), "{output:?}");
 }
 
@@ -454,7 +454,7 @@ async fn stream_that_lags_behind_the_log_is_detected() {
 
     let output = doctor(&relay, &["--source", "demo"], &more).await;
 
-    let Finding { state, detail } = &findings(&output)["stream"];
+    let CheckResult { state, detail } = &results(&output)["stream"];
     assert!(
         state == "bad" && detail.contains("event 8 was stored"),
         "{output:?}"
@@ -472,7 +472,7 @@ async fn wrong_clock_of_ingest_is_detected() {
 
     let output = doctor(&relay, &[], &more).await;
 
-    let by_check = findings(&output);
+    let by_check = results(&output);
     assert!(
         by_check["clock: ingest"].state == "bad"
             && by_check["clock: ingest"].detail.contains("webhooks"),
@@ -517,7 +517,7 @@ async fn removed_source_with_push_subscriptions_is_reported() {
     let output = as_admin(&relay)
         .run_with(&["doctor", "--json"], &more)
         .await;
-    let Finding { state, detail } = &findings(&output)["removed source"];
+    let CheckResult { state, detail } = &results(&output)["removed source"];
     assert!(
         state == "warn" && detail.contains("hooksctl push list --source demo"),
         "{output:?}"
@@ -533,7 +533,7 @@ async fn different_versions_are_reported() {
     let inspector = relay.url(Program::Ingest);
     let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &inspector)]).await;
 
-    let Finding { state, detail } = &findings(&output)["same version"];
+    let CheckResult { state, detail } = &results(&output)["same version"];
     assert_eq!(state, "warn");
     assert!(detail.contains("ingest 0.9.0"), "{detail}");
 }
@@ -555,7 +555,7 @@ async fn different_configurations_are_reported() {
     )
     .await;
 
-    let Finding { state, detail } = &findings(&output)["same config"];
+    let CheckResult { state, detail } = &results(&output)["same config"];
     assert!(
         state == "warn" && detail.contains("ingest other"),
         "{output:?}"
@@ -628,16 +628,16 @@ async fn limit_of_a_role_and_what_holds_back_vacuum_are_reported_with_their_reme
         "replication slot",
         "prepared transaction",
     ];
-    let by_check = findings(&doctor(&relay, &[], &[]).await);
+    let by_check = results(&doctor(&relay, &[], &[]).await);
     for check in checks {
-        let Finding { state, detail } = by_check.get(check).expect(check);
+        let CheckResult { state, detail } = by_check.get(check).expect(check);
         assert_eq!(state, "warn");
 
         let remedy = detail.split('`').nth(1).expect("a statement");
         client.batch_execute(remedy).await.expect(remedy);
     }
 
-    let by_check = findings(&doctor(&relay, &[], &[]).await);
+    let by_check = results(&doctor(&relay, &[], &[]).await);
     assert!(
         checks.iter().all(|check| !by_check.contains_key(*check)),
         "{by_check:?}"

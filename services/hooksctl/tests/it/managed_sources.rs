@@ -349,7 +349,7 @@ async fn file_refers_to_managed_sources_and_doctor_reports_their_problems() {
         "code: hooks.yaml overrides",
         "not applied by subscribe",
     ];
-    until(TIMEOUT, "all findings", async || {
+    until(TIMEOUT, "all results", async || {
         let report = ctl(&project, "doctor").await.stdout;
         if expected.iter().all(|part| report.contains(part)) {
             Ok(())

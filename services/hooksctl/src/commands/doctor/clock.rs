@@ -1,7 +1,7 @@
 //! Compares clocks. Signatures contain a time, and ingest, the database and this machine each use
 //! their own clock.
 
-use super::finding::Finding;
+use super::check_result::CheckResult;
 use std::time::Instant;
 use time::OffsetDateTime;
 
@@ -22,12 +22,12 @@ pub fn compare(
     whose: &str,
     remote_time: OffsetDateTime,
     sent_at: Instant,
-) -> Finding {
+) -> CheckResult {
     let local_time = OffsetDateTime::now_utc() - sent_at.elapsed() / 2;
     judge(name, whose, (remote_time - local_time).as_seconds_f64())
 }
 
-fn judge(name: &'static str, whose: &str, seconds_ahead: f64) -> Finding {
+fn judge(name: &'static str, whose: &str, seconds_ahead: f64) -> CheckResult {
     let direction = if seconds_ahead < 0.0 {
         "behind"
     } else {
@@ -38,15 +38,15 @@ fn judge(name: &'static str, whose: &str, seconds_ahead: f64) -> Finding {
     let remedy = "let both machines follow a time server";
 
     if difference < WARNING_SECONDS {
-        let finding = Finding::good(name, detail);
+        let result = CheckResult::good(name, detail);
         // The summary mentions only the database's clock.
         if name == "clock" {
-            return finding.brief("clock in step");
+            return result.brief("clock in step");
         }
-        return finding;
+        return result;
     }
     if difference < BAD_SECONDS {
-        return Finding::warning(name, format!("{detail}; {remedy}"));
+        return CheckResult::warning(name, format!("{detail}; {remedy}"));
     }
 
     let effect = "genuine webhooks are rejected as too old or from the future";
@@ -54,16 +54,16 @@ fn judge(name: &'static str, whose: &str, seconds_ahead: f64) -> Finding {
     if name == "clock" && seconds_ahead < 0.0 {
         message = format!("{message}. {STALLED_DELIVERIES}");
     }
-    Finding::bad(name, message)
+    CheckResult::bad(name, message)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::finding::CheckState;
+    use super::super::check_result::CheckState;
     use super::*;
 
     #[test]
-    fn finding_depends_on_the_clock_difference() {
+    fn result_depends_on_the_clock_difference() {
         for (seconds_ahead, state) in [
             (0.4, CheckState::Good),
             (-30.0, CheckState::Warning),

@@ -1,7 +1,7 @@
 //! Checks the database: connection, version, write access, clock, LISTEN, schema, timeline, and the
 //! services that use it.
 
-use super::finding::{DatabaseCoverage, Finding};
+use super::check_result::{CheckResult, DatabaseCoverage};
 use super::report::DoctorReport;
 use super::round_trip::notify_round_trip;
 use super::{Args, clock, restore, services, sources, vacuum};
@@ -45,10 +45,10 @@ pub async fn examine(
     let schema = check_schema(&connection).await.map_err(failed)?;
     if !matches!(schema, SchemaState::Fits) {
         let detail = schema.problem(hooksctl!("migrate")).unwrap_or_default();
-        report.add(Finding::bad("schema", detail))?;
+        report.add(CheckResult::bad("schema", detail))?;
         return Ok(DatabaseCoverage::Partial);
     }
-    report.add(Finding::good("schema", "fits this build").brief("schema current"))?;
+    report.add(CheckResult::good("schema", "fits this build").brief("schema current"))?;
 
     if args.raises_numbers() {
         raise_numbers(&connection, report).await?;
@@ -75,7 +75,7 @@ fn find_database(args: &Args, report: &mut DoctorReport) -> Result<Option<Target
             target()?;
         }
         if DevFolder::find().is_none() {
-            report.add(Finding::skipped(
+            report.add(CheckResult::skipped(
                 "database",
                 "HOOKS_DATABASE_URL is not set",
             ))?;
@@ -86,7 +86,7 @@ fn find_database(args: &Args, report: &mut DoctorReport) -> Result<Option<Target
     match target() {
         Ok(target) => Ok(Some(target)),
         Err(error) => {
-            report.add(Finding::bad("database", format!("{error:#}")))?;
+            report.add(CheckResult::bad("database", format!("{error:#}")))?;
             Ok(None)
         }
     }
@@ -100,7 +100,7 @@ async fn connect(target: &Target, report: &mut DoctorReport) -> Result<Option<Co
         Ok(connection) => connection,
         Err(error) => {
             let detail = format!("{}: {error}", target.describe());
-            report.add(Finding::unreachable("database", detail))?;
+            report.add(CheckResult::unreachable("database", detail))?;
             return Ok(None);
         }
     };
@@ -118,8 +118,8 @@ async fn examine_relay(
 ) -> Result<DatabaseCoverage> {
     let summaries = summaries(connection, config.map(|config| &config.common)).await?;
     for source in &summaries {
-        if let Some((kind, finding)) = sources::finding(source) {
-            report.add_unless_listed(kind, &source.name, finding)?;
+        if let Some((kind, result)) = sources::check_result(source) {
+            report.add_unless_listed(kind, &source.name, result)?;
         }
     }
     unknown_sources(connection, report).await?;
@@ -143,8 +143,8 @@ async fn examine_relay(
     }
 
     services::instances(connection, report).await?;
-    if let Some(finding) = sources::services_behind(connection).await? {
-        report.add(finding)?;
+    if let Some(result) = sources::services_behind(connection).await? {
+        report.add(result)?;
     }
     Ok(DatabaseCoverage::Complete)
 }
@@ -170,38 +170,38 @@ async fn server(
     let role: &str = row.get("role");
     if version_number < OLDEST_SERVER {
         let detail = format!("{place} is PostgreSQL {version}; version 15 or later is needed");
-        report.add(Finding::bad("database", detail))?;
+        report.add(CheckResult::bad("database", detail))?;
     } else {
         let detail = format!("{place}, PostgreSQL {version}, as {role}, connected in {took}");
-        report.add(Finding::good("database", detail).brief(format!("PostgreSQL {version}")))?;
+        report.add(CheckResult::good("database", detail).brief(format!("PostgreSQL {version}")))?;
     }
 
     if row.get::<_, bool>("standby") {
         let detail = "this is a standby: point HOOKS_DATABASE_URL at the primary";
-        report.add(Finding::bad("writable", detail))?;
+        report.add(CheckResult::bad("writable", detail))?;
     } else if row.get::<_, bool>("read_only") {
         let detail = "default_transaction_read_only is on: nothing can be stored; switch it off \
                       for this role and database";
-        report.add(Finding::bad("writable", detail))?;
+        report.add(CheckResult::bad("writable", detail))?;
     } else {
-        report.add(Finding::good("writable", "takes writes"))?;
+        report.add(CheckResult::good("writable", "takes writes"))?;
     }
 
     if !row.get::<_, bool>("autovacuum") {
-        report.add(Finding::warning(
+        report.add(CheckResult::warning(
             "autovacuum",
             "autovacuum is off, so push gets slower and the disk fills; switch it on",
         ))?;
     }
     // Neon turns it off, because a commit waits for its storage instead of the server's disk.
     if !row.get::<_, bool>("fsync") && !row.get::<_, bool>("is_neon") {
-        report.add(Finding::warning(
+        report.add(CheckResult::warning(
             "durability",
             "fsync is off: a crash of the machine loses accepted events",
         ))?;
     }
     if !row.get::<_, bool>("synchronous_commit") {
-        report.add(Finding::warning(
+        report.add(CheckResult::warning(
             "synchronous commit",
             "synchronous_commit is off. Accepted events still wait for the disk, but a crash can \
              lose the last commits of an application, with the events in its outbox; switch it on",
@@ -243,7 +243,7 @@ async fn future_events(connection: &Connection, report: &mut DoctorReport) -> Re
              Check the clock of the database's server. {}",
             clock::STALLED_DELIVERIES
         );
-        report.add(Finding::warning("future", detail))?;
+        report.add(CheckResult::warning("future", detail))?;
     }
     Ok(())
 }
@@ -270,8 +270,8 @@ async fn unknown_sources(connection: &Connection, report: &mut DoctorReport) -> 
         "requests for unknown sources: {names}. Compare the provider's URL with those of your \
          sources"
     );
-    let finding = Finding::warning("unknown sources", detail).command(hooksctl!("sources list"));
-    report.add_unless_listed(ProblemKind::UnknownSources, "ingest", finding)
+    let result = CheckResult::warning("unknown sources", detail).command(hooksctl!("sources list"));
+    report.add_unless_listed(ProblemKind::UnknownSources, "ingest", result)
 }
 
 /// Reports the alerts that have not ended, in place of the inspector's list.
@@ -279,14 +279,14 @@ async fn open_incidents(connection: &Connection, report: &mut DoctorReport) -> R
     let rows = match connection.rows(query!(store::OPEN_INCIDENTS)).await {
         Ok(rows) => rows,
         // The role of a service may lack the right.
-        Err(error) => return report.add(Finding::skipped("alerts", failed(error).to_string())),
+        Err(error) => return report.add(CheckResult::skipped("alerts", failed(error).to_string())),
     };
 
     for row in rows {
         let name = printable(row.get("name"));
         let kind = printable(row.get("kind"));
         let since = rfc3339(row.get("since"));
-        report.add(Finding::warning(
+        report.add(CheckResult::warning(
             "alerts",
             format!("{name}: {kind} since {since}"),
         ))?;
@@ -305,8 +305,8 @@ async fn recovery(connection: &Connection, report: &mut DoctorReport) -> Result<
         let source: &str = row.get("source");
         let problem: &str = row.get("problem");
         let retry = hooksctl!("sources recover {source}");
-        let finding = Finding::bad("recovery", format!("{source}: {problem}")).command(retry);
-        report.add_unless_listed(ProblemKind::RecoveryFailed, source, finding)?;
+        let result = CheckResult::bad("recovery", format!("{source}: {problem}")).command(retry);
+        report.add_unless_listed(ProblemKind::RecoveryFailed, source, result)?;
     }
     Ok(())
 }
@@ -331,17 +331,17 @@ async fn outboxes(
     for row in rows {
         let name: String = row.get("name");
         let problem: Option<String> = row.get("problem");
-        let finding = match problem {
+        let result = match problem {
             // Ingest's text may name this command, but not as it runs in Compose.
             Some(problem) if hooks_core::service::dev::in_compose() => {
                 let install = hooksctl!("admin install-outbox --mover ROLE");
                 let advice = format!("With Compose, `{install}` installs an outbox");
-                Finding::bad("outbox", format!("{name}: {problem}. {advice}"))
+                CheckResult::bad("outbox", format!("{name}: {problem}. {advice}"))
             }
-            Some(problem) => Finding::bad("outbox", format!("{name}: {problem}")),
-            None => Finding::good("outbox", format!("{name}: events are moved")).brief(&name),
+            Some(problem) => CheckResult::bad("outbox", format!("{name}: {problem}")),
+            None => CheckResult::good("outbox", format!("{name}: events are moved")).brief(&name),
         };
-        report.add_unless_listed(ProblemKind::OutboxStalled, &name, finding)?;
+        report.add_unless_listed(ProblemKind::OutboxStalled, &name, result)?;
     }
     Ok(())
 }
@@ -356,7 +356,7 @@ async fn maintenance(connection: &Connection, report: &mut DoctorReport) -> Resu
 
     if let Some(row) = &last {
         for warning in row.get::<_, Vec<&str>>("warnings") {
-            report.add(Finding::warning("last maintenance", printable(warning)))?;
+            report.add(CheckResult::warning("last maintenance", printable(warning)))?;
         }
     }
 
@@ -366,7 +366,7 @@ async fn maintenance(connection: &Connection, report: &mut DoctorReport) -> Resu
             let is_late: bool = row.get("is_late");
             if !is_late {
                 let detail = format!("last completed at {at}");
-                return report.add(Finding::good("maintenance", detail));
+                return report.add(CheckResult::good("maintenance", detail));
             }
             format!("is late: it last completed at {at}")
         }
@@ -377,8 +377,8 @@ async fn maintenance(connection: &Connection, report: &mut DoctorReport) -> Resu
         "{problem}, so expired data is not deleted. Check that the maintenance job \
          (`hooks-push-worker --maintain`) runs, and read its log"
     );
-    let finding = Finding::warning("maintenance", detail);
-    report.add_unless_listed(ProblemKind::MaintenanceOverdue, "Maintenance", finding)
+    let result = CheckResult::warning("maintenance", detail);
+    report.add_unless_listed(ProblemKind::MaintenanceOverdue, "Maintenance", result)
 }
 
 /// Reports where the local file has another retention than the services.
@@ -397,7 +397,7 @@ async fn retention(
     .await?;
 
     match retentions.describe_conflicts("this hooks.yaml") {
-        Some(conflicts) => report.add(Finding::warning("retention", printable(&conflicts))),
+        Some(conflicts) => report.add(CheckResult::warning("retention", printable(&conflicts))),
         None => Ok(()),
     }
 }
@@ -413,7 +413,7 @@ async fn lagging_sequences(connection: &Connection, report: &mut DoctorReport) -
         "changes fail, because sequences are behind their tables, as after logical replication: {}",
         names.join(", ")
     );
-    report.add(Finding::bad("sequences", detail).command(hooksctl!("migrate")))
+    report.add(CheckResult::bad("sequences", detail).command(hooksctl!("migrate")))
 }
 
 /// Checks that notifications arrive on the connection that the services use for LISTEN.
@@ -425,7 +425,7 @@ async fn listen(
 ) -> Result<()> {
     let target = match config.map(|config| &config.listen) {
         Some(Listen::Off) => {
-            return report.add(Finding::skipped(
+            return report.add(CheckResult::skipped(
                 "listen",
                 "listen_database_url is off: the services poll",
             ));
@@ -434,12 +434,12 @@ async fn listen(
         // variable.
         Some(Listen::Url(_)) if args.config.is_none() => {
             let advice = "to connect to listen_database_url, add --config hooks.yaml";
-            return report.add(Finding::skipped("listen", advice));
+            return report.add(CheckResult::skipped("listen", advice));
         }
         Some(Listen::Url(url)) => match Target::parse(url) {
             Ok(target) => target,
             Err(error) => {
-                return report.add(Finding::bad(
+                return report.add(CheckResult::bad(
                     "listen",
                     format!("listen_database_url: {error}"),
                 ));
@@ -453,14 +453,14 @@ async fn listen(
         Ok(elapsed) => {
             let took = duration(elapsed.as_secs_f64());
             let detail = format!("a notification comes back in {took}");
-            report.add(Finding::good("listen", detail))
+            report.add(CheckResult::good("listen", detail))
         }
         Err(error) => {
             let detail = format!(
                 "{error}; a transaction pooler in between? Give listen_database_url a direct \
                  address, or set it to off (events then come up to a second later)"
             );
-            report.add(Finding::bad("listen", detail))
+            report.add(CheckResult::bad("listen", detail))
         }
     }
 }
@@ -473,7 +473,7 @@ async fn raise_numbers(connection: &Connection, report: &mut DoctorReport) -> Re
         .map_err(failed)?;
 
     let detail = "every source's numbers were raised above all that were used";
-    report.add(Finding::good("numbers", detail).brief(detail))
+    report.add(CheckResult::good("numbers", detail).brief(detail))
 }
 
 /// Checks whether the server was promoted since event numbers were last assigned.
@@ -495,7 +495,7 @@ async fn timeline(connection: &Connection, report: &mut DoctorReport) -> Result<
             hooksctl!("doctor --after-failover"),
             hooksctl!("doctor --after-restore")
         );
-        return report.add(Finding::warning("timeline", detail));
+        return report.add(CheckResult::warning("timeline", detail));
     };
 
     if let Some(old) = remembered
@@ -505,10 +505,10 @@ async fn timeline(connection: &Connection, report: &mut DoctorReport) -> Result<
             "the server was promoted or restored (timeline {old} to {current}); the next event \
              raises the numbers, or do it now with --after-failover"
         );
-        return report.add(Finding::warning("timeline", detail));
+        return report.add(CheckResult::warning("timeline", detail));
     }
 
-    report.add(Finding::good(
+    report.add(CheckResult::good(
         "timeline",
         format!("{current}, as remembered"),
     ))

@@ -1,8 +1,8 @@
 //! `hooksctl doctor`: checks the installation and says how to fix problems.
 
+mod check_result;
 mod clock;
 mod database;
-mod finding;
 mod problems;
 mod report;
 mod restore;
@@ -20,7 +20,7 @@ use crate::interrupt::unless_interrupted;
 use crate::output::{Hint, counted, hooksctl, note};
 use crate::whole_config::WholeConfig;
 use anyhow::Result;
-use finding::{Finding, SERVICES_SECTION};
+use check_result::{CheckResult, SERVICES_SECTION};
 use hooks_core::config::{self, SYSTEM_SOURCE, Service};
 use problems::ProblemList;
 use report::{DoctorReport, ReportStyle};
@@ -108,13 +108,13 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
     let listed = match &list {
         Ok(list) => {
             report.set_listed(&list.problems);
-            list.findings()
+            list.results()
         }
         Err(error) => vec![problems::missing_list(error)],
     };
     let (about_services, about_events): (Vec<_>, Vec<_>) = listed
         .into_iter()
-        .partition(|finding| finding.section() == SERVICES_SECTION);
+        .partition(|result| result.section() == SERVICES_SECTION);
 
     let coverage = database::examine(config.as_ref(), &args, &mut report).await?;
     report.add_all(about_services)?;
@@ -141,7 +141,7 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
         }
         Err(error) if anyhow::Error::is_exit(&error, Exit::Unreachable) => {
             report.add(
-                Finding::unreachable("services", "not running").command(Hint::start_relay()),
+                CheckResult::unreachable("services", "not running").command(Hint::start_relay()),
             )?;
         }
         Err(error) => return Err(error),
@@ -152,8 +152,8 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
 
 async fn check_sign_on(inspector: &Inspector, report: &mut DoctorReport) -> Result<()> {
     match sign_on::examine(inspector).await {
-        Ok(findings) => report.add_all(findings),
-        Err(error) => report.add(Finding::skipped(sign_on::NAME, first_line(&error))),
+        Ok(results) => report.add_all(results),
+        Err(error) => report.add(CheckResult::skipped(sign_on::NAME, first_line(&error))),
     }
 }
 
@@ -170,7 +170,7 @@ fn read_config(args: &Args, report: &mut DoctorReport) -> Result<Option<WholeCon
     let path = args.config.clone().unwrap_or_else(|| "hooks.yaml".into());
     let name = path.display();
     if !path.exists() {
-        report.add(Finding::skipped(
+        report.add(CheckResult::skipped(
             "config",
             format!("there is no {name} here"),
         ))?;
@@ -181,14 +181,14 @@ fn read_config(args: &Args, report: &mut DoctorReport) -> Result<Option<WholeCon
         Ok(config) => {
             let sources = counted(config.file_sources().len() as i64, "source");
             report.add(
-                Finding::good("config", format!("{name}: {sources}"))
+                CheckResult::good("config", format!("{name}: {sources}"))
                     .brief(format!("{name}, {sources}")),
             )?;
             Ok(Some(config))
         }
         Err(error) => {
             report.add(
-                Finding::bad("config", error.to_string()).command(hooksctl!("sources check")),
+                CheckResult::bad("config", error.to_string()).command(hooksctl!("sources check")),
             )?;
             Ok(None)
         }

@@ -1,6 +1,6 @@
-//! Turns the inspector's list of problems into findings.
+//! Turns the inspector's list of problems into results.
 
-use super::finding::{CheckState, Finding};
+use super::check_result::{CheckResult, CheckState};
 use super::services::{HealthCheck, alive_check};
 use crate::args::Global;
 use crate::error::{Exit, ExitExt as _};
@@ -49,46 +49,46 @@ impl ProblemList {
         })
     }
 
-    /// Returns the findings by section: one for each problem, and a summary of each healthy area.
-    pub fn findings(&self) -> Vec<Finding> {
+    /// Returns the results by section: one for each problem, and a summary of each healthy area.
+    pub fn results(&self) -> Vec<CheckResult> {
         let subscriptions: HashMap<_, _> = self
             .subscriptions
             .iter()
             .map(|subscription| (&subscription.id, subscription))
             .collect();
 
-        let mut findings = Vec::new();
+        let mut results = Vec::new();
         for problem in &self.problems {
             let id = problem.subject.subscription_id.as_ref();
             let subscription = id.and_then(|id| subscriptions.get(id).copied());
-            findings.push(Finding {
+            results.push(CheckResult {
                 command: next_command(problem, subscription),
-                ..Finding::new(check_name(problem), state(problem), describe(problem))
+                ..CheckResult::new(check_name(problem), state(problem), describe(problem))
             });
         }
 
         let is_about_subscription =
             |problem: &Problem| problem.subject.kind == SubjectKind::Subscription;
         if !self.problems.iter().any(is_about_subscription) {
-            findings.push(healthy_deliveries(&self.subscriptions));
+            results.push(healthy_deliveries(&self.subscriptions));
         }
-        if !findings.iter().any(|finding| finding.name == "requests") {
-            findings.push(rejected_requests(self.overview.as_ref()));
+        if !results.iter().any(|result| result.name == "requests") {
+            results.push(rejected_requests(self.overview.as_ref()));
         }
-        findings.extend(missing_alerts(&self.subscriptions));
+        results.extend(missing_alerts(&self.subscriptions));
 
-        findings.sort_by_key(Finding::section);
-        findings
+        results.sort_by_key(CheckResult::section);
+        results
     }
 }
 
 /// Reports that the list could not be read. A skipped check would end in "No problems found".
-pub fn missing_list(error: &anyhow::Error) -> Finding {
+pub fn missing_list(error: &anyhow::Error) -> CheckResult {
     let detail = describe_missing_list(error);
     if error.is_exit(Exit::Unreachable) {
-        Finding::unreachable("deliveries", detail)
+        CheckResult::unreachable("deliveries", detail)
     } else {
-        Finding::warning("deliveries", detail)
+        CheckResult::warning("deliveries", detail)
     }
 }
 
@@ -113,7 +113,7 @@ fn check_name(problem: &Problem) -> &'static str {
     }
 }
 
-/// Returns the state of a problem's finding, on which the exit code depends.
+/// Returns the state of a problem's result, on which the exit code depends.
 ///
 /// Deployment scripts rely on exit code 0 while a receiver fails or a service is still starting.
 fn state(problem: &Problem) -> CheckState {
@@ -128,29 +128,29 @@ fn state(problem: &Problem) -> CheckState {
 }
 
 /// Counts the rejected requests, because not all of them are listed as a problem.
-fn rejected_requests(overview: Option<&Overview>) -> Finding {
+fn rejected_requests(overview: Option<&Overview>) -> CheckResult {
     let Some(overview) = overview else {
-        return Finding::skipped("requests", "the inspector has not sent their number");
+        return CheckResult::skipped("requests", "the inspector has not sent their number");
     };
     let Some(rejections) = &overview.rejected else {
-        return Finding::skipped("requests", "only administrators see rejected requests");
+        return CheckResult::skipped("requests", "only administrators see rejected requests");
     };
 
     let total: i64 = rejections.iter().map(|recent| recent.requests).sum();
     if total > 0 {
         let detail = format!("{} rejected in the last hour", counted(total, "request"));
-        return Finding::advice("requests", detail);
+        return CheckResult::advice("requests", detail);
     }
     if !overview.store_problems.is_empty() {
-        return Finding::skipped("requests", "ingest cannot store their number");
+        return CheckResult::skipped("requests", "ingest cannot store their number");
     }
 
     let brief = "none rejected in the last hour";
-    Finding::good("requests", brief).brief(brief)
+    CheckResult::good("requests", brief).brief(brief)
 }
 
 /// Summarizes the deliveries when no subscription has a problem.
-fn healthy_deliveries(subscriptions: &[Subscription]) -> Finding {
+fn healthy_deliveries(subscriptions: &[Subscription]) -> CheckResult {
     let lag: Lag = subscriptions
         .iter()
         .map(|subscription| subscription.lag)
@@ -168,11 +168,11 @@ fn healthy_deliveries(subscriptions: &[Subscription]) -> Finding {
             duration(longest)
         )
     };
-    Finding::good("deliveries", &brief).brief(&brief)
+    CheckResult::good("deliveries", &brief).brief(&brief)
 }
 
 /// Suggests subscribing to alerts, if there are subscriptions but none gets them.
-fn missing_alerts(subscriptions: &[Subscription]) -> Option<Finding> {
+fn missing_alerts(subscriptions: &[Subscription]) -> Option<CheckResult> {
     let has_alerts = subscriptions
         .iter()
         .any(|subscription| subscription.source == SYSTEM_SOURCE);
@@ -183,5 +183,5 @@ fn missing_alerts(subscriptions: &[Subscription]) -> Option<Finding> {
     let detail = "no alert is sent when a receiver fails; subscribe a chat's webhook:";
     let subscribe = hooksctl!("push add {SYSTEM_SOURCE} URL --name alerts --ordering-key subject")
         .needs(Role::Admin);
-    Some(Finding::advice("alerts", detail).command(subscribe))
+    Some(CheckResult::advice("alerts", detail).command(subscribe))
 }

@@ -1,7 +1,7 @@
-//! Prints findings: as a summary with one line per section, or one by one with `--verbose` or
+//! Prints results: as a summary with one line per section, or one by one with `--verbose` or
 //! `--json`.
 
-use super::finding::{CheckState, Finding};
+use super::check_result::{CheckResult, CheckState};
 use crate::discovery::DevFolder;
 use crate::error::{CommandError, Exit};
 use crate::output::{Colour, Mark, Paint, counted, is_unicode, labelled, line, note};
@@ -14,7 +14,7 @@ use serde_json::json;
 /// The column at which the text of the summary begins.
 const INDENT: usize = 18;
 
-/// How findings are printed.
+/// How results are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReportStyle {
     Summary,
@@ -22,13 +22,13 @@ pub enum ReportStyle {
     Json,
 }
 
-/// Prints findings as they are added, and counts them for the verdict and the exit code.
+/// Prints results as they are added, and counts them for the verdict and the exit code.
 #[derive(Debug)]
 pub struct DoctorReport {
     style: ReportStyle,
     paint: Paint,
-    /// The findings of the current section, until the next one begins.
-    section: Vec<Finding>,
+    /// The results of the current section, until the next one begins.
+    section: Vec<CheckResult>,
     /// The details that [`Self::add_once`] has seen.
     reported: Vec<String>,
     /// The inspector's list of problems, if it could be read.
@@ -79,40 +79,38 @@ impl DoctorReport {
             .any(|problem| problem.kind == kind)
     }
 
-    /// Adds a finding, unless the inspector lists a problem of this kind for the subject `name`.
+    /// Adds a result, unless the inspector lists a problem of this kind for the subject `name`.
     pub fn add_unless_listed(
         &mut self,
         kind: ProblemKind,
         name: &str,
-        finding: Finding,
+        result: CheckResult,
     ) -> Result<()> {
         let mut listed = self.listed.iter().flatten();
         if listed.any(|problem| problem.kind == kind && problem.subject.name == name) {
             return Ok(());
         }
-        self.add(finding)
+        self.add(result)
     }
 
-    pub fn add_all(&mut self, findings: Vec<Finding>) -> Result<()> {
-        findings
-            .into_iter()
-            .try_for_each(|finding| self.add(finding))
+    pub fn add_all(&mut self, results: Vec<CheckResult>) -> Result<()> {
+        results.into_iter().try_for_each(|result| self.add(result))
     }
 
-    /// Adds a finding, unless another check has already reported it.
-    pub fn add_once(&mut self, finding: Finding) -> Result<()> {
-        if self.reported.contains(&finding.detail) {
+    /// Adds a result, unless another check has already reported it.
+    pub fn add_once(&mut self, result: CheckResult) -> Result<()> {
+        if self.reported.contains(&result.detail) {
             return Ok(());
         }
 
-        self.reported.push(finding.detail.clone());
-        self.add(finding)
+        self.reported.push(result.detail.clone());
+        self.add(result)
     }
 
-    /// Counts a finding and prints it, now or with its section. Fails only if standard output is
+    /// Counts a result and prints it, now or with its section. Fails only if standard output is
     /// closed.
-    pub fn add(&mut self, finding: Finding) -> Result<()> {
-        match finding.state {
+    pub fn add(&mut self, result: CheckResult) -> Result<()> {
+        match result.state {
             CheckState::Bad => self.bad += 1,
             CheckState::Unreachable => self.unreachable += 1,
             CheckState::Warning => self.warnings += 1,
@@ -123,45 +121,44 @@ impl DoctorReport {
         match self.style {
             ReportStyle::Json => {
                 let object = json!({
-                    "check": finding.name,
-                    "state": finding.state.word(),
-                    "detail": finding.detail,
+                    "check": result.name,
+                    "state": result.state.word(),
+                    "detail": result.detail,
                 });
                 line(&object.to_string())
             }
-            ReportStyle::Verbose => self.verbose(&finding),
-            ReportStyle::Summary => self.add_to_section(finding),
+            ReportStyle::Verbose => self.verbose(&result),
+            ReportStyle::Summary => self.add_to_section(result),
         }
     }
 
-    fn add_to_section(&mut self, finding: Finding) -> Result<()> {
+    fn add_to_section(&mut self, result: CheckResult) -> Result<()> {
         if let Some(first) = self.section.first()
-            && first.section() != finding.section()
+            && first.section() != result.section()
         {
             self.end_section()?;
         }
-        self.section.push(finding);
+        self.section.push(result);
         Ok(())
     }
 
-    fn verbose(&self, finding: &Finding) -> Result<()> {
-        let word = self.paint.paint(
-            colour(finding.state),
-            &format!("{:<4}", finding.state.word()),
-        );
-        labelled(&format!("{word} {:<18} ", finding.name), &finding.detail)
+    fn verbose(&self, result: &CheckResult) -> Result<()> {
+        let word = self
+            .paint
+            .paint(colour(result.state), &format!("{:<4}", result.state.word()));
+        labelled(&format!("{word} {:<18} ", result.name), &result.detail)
     }
 
     /// Prints the current section: one line if all is well, otherwise one for each problem.
     fn end_section(&mut self) -> Result<()> {
-        let findings = std::mem::take(&mut self.section);
-        let Some(name) = findings.first().map(Finding::section) else {
+        let results = std::mem::take(&mut self.section);
+        let Some(name) = results.first().map(CheckResult::section) else {
             return Ok(());
         };
 
-        let problems: Vec<&Finding> = findings
+        let problems: Vec<&CheckResult> = results
             .iter()
-            .filter(|finding| !matches!(finding.state, CheckState::Good | CheckState::Skipped))
+            .filter(|result| !matches!(result.state, CheckState::Good | CheckState::Skipped))
             .collect();
         for problem in &problems {
             self.row(problem.state, name, &problem.detail)?;
@@ -174,19 +171,19 @@ impl DoctorReport {
             return Ok(());
         }
 
-        let briefs: Vec<&str> = findings
+        let briefs: Vec<&str> = results
             .iter()
-            .filter_map(|finding| finding.brief.as_deref())
+            .filter_map(|result| result.brief.as_deref())
             .collect();
         if !briefs.is_empty() {
             return self.row(CheckState::Good, name, &briefs.join(", "));
         }
 
-        let skipped = findings
+        let skipped = results
             .iter()
-            .find(|finding| finding.state == CheckState::Skipped);
-        if let Some(finding) = skipped {
-            let text = format!("not checked: {}", finding.detail);
+            .find(|result| result.state == CheckState::Skipped);
+        if let Some(result) = skipped {
+            let text = format!("not checked: {}", result.detail);
             self.row(CheckState::Skipped, name, &text)?;
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! Notices a restored dump, and says what a restore has undone.
 
-use super::finding::Finding;
+use super::check_result::CheckResult;
 use super::report::DoctorReport;
 use crate::database::{failed, store};
 use crate::output::hooksctl;
@@ -22,7 +22,7 @@ pub async fn examine(connection: &Connection, report: &mut DoctorReport) -> Resu
 
     let Some(is_restored) = is_restored else {
         let detail = "the database's id cannot be read, so a restored dump would go unnoticed";
-        return report.add(Finding::warning("restore", detail).command(hooksctl!("migrate")));
+        return report.add(CheckResult::warning("restore", detail).command(hooksctl!("migrate")));
     };
     if !is_restored || report.lists(ProblemKind::DatabaseRestored) {
         return Ok(());
@@ -30,11 +30,11 @@ pub async fn examine(connection: &Connection, report: &mut DoctorReport) -> Resu
 
     let detail = "the database was restored from a dump. Later events are missing, and later \
                   changes are undone. Stop the services, and see what to repeat";
-    report.add(Finding::warning("restore", detail).command(hooksctl!("doctor --after-restore")))
+    report.add(CheckResult::warning("restore", detail).command(hooksctl!("doctor --after-restore")))
 }
 
 /// What a restore undoes, and how to start safely. `guides/back-up.md` has the details.
-pub fn advice() -> Vec<Finding> {
+pub fn advice() -> Vec<CheckResult> {
     let undone = "every change since the backup is undone. Withdrawn secrets, revoked tokens, old \
                   passwords and deactivated users work again, and newer secrets do not. Deleted \
                   sources and subscriptions, erased events and cancelled deliveries are back. \
@@ -43,7 +43,7 @@ pub fn advice() -> Vec<Finding> {
                  subscribe, the push-workers and the maintenance job last";
 
     vec![
-        Finding::warning("restore", undone),
-        Finding::warning("restore", order),
+        CheckResult::warning("restore", undone),
+        CheckResult::warning("restore", order),
     ]
 }

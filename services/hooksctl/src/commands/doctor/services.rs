@@ -1,8 +1,8 @@
 //! Checks the services: whether they respond, whether they report to the database, and whether all
 //! use the same configuration.
 
+use super::check_result::{CheckResult, DatabaseCoverage};
 use super::clock;
-use super::finding::{DatabaseCoverage, Finding};
 use super::report::DoctorReport;
 use crate::client::{Endpoint, ServiceKind, cause, unreachable};
 use crate::database::{failed, store};
@@ -63,17 +63,17 @@ impl HealthCheck {
         }
     }
 
-    /// Adds the findings. For ingest, call this at once, because it compares the clocks.
+    /// Adds the results. For ingest, call this at once, because it compares the clocks.
     pub fn add_to(&self, report: &mut DoctorReport, coverage: DatabaseCoverage) -> Result<()> {
         let endpoint = &self.endpoint;
 
-        let mut clock_finding = None;
+        let mut clock_result = None;
         if let Ok(response) = &self.response {
             // Only ingest checks the time in signatures.
             if endpoint.service == ServiceKind::Ingest
                 && let Some(time) = server_time(response)
             {
-                clock_finding = Some(clock::compare(
+                clock_result = Some(clock::compare(
                     "clock: ingest",
                     "ingest's",
                     time,
@@ -96,8 +96,8 @@ impl HealthCheck {
             DatabaseCoverage::Partial => report.add(health.brief(endpoint.service.name()))?,
         }
 
-        if let Some(finding) = clock_finding {
-            report.add(finding)?;
+        if let Some(result) = clock_result {
+            report.add(result)?;
         }
         Ok(())
     }
@@ -132,7 +132,7 @@ pub fn report_store_problem(problem: StoreProblem, report: &mut DoctorReport) ->
         return Ok(());
     }
 
-    report.add_once(Finding::bad(
+    report.add_once(CheckResult::bad(
         "store",
         format!(
             "ingest cannot store events: {}. {}",
@@ -147,14 +147,18 @@ fn server_time(response: &reqwest::Response) -> Option<OffsetDateTime> {
     OffsetDateTime::parse(time, &Rfc3339).ok()
 }
 
-fn judge_response(endpoint: &Endpoint, response: &reqwest::Response, took: Duration) -> Finding {
+fn judge_response(
+    endpoint: &Endpoint,
+    response: &reqwest::Response,
+    took: Duration,
+) -> CheckResult {
     let name = endpoint.service.name();
     let base = &endpoint.base;
     let status = response.status();
 
     if status.is_success() {
         let took = duration(took.as_secs_f64());
-        return Finding::good(name, format!("{base} responds in {took}"));
+        return CheckResult::good(name, format!("{base} responds in {took}"));
     }
 
     if status.is_redirection() {
@@ -162,14 +166,14 @@ fn judge_response(endpoint: &Endpoint, response: &reqwest::Response, took: Durat
             .headers()
             .get("location")
             .and_then(|value| value.to_str().ok());
-        return Finding::bad(name, endpoint.redirects(status.as_u16(), location));
+        return CheckResult::bad(name, endpoint.redirects(status.as_u16(), location));
     }
 
     if GATEWAY_ERRORS.contains(&status) {
         let detail = format!(
             "the proxy at {base} cannot reach {name} ({status}); check that hooks-{name} runs"
         );
-        return Finding::unreachable(name, detail);
+        return CheckResult::unreachable(name, detail);
     }
 
     let detail = format!(
@@ -177,10 +181,10 @@ fn judge_response(endpoint: &Endpoint, response: &reqwest::Response, took: Durat
         endpoint.service.flag(),
         endpoint.service.variable()
     );
-    Finding::bad(name, detail)
+    CheckResult::bad(name, detail)
 }
 
-fn judge_error(endpoint: &Endpoint, error: &reqwest::Error) -> Finding {
+fn judge_error(endpoint: &Endpoint, error: &reqwest::Error) -> CheckResult {
     let name = endpoint.service.name();
     let base = &endpoint.base;
 
@@ -198,7 +202,7 @@ fn judge_error(endpoint: &Endpoint, error: &reqwest::Error) -> Finding {
             endpoint.service.variable()
         )
     };
-    Finding::unreachable(name, detail)
+    CheckResult::unreachable(name, detail)
 }
 
 /// A process of a service, as it has reported itself to the database.
@@ -239,12 +243,12 @@ pub async fn instances(connection: &Connection, report: &mut DoctorReport) -> Re
         .collect();
 
     for service in SERVICES {
-        let finding = check_service(service, &instances, &alive);
-        report.add_unless_listed(ProblemKind::ServiceDown, service, finding)?;
+        let result = check_service(service, &instances, &alive);
+        report.add_unless_listed(ProblemKind::ServiceDown, service, result)?;
     }
 
-    if let Some(finding) = mixed_versions(&alive) {
-        report.add(finding)?;
+    if let Some(result) = mixed_versions(&alive) {
+        report.add(result)?;
     }
 
     let limit = connection
@@ -254,8 +258,8 @@ pub async fn instances(connection: &Connection, report: &mut DoctorReport) -> Re
     if let Some(row) = limit {
         let outboxes = row.get("outboxes");
         report.add(connections(&alive, outboxes, row.get("allowed")))?;
-        for finding in role_limits(&alive, outboxes) {
-            report.add(finding)?;
+        for result in role_limits(&alive, outboxes) {
+            report.add(result)?;
         }
     }
 
@@ -273,7 +277,7 @@ pub async fn instances(connection: &Connection, report: &mut DoctorReport) -> Re
 }
 
 /// Warns of an unfinished upgrade, because older processes ignore newer settings.
-fn mixed_versions(alive: &[&Instance]) -> Option<Finding> {
+fn mixed_versions(alive: &[&Instance]) -> Option<CheckResult> {
     let first = alive.first()?;
     let other = alive
         .iter()
@@ -283,18 +287,18 @@ fn mixed_versions(alive: &[&Instance]) -> Option<Finding> {
         "{} {} runs beside {} {}; finish the upgrade before you use new settings",
         first.service, first.version, other.service, other.version
     );
-    Some(Finding::warning("same version", printable(&detail)))
+    Some(CheckResult::warning("same version", printable(&detail)))
 }
 
 /// Compares what the running services may open with what the server allows. Outboxes may be on
 /// other servers.
-fn connections(alive: &[&Instance], outboxes: i64, allowed: i64) -> Finding {
+fn connections(alive: &[&Instance], outboxes: i64, allowed: i64) -> CheckResult {
     let total: i64 = alive
         .iter()
         .map(|instance| instance.max_open(outboxes))
         .sum();
     if total <= allowed {
-        return Finding::good(
+        return CheckResult::good(
             "connections",
             format!("the services open at most {total} of {allowed}"),
         );
@@ -305,11 +309,11 @@ fn connections(alive: &[&Instance], outboxes: i64, allowed: i64) -> Finding {
          {allowed}. Unless a pooler is in between, lower max_connections under ingest, subscribe, \
          push and inspector in hooks.yaml, or raise the server's"
     );
-    Finding::warning("connections", detail)
+    CheckResult::warning("connections", detail)
 }
 
 /// Reports each role whose processes may open more connections than it allows.
-fn role_limits(alive: &[&Instance], outboxes: i64) -> Vec<Finding> {
+fn role_limits(alive: &[&Instance], outboxes: i64) -> Vec<CheckResult> {
     let mut totals = BTreeMap::new();
     for instance in alive {
         if let Some(role) = &instance.role
@@ -319,7 +323,7 @@ fn role_limits(alive: &[&Instance], outboxes: i64) -> Vec<Finding> {
         }
     }
 
-    let mut findings = Vec::new();
+    let mut results = Vec::new();
     for ((role, limit), total) in totals {
         if total > limit {
             let detail = format!(
@@ -327,10 +331,10 @@ fn role_limits(alive: &[&Instance], outboxes: i64) -> Vec<Finding> {
                  allows {limit}. Unless a pooler is in between, lower their max_connections in \
                  hooks.yaml, or run `alter role \"{role}\" connection limit {total}`"
             );
-            findings.push(Finding::warning("connection limit", printable(&detail)));
+            results.push(CheckResult::warning("connection limit", printable(&detail)));
         }
     }
-    findings
+    results
 }
 
 /// Returns the name of the check that a service runs.
@@ -343,7 +347,7 @@ pub fn alive_check(service: &str) -> &'static str {
     }
 }
 
-fn check_service(service: &'static str, all: &[Instance], alive: &[&Instance]) -> Finding {
+fn check_service(service: &'static str, all: &[Instance], alive: &[&Instance]) -> CheckResult {
     let name = alive_check(service);
 
     let running = alive.iter().filter(|instance| instance.service == service);
@@ -351,7 +355,7 @@ fn check_service(service: &'static str, all: &[Instance], alive: &[&Instance]) -
     if !versions.is_empty() {
         let distinct: BTreeSet<&str> = versions.iter().copied().collect();
         let list = distinct.into_iter().collect::<Vec<_>>().join(", ");
-        return Finding::good(name, format!("{} running, version {list}", versions.len()));
+        return CheckResult::good(name, format!("{} running, version {list}", versions.len()));
     }
 
     let silent = all
@@ -359,11 +363,11 @@ fn check_service(service: &'static str, all: &[Instance], alive: &[&Instance]) -
         .filter(|instance| instance.service == service)
         .map(|instance| instance.silent);
     match silent.reduce(f64::min) {
-        Some(silent) => Finding::warning(
+        Some(silent) => CheckResult::warning(
             name,
             format!("{service} is not running, last seen {silent:.0} s ago; start hooks-{service}"),
         ),
-        None => Finding::warning(
+        None => CheckResult::warning(
             name,
             format!("{service} is not running on this database; start hooks-{service}"),
         ),
@@ -378,17 +382,17 @@ enum Installation {
 }
 
 /// Checks that all running services have read the same hooks.yaml.
-fn same_config(alive: &[&Instance], installation: Installation) -> Finding {
+fn same_config(alive: &[&Instance], installation: Installation) -> CheckResult {
     let hashes: BTreeSet<&str> = alive
         .iter()
         .map(|instance| instance.config_hash.as_str())
         .collect();
 
     match hashes.len() {
-        0 => Finding::skipped("same config", "no service is running"),
-        1 => Finding::good("same config", "all services run with the same hooks.yaml")
+        0 => CheckResult::skipped("same config", "no service is running"),
+        1 => CheckResult::good("same config", "all services run with the same hooks.yaml")
             .brief(brief(alive)),
-        2.. if installation == Installation::Dev => Finding::warning(
+        2.. if installation == Installation::Dev => CheckResult::warning(
             "same config",
             format!(
                 "some services do not use the newest hooks.yaml yet; if this stays, restart `{}`",
@@ -401,7 +405,7 @@ fn same_config(alive: &[&Instance], installation: Installation) -> Finding {
                 .map(|instance| format!("{} {}", instance.service, instance.config_hash))
                 .collect();
             let list = pairs.into_iter().collect::<Vec<_>>().join(", ");
-            Finding::warning(
+            CheckResult::warning(
                 "same config",
                 format!(
                     "the services run with different hooks.yaml files ({list}); send them SIGHUP \
@@ -429,7 +433,7 @@ fn brief(alive: &[&Instance]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::finding::CheckState;
+    use super::super::check_result::CheckState;
     use super::*;
 
     fn instance(service: &str, config_hash: &str, silent: f64) -> Instance {
@@ -449,13 +453,13 @@ mod tests {
         let ingest = instance("ingest", "aa", 1.0);
         let subscribe = instance("subscribe", "bb", 1.0);
 
-        let finding = same_config(&[&ingest, &subscribe], Installation::Other);
+        let result = same_config(&[&ingest, &subscribe], Installation::Other);
 
-        assert_eq!(finding.state, CheckState::Warning);
+        assert_eq!(result.state, CheckState::Warning);
         assert!(
-            finding.detail.contains("ingest aa, subscribe bb"),
+            result.detail.contains("ingest aa, subscribe bb"),
             "{}",
-            finding.detail
+            result.detail
         );
         assert_eq!(
             same_config(&[&ingest, &ingest], Installation::Other).state,

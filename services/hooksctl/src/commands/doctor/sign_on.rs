@@ -1,7 +1,7 @@
 //! Checks single sign-on. The inspector calls the provider, because its network and certificates
 //! are what counts.
 
-use super::finding::Finding;
+use super::check_result::CheckResult;
 use crate::client::Inspector;
 use crate::error::{Exit, ExitExt as _};
 use crate::output::{hooksctl, printable, rfc3339};
@@ -11,24 +11,24 @@ use hooks_inspector_api::accounts::OidcStatus;
 pub const NAME: &str = "single sign-on";
 
 /// Checks the provider, and reports the users and tokens that single sign-on locks out.
-pub async fn examine(inspector: &Inspector) -> Result<Vec<Finding>> {
+pub async fn examine(inspector: &Inspector) -> Result<Vec<CheckResult>> {
     let status = match inspector.oidc_status().await {
         // The other checks report that the token is not an administrator's.
         Err(error) if error.is_exit(Exit::Rejected) => return Ok(Vec::new()),
         other => other?,
     };
-    let mut findings = Vec::from_iter(examine_provider(&status));
+    let mut results = Vec::from_iter(examine_provider(&status));
 
     // With a mistyped issuer, everybody seems to be unconnected.
     if status.problem.is_none() && !status.unconnected_users.is_empty() {
-        findings.push(unconnected_users(&status));
+        results.push(unconnected_users(&status));
     }
 
     if status.issuer.is_some() && !status.unconnected_users.is_empty() {
         let text = "deactivate former colleagues who are not connected: their passwords and \
                     tokens work whenever `required` is off";
-        findings.push(
-            Finding::advice(NAME, text.to_owned()).command(hooksctl!("users deactivate EMAIL")),
+        results.push(
+            CheckResult::advice(NAME, text.to_owned()).command(hooksctl!("users deactivate EMAIL")),
         );
     }
 
@@ -40,36 +40,36 @@ pub async fn examine(inspector: &Inspector) -> Result<Vec<Finding>> {
             "token {name} stops at {at} unless {owner} signs in; give services a token without \
              an owner"
         );
-        findings.push(Finding::warning(NAME, detail));
+        results.push(CheckResult::warning(NAME, detail));
     }
 
-    Ok(findings)
+    Ok(results)
 }
 
 /// Reports the users whose accounts are not connected to the provider.
-fn unconnected_users(status: &OidcStatus) -> Finding {
+fn unconnected_users(status: &OidcStatus) -> CheckResult {
     let users = printable(&status.unconnected_users.join(", "));
     if status.issuer.is_none() {
         let detail = format!("cannot sign in without `inspector.oidc`: {users}");
-        return Finding::warning(NAME, detail).command(hooksctl!("users reset-password EMAIL"));
+        return CheckResult::warning(NAME, detail).command(hooksctl!("users reset-password EMAIL"));
     }
 
-    let finding = if status.required {
-        Finding::warning(NAME, format!("not connected, so without access: {users}"))
+    let result = if status.required {
+        CheckResult::warning(NAME, format!("not connected, so without access: {users}"))
     } else {
-        Finding::advice(
+        CheckResult::advice(
             NAME,
             format!("not connected, so `required` would stop them: {users}"),
         )
     };
-    finding.command(hooksctl!("users connect EMAIL"))
+    result.command(hooksctl!("users connect EMAIL"))
 }
 
 /// Reports whether the provider works. Returns `None` if single sign-on is not configured.
-fn examine_provider(status: &OidcStatus) -> Option<Finding> {
+fn examine_provider(status: &OidcStatus) -> Option<CheckResult> {
     let issuer = status.issuer.as_deref()?;
     if let Some(problem) = &status.problem {
-        return Some(Finding::bad(NAME, printable(problem)));
+        return Some(CheckResult::bad(NAME, printable(problem)));
     }
 
     // Only a warning, because the cause may have been fixed since.
@@ -77,8 +77,8 @@ fn examine_provider(status: &OidcStatus) -> Option<Finding> {
         let at = rfc3339(failure.at.0);
         let reason = printable(&failure.reason);
         let text = format!("a sign-in failed at {at}, and none has succeeded since: {reason}");
-        return Some(Finding::warning(NAME, text));
+        return Some(CheckResult::warning(NAME, text));
     }
 
-    Some(Finding::good(NAME, printable(issuer)).brief(printable(issuer)))
+    Some(CheckResult::good(NAME, printable(issuer)).brief(printable(issuer)))
 }

@@ -1,7 +1,7 @@
 //! Checks the sources: which of them cannot accept events, and whether all services know the newest
 //! change.
 
-use super::finding::Finding;
+use super::check_result::CheckResult;
 use super::services::MAX_SILENCE_SECONDS;
 use crate::database::sources::SourceSummary;
 use crate::database::{failed, store};
@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Returns the problem of a source according to the database and the local hooks.yaml, which the
 /// inspector may not have read.
-pub fn finding(source: &SourceSummary) -> Option<(ProblemKind, Finding)> {
+pub fn check_result(source: &SourceSummary) -> Option<(ProblemKind, CheckResult)> {
     let name = printable(&source.name);
     if source.overrides_managed {
         let detail = format!(
@@ -30,33 +30,33 @@ pub fn finding(source: &SourceSummary) -> Option<(ProblemKind, Finding)> {
              secrets are not used"
         );
         let remove = hooksctl!("sources rm {name}").needs(Role::Admin);
-        let finding = Finding::warning("sources", detail).command(remove);
-        return Some((ProblemKind::SourceOverridden, finding));
+        let result = CheckResult::warning("sources", detail).command(remove);
+        return Some((ProblemKind::SourceOverridden, result));
     }
 
     match source.status? {
         SourceStatus::Invalid => {
             let reason = printable(source.status_reason.as_deref().unwrap_or("unknown reason"));
-            let finding = Finding::bad(
+            let result = CheckResult::bad(
                 "sources",
                 format!("{name} is invalid and responds with 503: {reason}"),
             );
             let check = hooksctl!("sources check {name}");
-            Some((ProblemKind::SourceInvalid, finding.command(check)))
+            Some((ProblemKind::SourceInvalid, result.command(check)))
         }
         SourceStatus::NeedsSecret => {
             let detail = format!("{name} has no secret and responds with 503");
             let set_secret =
                 hooksctl!("sources set-secret {name} --secret-file -").needs(Role::Admin);
-            let finding = Finding::warning("sources", detail).command(set_secret);
-            Some((ProblemKind::NeedsSecret, finding))
+            let result = CheckResult::warning("sources", detail).command(set_secret);
+            Some((ProblemKind::NeedsSecret, result))
         }
         SourceStatus::Deleted if source.status_reason.is_some() => {
             let reason = printable(source.status_reason.as_deref().unwrap_or_default());
             let detail = format!("{name} responds with 404, because {reason}");
             Some((
                 ProblemKind::SourceRemoved,
-                Finding::warning("sources", detail),
+                CheckResult::warning("sources", detail),
             ))
         }
         SourceStatus::Deleted if source.push_subscriptions > 0 => {
@@ -71,7 +71,7 @@ pub fn finding(source: &SourceSummary) -> Option<(ProblemKind, Finding)> {
             );
             Some((
                 ProblemKind::SourceRemoved,
-                Finding::warning("removed source", detail),
+                CheckResult::warning("removed source", detail),
             ))
         }
         SourceStatus::Active => {
@@ -82,14 +82,17 @@ pub fn finding(source: &SourceSummary) -> Option<(ProblemKind, Finding)> {
 
             let verdict = printable(verdict).replace('_', " ");
             let detail = format!("{name} is rejecting its requests: {verdict}");
-            Some((ProblemKind::Rejecting, Finding::warning("sources", detail)))
+            Some((
+                ProblemKind::Rejecting,
+                CheckResult::warning("sources", detail),
+            ))
         }
         SourceStatus::Deleted => None,
     }
 }
 
 /// Reports the running services that do not apply the newest change of the managed sources.
-pub async fn services_behind(connection: &Connection) -> Result<Option<Finding>> {
+pub async fn services_behind(connection: &Connection) -> Result<Option<CheckResult>> {
     let deadline = Instant::now() + CATCH_UP_TIME;
     loop {
         let rows = connection
@@ -110,7 +113,10 @@ pub async fn services_behind(connection: &Connection) -> Result<Option<Finding>>
                 .join(", ");
             let detail =
                 format!("the newest change of a source is not applied by {names}; check the logs");
-            return Ok(Some(Finding::warning("same sources", printable(&detail))));
+            return Ok(Some(CheckResult::warning(
+                "same sources",
+                printable(&detail),
+            )));
         }
 
         sleep(POLL_INTERVAL).await;

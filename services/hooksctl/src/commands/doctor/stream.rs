@@ -1,6 +1,6 @@
 //! Checks whether the stream arrives without delay.
 
-use super::finding::Finding;
+use super::check_result::CheckResult;
 use super::report::DoctorReport;
 use crate::client::Endpoint;
 use crate::client::stream::{Comment, Link, LinkEnd, StreamPart};
@@ -23,35 +23,35 @@ pub async fn examine(
     report: &mut DoctorReport,
 ) -> Result<()> {
     let Some(source) = source else {
-        return report.add(Finding::skipped(
+        return report.add(CheckResult::skipped(
             "stream",
             "no source is known: name one with --source",
         ));
     };
     if !endpoint.has_token() {
         let advice = format!("no listener token: set {}", endpoint.token_variables());
-        return report.add(Finding::skipped("stream", advice));
+        return report.add(CheckResult::skipped("stream", advice));
     }
 
-    let finding = match watch(endpoint, source, report).await {
-        Ok(finding) => finding,
+    let result = match watch(endpoint, source, report).await {
+        Ok(result) => result,
         Err(error) if error.is_exit(Exit::Unreachable) => {
-            Finding::unreachable("stream", first_line(&error))
+            CheckResult::unreachable("stream", first_line(&error))
         }
         // The token is for something else, such as the inspector.
         Err(error) if error.is_exit(Exit::Rejected) => {
-            Finding::skipped("stream", first_line(&error))
+            CheckResult::skipped("stream", first_line(&error))
         }
-        Err(error) => Finding::bad("stream", first_line(&error)),
+        Err(error) => CheckResult::bad("stream", first_line(&error)),
     };
-    report.add(finding)
+    report.add(result)
 }
 
 /// Watches the stream until something new arrives: an event, or at the latest a keepalive.
 ///
 /// It starts at the newest event, because stored events would fill a proxy's buffer and get
 /// through. On this machine there is usually no proxy, so only a thorough report waits there.
-async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Result<Finding> {
+async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Result<CheckResult> {
     let started = Instant::now();
     let no_filter = None;
     let mut link = Link::open(endpoint, source, "latest", no_filter, None).await?;
@@ -59,7 +59,7 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
     let brief = format!("{source} responds in {head}");
 
     if !report.is_thorough() && is_loopback(&endpoint.base) {
-        return Ok(Finding::good("stream", brief.clone()).brief(brief));
+        return Ok(CheckResult::good("stream", brief.clone()).brief(brief));
     }
 
     let keepalive_interval = link.silence().div_f64(KEEPALIVES_PER_SILENCE);
@@ -79,7 +79,7 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
             )));
         }
         Ok(Err(end)) => {
-            return Ok(Finding::bad(
+            return Ok(CheckResult::bad(
                 "stream",
                 format!("`{source}`: {end} before anything came"),
             ));
@@ -89,7 +89,7 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
     let took = duration(opened.elapsed().as_secs_f64());
     let Some(mut sequence) = first_sequence else {
         let detail = format!("`{source}`: head after {head}, a keepalive {took} later");
-        return Ok(Finding::good("stream", detail).brief(brief));
+        return Ok(CheckResult::good("stream", detail).brief(brief));
     };
 
     // The events of a busy source may fill the buffer before a keepalive is due. The newest events
@@ -103,12 +103,12 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
     };
 
     Ok(match timeout(GRACE, until_newest).await {
-        Ok(Ok(())) => Finding::good(
+        Ok(Ok(())) => CheckResult::good(
             "stream",
             format!("`{source}`: head after {head}, an event {took} later"),
         )
         .brief(brief),
-        Ok(Err(end)) => Finding::bad("stream", format!("`{source}`: {end}")),
+        Ok(Err(end)) => CheckResult::bad("stream", format!("`{source}`: {end}")),
         Err(_) => proxy_buffers(&format!(
             "event {newest} was stored and did not come within {}",
             duration(GRACE.as_secs_f64())
@@ -136,8 +136,8 @@ async fn next_live(link: &mut Link) -> Result<Option<i64>, LinkEnd> {
     }
 }
 
-fn proxy_buffers(symptom: &str) -> Finding {
-    Finding::bad(
+fn proxy_buffers(symptom: &str) -> CheckResult {
+    CheckResult::bad(
         "stream",
         format!(
             "{symptom}: a proxy in between seems to buffer; switch response buffering off for \

@@ -1,7 +1,7 @@
 //! Finds what keeps vacuum from removing dead rows. While that lasts, every claim reads the dead
 //! rows of all deliveries since, and deleted events keep their disk space.
 
-use super::finding::Finding;
+use super::check_result::CheckResult;
 use super::report::DoctorReport;
 use crate::database::{failed, store};
 use crate::output::{printable, rfc3339};
@@ -40,7 +40,7 @@ async fn old_transaction(connection: &Connection, report: &mut DoctorReport) -> 
          {age}. Push gets slower until it ends. Wait if it is a backup, or end it with \
          `select pg_terminate_backend({pid})`"
     );
-    report.add(Finding::warning("old transaction", printable(&detail)))
+    report.add(CheckResult::warning("old transaction", printable(&detail)))
 }
 
 async fn prepared_transactions(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
@@ -56,7 +56,10 @@ async fn prepared_transactions(connection: &Connection, report: &mut DoctorRepor
             "a prepared transaction holds back vacuum, so push gets slower. In the database \
              {database}, finish it with `commit prepared {id}` or `rollback prepared {id}`"
         );
-        report.add(Finding::warning("prepared transaction", printable(&detail)))?;
+        report.add(CheckResult::warning(
+            "prepared transaction",
+            printable(&detail),
+        ))?;
     }
     Ok(())
 }
@@ -73,7 +76,7 @@ async fn standby_queries(connection: &Connection, report: &mut DoctorReport) -> 
             "the standby `{name}` holds back vacuum through hot_standby_feedback, so push gets \
              slower. End its oldest transaction, which its own pg_stat_activity shows"
         );
-        report.add(Finding::warning("standby", printable(&detail)))?;
+        report.add(CheckResult::warning("standby", printable(&detail)))?;
     }
     Ok(())
 }
@@ -109,7 +112,7 @@ async fn replication_slots(connection: &Connection, report: &mut DoctorReport) -
         };
 
         let detail = format!("the replication slot {name} {effect}. {advice}");
-        report.add(Finding::warning("replication slot", printable(&detail)))?;
+        report.add(CheckResult::warning("replication slot", printable(&detail)))?;
     }
     Ok(())
 }

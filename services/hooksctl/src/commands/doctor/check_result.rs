@@ -44,7 +44,7 @@ impl CheckState {
 
 /// The result of one check.
 #[derive(Debug, Clone)]
-pub struct Finding {
+pub struct CheckResult {
     /// The name of the check, which also selects its section.
     pub name: &'static str,
     pub state: CheckState,
@@ -55,7 +55,7 @@ pub struct Finding {
     pub command: Option<Hint>,
 }
 
-impl Finding {
+impl CheckResult {
     pub fn new(name: &'static str, state: CheckState, detail: impl Into<String>) -> Self {
         Self {
             name,
