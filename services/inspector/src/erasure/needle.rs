@@ -27,7 +27,7 @@ pub struct Needle(String);
 
 /// Whether a request contains the text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Finding {
+pub enum SearchOutcome {
     Present,
     Absent,
     /// Not found, but the body is binary or cannot be decompressed.
@@ -48,7 +48,7 @@ impl Needle {
     }
 
     /// Looks for the text in the path and query, the headers and the body of a request.
-    pub fn search(&self, target: &[u8], headers: &[Header], body: &Bytes) -> Finding {
+    pub fn search(&self, target: &[u8], headers: &[Header], body: &Bytes) -> SearchOutcome {
         let text = body_text(headers, body);
         let head = headers
             .iter()
@@ -56,12 +56,12 @@ impl Needle {
         let searchable_body = text.as_ref().unwrap_or(body);
         let mut parts = head.chain([target, searchable_body.as_ref()]);
         if parts.any(|part| self.is_in(part)) {
-            return Finding::Present;
+            return SearchOutcome::Present;
         }
 
         match &text {
-            Some(text) if std::str::from_utf8(text).is_ok() => Finding::Absent,
-            _ => Finding::Unreadable,
+            Some(text) if std::str::from_utf8(text).is_ok() => SearchOutcome::Absent,
+            _ => SearchOutcome::Unreadable,
         }
     }
 
@@ -262,7 +262,7 @@ fn unicode_escape(after: &str) -> Option<(char, usize)> {
 mod tests {
     use super::*;
 
-    fn search(text: &str, headers: &[(&str, &str)], body: &[u8]) -> Finding {
+    fn search(text: &str, headers: &[(&str, &str)], body: &[u8]) -> SearchOutcome {
         let headers: Vec<Header> = headers
             .iter()
             .map(|&(name, value)| (name.into(), value.into()))
@@ -295,7 +295,7 @@ mod tests {
         ] {
             assert_eq!(
                 search(text, &[], body),
-                Finding::Present,
+                SearchOutcome::Present,
                 "{}",
                 String::from_utf8_lossy(body)
             );
@@ -308,7 +308,7 @@ mod tests {
         let charset = [("Content-Type", "text/plain; charset=utf-16le")];
         assert_eq!(
             search("ada@example.com", &charset, &utf16),
-            Finding::Present
+            SearchOutcome::Present
         );
     }
 
@@ -325,8 +325,8 @@ mod tests {
             // The content is binary.
             "a=/wBhZGFAZXhhbXBsZS5jb20=",
         ] {
-            let finding = search("ada@example.com", &[], body.as_bytes());
-            assert_eq!(finding, Finding::Present, "{body}");
+            let outcome = search("ada@example.com", &[], body.as_bytes());
+            assert_eq!(outcome, SearchOutcome::Present, "{body}");
         }
     }
 
@@ -342,13 +342,13 @@ mod tests {
         for body in [once, twice] {
             assert_eq!(
                 search("ada@example.com", &[], body.as_bytes()),
-                Finding::Present
+                SearchOutcome::Present
             );
             assert_eq!(
                 search("bob@example.com", &[], body.as_bytes()),
-                Finding::Absent
+                SearchOutcome::Absent
             );
-            assert_eq!(search("ES256", &[], body.as_bytes()), Finding::Absent);
+            assert_eq!(search("ES256", &[], body.as_bytes()), SearchOutcome::Absent);
         }
     }
 
@@ -363,8 +363,8 @@ mod tests {
             "a=////////////////////////",
             "a=AAAAAAAAAAAAAAAAAAAAA",
         ] {
-            let finding = search("ada@example.com", &[], body.as_bytes());
-            assert_eq!(finding, Finding::Absent, "{body}");
+            let outcome = search("ada@example.com", &[], body.as_bytes());
+            assert_eq!(outcome, SearchOutcome::Absent, "{body}");
         }
     }
 
@@ -378,7 +378,7 @@ mod tests {
         ] {
             assert_eq!(
                 search("ada+shop@example.com", &[], body.as_bytes()),
-                Finding::Absent,
+                SearchOutcome::Absent,
                 "{body}"
             );
         }
@@ -386,14 +386,17 @@ mod tests {
 
     #[test]
     fn binary_and_broken_bodies_are_unreadable_unless_the_head_has_the_text() {
-        assert_eq!(search("ada", &[], b"\x89PNG\xff"), Finding::Unreadable);
+        assert_eq!(
+            search("ada", &[], b"\x89PNG\xff"),
+            SearchOutcome::Unreadable
+        );
         assert_eq!(
             search("ada", &[("Content-Encoding", "gzip")], b"\x1f\x8b\xff"),
-            Finding::Unreadable
+            SearchOutcome::Unreadable
         );
         assert_eq!(
             search("ada", &[("X-User", "Ada")], b"\x89PNG\xff"),
-            Finding::Present
+            SearchOutcome::Present
         );
     }
 }

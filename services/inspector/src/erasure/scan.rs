@@ -1,7 +1,7 @@
 //! Reads the rejected requests, then every stored event, source by source and oldest first, and
 //! looks for a text. It does not use the search index, which has only whole values.
 
-use super::needle::{Finding, Needle};
+use super::needle::{Needle, SearchOutcome};
 use super::store::{self, EventContent, RejectedContent};
 use crate::http::error::Error;
 use crate::http::paging;
@@ -93,7 +93,7 @@ impl Scan {
             store::rejected_contents(db, after, &self.sources, self.from, self.until).await?;
 
         let needle = self.needle.clone();
-        let findings = examine(batch, deadline, move |request: RejectedContent| {
+        let outcomes = examine(batch, deadline, move |request: RejectedContent| {
             let mut headers = decode_headers(&request.headers);
             // Search the reasons as if they were headers, because one can quote a body that is not
             // stored.
@@ -101,17 +101,17 @@ impl Scan {
                 headers.push((Vec::new(), reason.into_bytes()));
             }
 
-            let finding = needle.search(&request.target, &headers, &request.body.into());
-            (request.id, finding)
+            let outcome = needle.search(&request.target, &headers, &request.body.into());
+            (request.id, outcome)
         })
         .await?;
 
-        for (id, finding) in &findings {
-            if *finding != Finding::Absent {
+        for (id, outcome) in &outcomes {
+            if *outcome != SearchOutcome::Absent {
                 plan.rejected_requests.push(*id);
             }
         }
-        Ok(findings.last().map(|(id, _)| *id))
+        Ok(outcomes.last().map(|(id, _)| *id))
     }
 
     /// Scans the next events of one day. Returns the sequence that it has reached, or None if the
@@ -140,20 +140,20 @@ impl Scan {
         let batch = store::contents(db, source, after, period).await?;
 
         let needle = self.needle.clone();
-        let findings = examine(batch, deadline, move |content: EventContent| {
+        let outcomes = examine(batch, deadline, move |content: EventContent| {
             let headers = decode_headers(&content.headers);
-            let finding = needle.search(&content.target, &headers, &content.body.into());
-            (content.event, finding)
+            let outcome = needle.search(&content.target, &headers, &content.body.into());
+            (content.event, outcome)
         });
 
         let mut reached = span.last_sequence;
-        for (event, finding) in findings.await? {
+        for (event, outcome) in outcomes.await? {
             reached = Some(event.sequence);
             plan.scanned += 1;
-            match finding {
-                Finding::Present => plan.events.push(event),
-                Finding::Unreadable => plan.unreadable.push(event.key()),
-                Finding::Absent => {}
+            match outcome {
+                SearchOutcome::Present => plan.events.push(event),
+                SearchOutcome::Unreadable => plan.unreadable.push(event.key()),
+                SearchOutcome::Absent => {}
             }
         }
         Ok(reached)
@@ -168,14 +168,14 @@ async fn examine<R: Send + 'static, F: Send + 'static>(
 ) -> Result<Vec<F>, Error> {
     // Decompressing and decoding take a while, which must not hold up other requests.
     let task = tokio::task::spawn_blocking(move || {
-        let mut findings = Vec::new();
+        let mut outcomes = Vec::new();
         for request in batch {
-            findings.push(search(request));
+            outcomes.push(search(request));
             if Instant::now() > deadline {
                 break;
             }
         }
-        findings
+        outcomes
     });
     task.await.map_err(|_| Error::Internal)
 }
