@@ -82,8 +82,8 @@ pub fn broken_chats(survey: &Survey) -> Option<Vec<SubscriptionId>> {
     }
 
     let mut ids = Vec::new();
-    for finding in &survey.findings {
-        let problem = &finding.problem;
+    for assessment in &survey.assessments {
+        let problem = &assessment.problem;
         let stops_alerts = matches!(
             problem.kind,
             ProblemKind::AlertsUndelivered | ProblemKind::SetAside

@@ -155,15 +155,15 @@ fn describe_subject(data: &mut Value, update: &Update<'_>, text: Option<String>)
     data["subject"] = json!(update.incident.name);
     data["source"] = json!(update.incident.source);
 
-    if let Some(finding) = update.finding {
+    if let Some(assessment) = update.assessment {
         if let Some(text) = &text {
             data["summary"] = json!(text);
         }
-        if let Some(status) = finding.alert.status {
+        if let Some(status) = assessment.alert.status {
             data["status"] = json!(status);
         }
         // A repeated alert describes the problem as it is now.
-        if let (Change::Repeat(_), Some(since)) = (update.change, finding.problem.since) {
+        if let (Change::Repeat(_), Some(since)) = (update.change, assessment.problem.since) {
             data["since"] = json!(since);
         }
     }
@@ -175,14 +175,14 @@ fn describe_subject(data: &mut Value, update: &Update<'_>, text: Option<String>)
 
 /// The text about one incident. None if the database writes it, as for the types of their own.
 fn text(update: &Update<'_>, resend_advice: ResendAdvice<'_>) -> Option<String> {
-    let Some(finding) = update.finding else {
+    let Some(assessment) = update.assessment else {
         if update.change != Change::Close(Reason::Repaired) {
             return None;
         }
         return words::repaired(&update.incident, resend_advice(&update.incident));
     };
 
-    let own_text = finding.alert.text.clone();
+    let own_text = assessment.alert.text.clone();
     own_text.or_else(|| words::opened(&update.incident))
 }
 

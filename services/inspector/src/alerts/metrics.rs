@@ -1,7 +1,7 @@
 //! The result of the last evaluation. Every replica reports it, whichever has evaluated.
 
 use super::store::{Counts, Status};
-use crate::problems::Finding;
+use crate::problems::Assessment;
 use hooks_inspector_api::problems::{ProblemKind, Severity};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
@@ -44,13 +44,15 @@ impl Metrics {
 }
 
 /// Counts the problems that an administrator sees.
-pub fn count(findings: &[Finding]) -> Counts {
+pub fn count(assessments: &[Assessment]) -> Counts {
     let mut counts = Counts::new();
-    for finding in findings {
-        if finding.is_listed() {
-            let of_kind = counts.entry(finding.problem.kind.to_string()).or_default();
+    for assessment in assessments {
+        if assessment.is_listed() {
+            let of_kind = counts
+                .entry(assessment.problem.kind.to_string())
+                .or_default();
             *of_kind
-                .entry(finding.problem.severity.to_string())
+                .entry(assessment.problem.severity.to_string())
                 .or_default() += 1;
         }
     }

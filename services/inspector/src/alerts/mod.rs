@@ -1,6 +1,6 @@
 //! Raises an alert for every problem that lasts, and another for its end (ADR 54).
 //!
-//! An evaluation applies the rules of `problems`. `step` compares the findings with the stored
+//! An evaluation applies the rules of `problems`. `step` compares the assessments with the stored
 //! incidents, `messages` makes events of the changes, and `store` writes both in one statement.
 //! `heartbeat` then tells an outside service that alerts can still arrive.
 
@@ -15,7 +15,7 @@ mod tests;
 mod words;
 
 use crate::http::error::Error;
-use crate::problems::{Finding, Presence, Survey, resend};
+use crate::problems::{Assessment, Presence, Survey, resend};
 use crate::sources::api::sources;
 use crate::state::State;
 use heartbeat::Heartbeat;
@@ -69,15 +69,15 @@ async fn evaluate(
     let is_admin = true;
     let sources = sources::read(state, db, is_admin, None).await?;
     let mut survey = Survey::read(state, db, &sources).await?;
-    let counts = metrics::count(&survey.findings);
+    let counts = metrics::count(&survey.assessments);
     let broken_chats = heartbeat::broken_chats(&survey);
-    merge_common_causes(&mut survey.findings);
+    merge_common_causes(&mut survey.assessments);
 
     let mut incidents = store::incidents(db).await?;
     correct_reasons(&mut incidents, &sources, &survey.unreadable_sources);
 
     let now = turn.started_at;
-    let updates = step::step(&survey.findings, &incidents, now);
+    let updates = step::step(&survey.assessments, &incidents, now);
     let mut reports = messages::reports(updates, &|incident| resend_advice(state, incident), now);
     reports.extend(messages::reminder(&incidents, turn.reminded_at, now));
 
@@ -106,26 +106,26 @@ fn resend_advice(state: &State, incident: &Incident) -> Option<String> {
 }
 
 /// Leaves one alert for a cause that pages show in many places.
-fn merge_common_causes(findings: &mut Vec<Finding>) {
+fn merge_common_causes(assessments: &mut Vec<Assessment>) {
     // Alerts about a chat would add to its trouble, and to that of other chats.
-    findings.retain(|finding| {
-        finding.problem.subject.source.as_deref() != Some(SYSTEM_SOURCE)
-            || finding.problem.kind == ProblemKind::AlertsUndelivered
+    assessments.retain(|assessment| {
+        assessment.problem.subject.source.as_deref() != Some(SYSTEM_SOURCE)
+            || assessment.problem.kind == ProblemKind::AlertsUndelivered
     });
 
-    let lacks_worker = findings
+    let lacks_worker = assessments
         .iter()
-        .any(|finding| finding.problem.kind == ProblemKind::NoWorker);
-    for finding in findings {
-        let subject = &mut finding.problem.subject;
-        if finding.problem.kind == ProblemKind::SourcePaused {
+        .any(|assessment| assessment.problem.kind == ProblemKind::NoWorker);
+    for assessment in assessments {
+        let subject = &mut assessment.problem.subject;
+        if assessment.problem.kind == ProblemKind::SourcePaused {
             subject.kind = SubjectKind::Source;
             subject.name = subject.source.clone().unwrap_or_default();
             subject.subscription_id = None;
         }
 
         if lacks_worker && subject.kind == SubjectKind::Subscription {
-            finding.presence = finding.presence.max(Presence::Hidden);
+            assessment.presence = assessment.presence.max(Presence::Hidden);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Decides how incidents change. It reads neither a clock nor the database.
 
 use super::kinds::{Alerting, USUAL_DELAY, describe};
-use crate::problems::{Finding, Presence};
+use crate::problems::{Assessment, Presence};
 use hooks_core::db::FromRow;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_core::{Timestamp, text_enum};
@@ -79,7 +79,7 @@ pub struct Update<'a> {
     pub change: Change,
     pub incident: Incident,
     /// What its alert describes, if it opens or is repeated.
-    pub finding: Option<&'a Finding>,
+    pub assessment: Option<&'a Assessment>,
 }
 
 impl<'a> Update<'a> {
@@ -87,30 +87,30 @@ impl<'a> Update<'a> {
         Self {
             change,
             incident,
-            finding: None,
+            assessment: None,
         }
     }
 
-    /// Records that the finding is announced now.
+    /// Records that the assessment is announced now.
     fn announce(
         change: Change,
         mut incident: Incident,
-        finding: &'a Finding,
+        assessment: &'a Assessment,
         now: OffsetDateTime,
     ) -> Self {
-        let problem = &finding.problem;
+        let problem = &assessment.problem;
         incident.name.clone_from(&problem.subject.name);
         incident.source.clone_from(&problem.subject.source);
         incident.opened_at.get_or_insert(Timestamp(now));
         incident.announced_at = Some(Timestamp(now));
-        incident.size = finding.alert.size;
+        incident.size = assessment.alert.size;
         incident.grown_since = None;
         incident.shrunk_since = None;
 
         Self {
             change,
             incident,
-            finding: Some(finding),
+            assessment: Some(assessment),
         }
     }
 
@@ -126,14 +126,14 @@ type Key<'a> = (ProblemKind, &'a str);
 
 /// Returns the incidents that change.
 pub fn step<'a>(
-    findings: &'a [Finding],
+    assessments: &'a [Assessment],
     incidents: &[Incident],
     now: OffsetDateTime,
 ) -> Vec<Update<'a>> {
-    let found = strongest(findings);
+    let found = strongest(assessments);
     let present = |kind: ProblemKind, subject: &str| {
-        let finding = *found.get(&(kind, subject))?;
-        (finding.presence == Presence::Present).then_some(finding)
+        let assessment = *found.get(&(kind, subject))?;
+        (assessment.presence == Presence::Present).then_some(assessment)
     };
 
     let mut stored = BTreeMap::new();
@@ -161,10 +161,10 @@ pub fn step<'a>(
             && !is_small_remainder(retrying, previous)
         {
             updates.extend(when_only_retrying(retrying, previous, now));
-        } else if let Some(finding) = found.get(&key) {
+        } else if let Some(assessment) = found.get(&key) {
             let is_covered = matches!(kind, ProblemKind::Retrying | ProblemKind::Blocked)
                 && failing.contains(subject);
-            updates.extend(when_found(finding, previous, is_covered, now));
+            updates.extend(when_found(assessment, previous, is_covered, now));
         } else if let Some(previous) = previous {
             updates.extend(when_absent(previous, now));
         }
@@ -172,41 +172,41 @@ pub fn step<'a>(
     updates
 }
 
-/// The findings that need attention, one for each kind and subject.
-fn strongest(findings: &[Finding]) -> BTreeMap<Key<'_>, &Finding> {
-    let rank = |finding: &Finding| (finding.presence, finding.problem.severity);
+/// The assessments that need attention, one for each kind and subject.
+fn strongest(assessments: &[Assessment]) -> BTreeMap<Key<'_>, &Assessment> {
+    let rank = |assessment: &Assessment| (assessment.presence, assessment.problem.severity);
 
     let mut found = BTreeMap::new();
-    for finding in findings {
-        if !finding.problem.needs_attention() {
+    for assessment in assessments {
+        if !assessment.problem.needs_attention() {
             continue;
         }
-        let key = (finding.problem.kind, finding.subject_key());
-        let best = found.entry(key).or_insert(finding);
-        if rank(finding) < rank(best) {
-            *best = finding;
+        let key = (assessment.problem.kind, assessment.subject_key());
+        let best = found.entry(key).or_insert(assessment);
+        if rank(assessment) < rank(best) {
+            *best = assessment;
         }
     }
     found
 }
 
 fn when_found<'a>(
-    finding: &'a Finding,
+    assessment: &'a Assessment,
     previous: Option<&Incident>,
     is_covered: bool,
     now: OffsetDateTime,
 ) -> Option<Update<'a>> {
-    if finding.presence == Presence::Unknown {
+    if assessment.presence == Presence::Unknown {
         return keep(previous?);
     }
 
-    let problem = &finding.problem;
+    let problem = &assessment.problem;
     let alerting = describe(problem.kind).alerting;
     let delay = alerting.delay()?;
 
     let mut incident = match previous {
         Some(previous) => previous.clone(),
-        None => first_sighting(finding, now),
+        None => first_sighting(assessment, now),
     };
     incident.absent_since = None;
     if let Some(id) = &problem.next_step.delivery_id {
@@ -221,30 +221,30 @@ fn when_found<'a>(
         incident.since = began.unwrap_or(incident.since.min(Timestamp(now)));
         now - incident.since.0 >= delay
     };
-    if finding.presence != Presence::Present || is_covered {
+    if assessment.presence != Presence::Present || is_covered {
         return Update::save_if_changed(incident, previous);
     }
 
     if is_due {
         incident.severity = problem.severity;
-        return Some(Update::announce(Change::Open, incident, finding, now));
+        return Some(Update::announce(Change::Open, incident, assessment, now));
     }
-    if is_new_outage(finding, &incident, now) {
+    if is_new_outage(assessment, &incident, now) {
         incident.since = problem.since.unwrap_or(incident.since);
         let change = Change::Repeat(Repeat::NewOutage);
-        return Some(Update::announce(change, incident, finding, now));
+        return Some(Update::announce(change, incident, assessment, now));
     }
-    follow_size(finding, incident, previous, now)
+    follow_size(assessment, incident, previous, now)
 }
 
-fn began_before(finding: &Finding, incident: &Incident) -> bool {
-    let since = finding.problem.since;
+fn began_before(assessment: &Assessment, incident: &Incident) -> bool {
+    let since = assessment.problem.since;
     since.is_some_and(|since| incident.since.0 - since.0 >= USUAL_DELAY)
 }
 
-/// Whether the finding concerns at most a tenth of the events that the incident did.
-fn is_small_remainder(finding: &Finding, incident: &Incident) -> bool {
-    match (finding.alert.size, incident.size) {
+/// Whether the assessment concerns at most a tenth of the events that the incident did.
+fn is_small_remainder(assessment: &Assessment, incident: &Incident) -> bool {
+    match (assessment.alert.size, incident.size) {
         (Some(remaining), Some(known_size)) => remaining * GROWTH_FACTOR <= known_size,
         _ => false,
     }
@@ -252,7 +252,7 @@ fn is_small_remainder(finding: &Finding, incident: &Incident) -> bool {
 
 /// Handles the incident of a failing subscription while only some of its deliveries fail.
 fn when_only_retrying<'a>(
-    retrying: &'a Finding,
+    retrying: &'a Assessment,
     previous: &Incident,
     now: OffsetDateTime,
 ) -> Option<Update<'a>> {
@@ -262,8 +262,8 @@ fn when_only_retrying<'a>(
 }
 
 /// Whether an outage has begun since the incident was last announced, and has lasted.
-fn is_new_outage(finding: &Finding, incident: &Incident, now: OffsetDateTime) -> bool {
-    let Some(since) = finding.alert.outage_since else {
+fn is_new_outage(assessment: &Assessment, incident: &Incident, now: OffsetDateTime) -> bool {
+    let Some(since) = assessment.alert.outage_since else {
         return false;
     };
     let Some(Timestamp(announced_at)) = incident.announced_at.or(incident.opened_at) else {
@@ -275,13 +275,13 @@ fn is_new_outage(finding: &Finding, incident: &Incident, now: OffsetDateTime) ->
 /// Announces an open incident again once it has been much larger for a while. One that has been
 /// much smaller for as long is compared with that size from then on.
 fn follow_size<'a>(
-    finding: &'a Finding,
+    assessment: &'a Assessment,
     mut incident: Incident,
     previous: Option<&Incident>,
     now: OffsetDateTime,
 ) -> Option<Update<'a>> {
     if incident.opened_at.is_some()
-        && let Some(size) = finding.alert.size
+        && let Some(size) = assessment.alert.size
     {
         let known_size = *incident.size.get_or_insert(size);
         let has_grown = size >= GROWTH_FACTOR * known_size.max(1);
@@ -289,7 +289,7 @@ fn follow_size<'a>(
 
         if has_lasted(&mut incident.grown_since, has_grown, now) {
             let change = Change::Repeat(Repeat::Grown);
-            return Some(Update::announce(change, incident, finding, now));
+            return Some(Update::announce(change, incident, assessment, now));
         }
         if has_lasted(&mut incident.shrunk_since, has_shrunk, now) {
             incident.size = Some(size);
@@ -312,11 +312,11 @@ fn has_lasted(since: &mut Option<Timestamp>, holds: bool, now: OffsetDateTime) -
     now - began >= USUAL_DELAY
 }
 
-fn first_sighting(finding: &Finding, now: OffsetDateTime) -> Incident {
-    let problem = &finding.problem;
+fn first_sighting(assessment: &Assessment, now: OffsetDateTime) -> Incident {
+    let problem = &assessment.problem;
     Incident {
         kind: problem.kind,
-        subject: finding.subject_key().to_owned(),
+        subject: assessment.subject_key().to_owned(),
         subject_kind: problem.subject.kind,
         name: problem.subject.name.clone(),
         source: problem.subject.source.clone(),

@@ -1,9 +1,9 @@
-//! Plays findings through the pure steps, minute by minute.
+//! Plays assessments through the pure steps, minute by minute.
 
 use super::step::{Incident, Reason, step};
 use super::{merge_common_causes, messages};
 use crate::problems::draft::Draft;
-use crate::problems::{Finding, Presence};
+use crate::problems::{Assessment, Presence};
 use hooks_core::Timestamp;
 use hooks_inspector_api::problems::{ProblemKind, Severity, Subject, SubjectKind};
 use time::{Duration, OffsetDateTime};
@@ -20,14 +20,14 @@ impl Chat {
     }
 
     /// Evaluates once a minute. Returns the types of the alerts.
-    fn during(&mut self, minutes: i64, findings: &[Finding]) -> String {
-        let mut findings = findings.to_vec();
-        merge_common_causes(&mut findings);
+    fn during(&mut self, minutes: i64, assessments: &[Assessment]) -> String {
+        let mut assessments = assessments.to_vec();
+        merge_common_causes(&mut assessments);
 
         let mut types = Vec::new();
         for _ in 0..minutes {
             self.minute += 1;
-            let changes = step(&findings, &self.incidents, self.now());
+            let changes = step(&assessments, &self.incidents, self.now());
             for report in messages::reports(changes, &|_| None, self.now()) {
                 for new in report.saved.iter().chain(&report.removed) {
                     self.incidents
@@ -45,7 +45,7 @@ impl Chat {
 }
 
 /// The same warning about several subscriptions.
-fn warnings(kind: ProblemKind, count: usize) -> Vec<Finding> {
+fn warnings(kind: ProblemKind, count: usize) -> Vec<Assessment> {
     let warning = |number: usize| {
         Draft::new(kind, Severity::Warning, "").about(&Subject {
             kind: SubjectKind::Subscription,
@@ -156,18 +156,18 @@ fn reminder_is_daily_and_needs_an_open_incident() {
 }
 
 /// An error of this size about the first subscription.
-fn sized(kind: ProblemKind, size: i64) -> Vec<Finding> {
-    let mut findings = warnings(kind, 1);
-    findings[0].alert.size = Some(size);
-    findings
+fn sized(kind: ProblemKind, size: i64) -> Vec<Assessment> {
+    let mut assessments = warnings(kind, 1);
+    assessments[0].alert.size = Some(size);
+    assessments
 }
 
 /// The same for an outage that begins now.
-fn outage(chat: &Chat, kind: ProblemKind, size: i64) -> Vec<Finding> {
-    let mut findings = sized(kind, size);
-    findings[0].problem.since = Some(Timestamp(chat.now()));
-    findings[0].alert.outage_since = Some(chat.now());
-    findings
+fn outage(chat: &Chat, kind: ProblemKind, size: i64) -> Vec<Assessment> {
+    let mut assessments = sized(kind, size);
+    assessments[0].problem.since = Some(Timestamp(chat.now()));
+    assessments[0].alert.outage_since = Some(chat.now());
+    assessments
 }
 
 #[test]

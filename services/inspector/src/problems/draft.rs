@@ -22,7 +22,7 @@ pub enum Presence {
 
 /// The result of a rule.
 #[derive(Debug, Clone)]
-pub struct Finding {
+pub struct Assessment {
     pub problem: Problem,
     pub presence: Presence,
     pub alert: AlertFacts,
@@ -43,7 +43,7 @@ pub struct AlertFacts {
     pub status: Option<i32>,
 }
 
-impl Finding {
+impl Assessment {
     pub fn is_listed(&self) -> bool {
         matches!(self.presence, Presence::Present | Presence::Quiet)
     }
@@ -60,7 +60,7 @@ impl Finding {
     }
 }
 
-/// A [`Finding`] without its subject.
+/// An [`Assessment`] without its subject.
 #[derive(Debug)]
 pub struct Draft {
     pub kind: ProblemKind,
@@ -173,7 +173,7 @@ impl Draft {
         self
     }
 
-    pub fn about(self, subject: &Subject) -> Finding {
+    pub fn about(self, subject: &Subject) -> Assessment {
         let problem = Problem {
             kind: self.kind,
             subject: subject.clone(),
@@ -183,7 +183,7 @@ impl Draft {
             message: self.message,
             next_step: self.next_step,
         };
-        Finding {
+        Assessment {
             problem,
             presence: self.presence,
             alert: self.alert,

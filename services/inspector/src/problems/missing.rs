@@ -1,6 +1,6 @@
 //! The periods in which webhooks may be missing. `migrations/repeatable/missing.sql` records them.
 
-use super::draft::{Draft, Finding};
+use super::draft::{Assessment, Draft};
 use super::resend;
 use crate::http::RequestContext;
 use crate::http::error::Error;
@@ -55,7 +55,7 @@ pub struct MissingPeriod {
 
 impl MissingPeriod {
     /// `earlier` are the periods before it. A process that keeps crashing alerts only once.
-    pub fn finding(&self, earlier: &[Self], state: &State) -> Finding {
+    pub fn assessment(&self, earlier: &[Self], state: &State) -> Assessment {
         let is_repeat = self.cause == "vanished"
             && earlier.iter().any(|other| {
                 other.cause == self.cause && other.until.is_some_and(|end| end >= self.since)
@@ -129,12 +129,12 @@ impl RejectedPeriod {
     ///
     /// Anybody can forge such requests. So the period alerts, and stays for a day, only if the
     /// provider is known not to retry.
-    pub fn finding(
+    pub fn assessment(
         &self,
         subject: &Subject,
         rejecting_since: Option<OffsetDateTime>,
         state: &State,
-    ) -> Option<Finding> {
+    ) -> Option<Assessment> {
         let resend = resend::after_rejection(state, &self.source);
         if resend.is_none() && self.read_at - self.until > Duration::HOUR {
             return None;
@@ -165,12 +165,12 @@ impl RejectedPeriod {
     }
 }
 
-/// Makes the finding of a period, which its id tells from the subject's other periods.
-fn dismissible(draft: Draft, id: Uuid, subject: &Subject) -> Finding {
-    let mut finding = draft.action(NextAction::Dismiss).about(subject);
-    finding.problem.next_step.occurrence_id = Some(id);
-    finding.occurrence = Some(id.to_string());
-    finding
+/// Makes the assessment of a period, which its id tells from the subject's other periods.
+fn dismissible(draft: Draft, id: Uuid, subject: &Subject) -> Assessment {
+    let mut assessment = draft.action(NextAction::Dismiss).about(subject);
+    assessment.problem.next_step.occurrence_id = Some(id);
+    assessment.occurrence = Some(id.to_string());
+    assessment
 }
 
 /// A period widened to whole minutes, such as `Jan 15, 09:00 to 09:05 UTC`.

@@ -10,7 +10,7 @@ pub mod source;
 pub mod store;
 mod subscription;
 
-pub use draft::{Finding, Presence};
+pub use draft::{Assessment, Presence};
 pub use subscription::{BRIEF_BLOCK, BRIEF_FAILURE};
 
 use crate::http::RequestContext;
@@ -74,12 +74,12 @@ impl Problems {
                 store::subscriptions(&context.state, &db, query, visible.names()).await?;
         }
 
-        let mut findings = examiner.examine(sources, &subscriptions).await?;
-        findings.retain(Finding::is_listed);
+        let mut assessments = examiner.examine(sources, &subscriptions).await?;
+        assessments.retain(Assessment::is_listed);
 
-        let mut all: Vec<Problem> = findings
+        let mut all: Vec<Problem> = assessments
             .into_iter()
-            .map(|finding| finding.problem)
+            .map(|assessment| assessment.problem)
             .collect();
         all.sort_by(|a, b| urgency(a).cmp(&urgency(b)));
 
@@ -106,10 +106,10 @@ impl Problems {
     }
 }
 
-/// All findings about the whole relay, for alerts.
+/// All assessments about the whole relay, for alerts.
 #[derive(Debug)]
 pub struct Survey {
-    pub findings: Vec<Finding>,
+    pub assessments: Vec<Assessment>,
     /// The sources about whose subscriptions nothing is known.
     pub unreadable_sources: Vec<String>,
 }
@@ -127,9 +127,9 @@ impl Survey {
 
         let (subscriptions, unreadable_sources) =
             readable_subscriptions(state, db, sources).await?;
-        let findings = examiner.examine(sources, &subscriptions).await?;
+        let assessments = examiner.examine(sources, &subscriptions).await?;
         Ok(Self {
-            findings,
+            assessments,
             unreadable_sources,
         })
     }
@@ -220,14 +220,14 @@ impl Examiner<'_> {
         &self,
         sources: &[Source],
         subscriptions: &[SubscriptionFacts],
-    ) -> Result<Vec<Finding>, Error> {
-        let mut findings = self.relay().await?;
-        findings.extend(self.sources(sources).await?);
-        findings.extend(self.subscriptions(subscriptions).await?);
-        Ok(findings)
+    ) -> Result<Vec<Assessment>, Error> {
+        let mut assessments = self.relay().await?;
+        assessments.extend(self.sources(sources).await?);
+        assessments.extend(self.subscriptions(subscriptions).await?);
+        Ok(assessments)
     }
 
-    async fn relay(&self) -> Result<Vec<Finding>, Error> {
+    async fn relay(&self) -> Result<Vec<Assessment>, Error> {
         let mut problems = self.relay.outages(self.state);
         if !self.is_admin {
             return Ok(problems);
@@ -247,7 +247,7 @@ impl Examiner<'_> {
             periods.retain(|period| period.cause != "stopped");
         }
         for (index, period) in periods.iter().enumerate() {
-            problems.push(period.finding(&periods[..index], self.state));
+            problems.push(period.assessment(&periods[..index], self.state));
         }
 
         let configured: Vec<&String> = self.state.config.outboxes.iter().collect();
@@ -259,7 +259,7 @@ impl Examiner<'_> {
         Ok(problems)
     }
 
-    async fn sources(&self, sources: &[Source]) -> Result<Vec<Finding>, Error> {
+    async fn sources(&self, sources: &[Source]) -> Result<Vec<Assessment>, Error> {
         let only = match sources {
             [] => return Ok(Vec::new()),
             [source] => Some(source.name.as_str()),
@@ -304,13 +304,13 @@ impl Examiner<'_> {
 
             let rejecting_since = facts.rejecting_since.filter(|_| !facts.is_rejection_over);
             for period in periods.remove(&source.name).unwrap_or_default() {
-                problems.extend(period.finding(&subject, rejecting_since, self.state));
+                problems.extend(period.assessment(&subject, rejecting_since, self.state));
             }
         }
         Ok(problems)
     }
 
-    async fn subscriptions(&self, all: &[SubscriptionFacts]) -> Result<Vec<Finding>, Error> {
+    async fn subscriptions(&self, all: &[SubscriptionFacts]) -> Result<Vec<Assessment>, Error> {
         let state = self.state;
         let mut keys_left = self.max_keys;
 

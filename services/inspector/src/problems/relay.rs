@@ -1,6 +1,6 @@
 //! The rules for services, outboxes, the database and the configuration.
 
-use super::draft::{Draft, Finding, span, with_cause};
+use super::draft::{Assessment, Draft, span, with_cause};
 use super::resend;
 use super::store::{MaintenanceFacts, OutboxFacts, ServiceFacts, UnknownSource};
 use crate::state::State;
@@ -28,7 +28,7 @@ impl Relay {
     }
 
     /// The problems that stop the caller's events. Every caller sees them.
-    pub fn outages(&self, state: &State) -> Vec<Finding> {
+    pub fn outages(&self, state: &State) -> Vec<Assessment> {
         let mut problems = Vec::new();
         for problem in &self.store_problems {
             let message = with_cause("Cannot store events", Some(problem.reason()));
@@ -53,7 +53,7 @@ impl Relay {
     }
 
     /// The other problems of processes, which only administrators see.
-    pub fn process_problems(&self, state: &State) -> Vec<Finding> {
+    pub fn process_problems(&self, state: &State) -> Vec<Assessment> {
         let mut problems = Vec::new();
         for facts in &self.services {
             if facts.missing_since.is_some() && self.can_report() && !self.is_outage(&facts.service)
@@ -101,18 +101,18 @@ impl Relay {
 
     /// Reports a process without which events still flow. If it was its service's last, the problem
     /// stays until one runs again, or until an administrator says that none should.
-    fn stopped_process(&self, facts: &ServiceFacts, state: &State) -> Finding {
-        let mut finding = self.service_down(&facts.service, Severity::Warning, state);
+    fn stopped_process(&self, facts: &ServiceFacts, state: &State) -> Assessment {
+        let mut assessment = self.service_down(&facts.service, Severity::Warning, state);
         if !facts.is_running {
-            let step = &mut finding.problem.next_step;
+            let step = &mut assessment.problem.next_step;
             step.advice += " If you no longer need it, dismiss this warning.";
             step.action = NextAction::Dismiss;
             step.occurrence_id = Some(facts.last_process_id);
         }
-        finding
+        assessment
     }
 
-    fn service_down(&self, name: &str, severity: Severity, state: &State) -> Finding {
+    fn service_down(&self, name: &str, severity: Severity, state: &State) -> Assessment {
         let facts = self.service(name);
         let message = match facts {
             Some(facts) if facts.is_running => "One of its processes is not responding.",
@@ -190,7 +190,7 @@ impl Relay {
 ///
 /// The problem has no beginning, so that its alert waits: a relay that was stopped for a day first
 /// gets the time to catch up.
-pub fn overdue(facts: &MaintenanceFacts) -> Option<Finding> {
+pub fn overdue(facts: &MaintenanceFacts) -> Option<Assessment> {
     if !facts.is_late {
         return None;
     }
@@ -214,7 +214,7 @@ pub fn overdue(facts: &MaintenanceFacts) -> Option<Finding> {
 }
 
 /// Mentions requests that got a 404. Anybody can choose their names, so they never alert.
-pub fn unknown_sources(unknown: &[UnknownSource]) -> Option<Finding> {
+pub fn unknown_sources(unknown: &[UnknownSource]) -> Option<Assessment> {
     if unknown.is_empty() {
         return None;
     }
@@ -235,7 +235,7 @@ pub fn unknown_sources(unknown: &[UnknownSource]) -> Option<Finding> {
     Some(draft.about(&subject(INGEST)))
 }
 
-pub fn restored() -> Finding {
+pub fn restored() -> Assessment {
     let message = "It was restored from a dump. Later events are missing, and later changes are \
                    undone.";
     let advice = "Withdrawn secrets, revoked tokens and erased events are back. Run \
