@@ -11,7 +11,7 @@ use hooks_core::event::Event;
 use hooks_core::event::body_memory;
 use hooks_core::timing::day::Day;
 use hooks_filter::{Document, EventSearch, Filter, Hint, Sample, SearchableEvent};
-use hooks_subscribe_api::EventQuery;
+use hooks_subscribe_api::ListQuery;
 use hooks_subscribe_api::export::{OpenLine, open_line};
 use hooks_verify::Locations;
 use std::collections::HashSet;
@@ -86,7 +86,7 @@ fn masked_document(event: &Event, locations: &Locations) -> Document {
 pub struct Scan<'a> {
     connection: &'a Connection,
     source: &'a str,
-    query: &'a EventQuery,
+    query: &'a ListQuery,
     conditions: Arc<Conditions>,
     pub locations: Arc<Locations>,
 }
@@ -107,7 +107,7 @@ impl<'a> Scan<'a> {
     pub async fn new(
         connection: &'a Connection,
         source: &'a str,
-        query: &'a EventQuery,
+        query: &'a ListQuery,
         conditions: Arc<Conditions>,
     ) -> Result<Self, Error> {
         let locations = Arc::new(store::locations(connection, source).await?);
@@ -169,9 +169,9 @@ impl<'a> Scan<'a> {
 
     /// Reads the newest small event of each recent type.
     async fn samples(&self) -> Result<Vec<Event>, Error> {
-        let newest = EventQuery {
-            limit: Some(EventQuery::MAX_LIMIT),
-            ..EventQuery::default()
+        let newest = ListQuery {
+            limit: Some(ListQuery::MAX_LIMIT),
+            ..ListQuery::default()
         };
         let mut listed = store::list(self.connection, self.source, &newest)
             .await?
@@ -287,7 +287,7 @@ impl<'a> Scan<'a> {
 pub async fn export_candidates(
     connection: &Connection,
     source: &str,
-    query: &EventQuery,
+    query: &ListQuery,
 ) -> Result<ListPage, Error> {
     candidates(connection, source, query, MAX_EXPORT_BYTES).await
 }
@@ -297,10 +297,10 @@ pub async fn export_candidates(
 async fn candidates(
     connection: &Connection,
     source: &str,
-    query: &EventQuery,
+    query: &ListQuery,
     max_bytes: i64,
 ) -> Result<ListPage, Error> {
-    let query = EventQuery {
+    let query = ListQuery {
         limit: Some(MAX_EVENTS),
         ..query.clone()
     };

@@ -13,7 +13,7 @@ use hooks_filter::Filter;
 use hooks_subscribe_api::export::reopen;
 use hooks_subscribe_api::forward::Report;
 use hooks_subscribe_api::{
-    CountQuery, EventCount, EventDetail, EventQuery, EventSummary, Order, SourceList,
+    CountQuery, EventCount, EventDetail, EventSummary, ListQuery, Order, SourceList,
 };
 use reqwest::Method;
 use reqwest::header::LINK;
@@ -33,7 +33,7 @@ pub struct ExportPage {
     /// The events as lines. The last one lacks its ending, which depends on what follows.
     /// `None` if no event of this page matches.
     pub open_lines: Option<Bytes>,
-    pub next: Option<EventQuery>,
+    pub next: Option<ListQuery>,
 }
 
 impl Endpoint {
@@ -86,7 +86,7 @@ impl Endpoint {
 
     /// The sequence of the newest event, or 0 if the source is empty.
     pub async fn newest(&self, source: &str) -> Result<i64> {
-        let sequence = self.first(source, EventQuery::default()).await?;
+        let sequence = self.first(source, ListQuery::default()).await?;
         Ok(sequence.unwrap_or(0))
     }
 
@@ -97,14 +97,14 @@ impl Endpoint {
         range: &RangeInclusive<i64>,
         filter: Option<&Filter>,
     ) -> Result<Option<RangeInclusive<i64>>> {
-        let oldest_first = EventQuery {
+        let oldest_first = ListQuery {
             after: Some(range.start() - 1),
             before: range.end().checked_add(1),
             order: Some(Order::OldestFirst),
             filter: filter.map(Filter::to_string),
-            ..EventQuery::default()
+            ..ListQuery::default()
         };
-        let newest_first = EventQuery {
+        let newest_first = ListQuery {
             order: Some(Order::NewestFirst),
             ..oldest_first.clone()
         };
@@ -118,8 +118,8 @@ impl Endpoint {
     }
 
     /// The sequence of the first event in the list that the query describes.
-    pub async fn first(&self, source: &str, query: EventQuery) -> Result<Option<i64>> {
-        let query = EventQuery {
+    pub async fn first(&self, source: &str, query: ListQuery) -> Result<Option<i64>> {
+        let query = ListQuery {
             limit: Some(1),
             ..query
         };
@@ -127,9 +127,9 @@ impl Endpoint {
         Ok(events.first().map(|event| event.sequence))
     }
 
-    pub fn event_pages(&self, source: &str, query: &EventQuery) -> Result<Pages<'_, EventSummary>> {
+    pub fn event_pages(&self, source: &str, query: &ListQuery) -> Result<Pages<'_, EventSummary>> {
         let limit = query.limit.unwrap_or(MAX_PAGE_EVENTS).min(MAX_PAGE_EVENTS);
-        let query = EventQuery {
+        let query = ListQuery {
             limit: Some(limit),
             ..query.clone()
         };
@@ -145,7 +145,7 @@ impl Endpoint {
     pub fn events<'a>(
         &'a self,
         source: &'a str,
-        query: &EventQuery,
+        query: &ListQuery,
     ) -> impl Stream<Item = Result<Message>> + use<'a> {
         // An invalid query becomes the stream's only item.
         let listing = self.event_pages(source, query).map(Pages::into_stream);
@@ -163,7 +163,7 @@ impl Endpoint {
             .try_filter_map(|event| ready(Ok(event)))
     }
 
-    pub async fn export_page(&self, source: &str, query: &EventQuery) -> Result<ExportPage> {
+    pub async fn export_page(&self, source: &str, query: &ListQuery) -> Result<ExportPage> {
         let url = self.query_url(&["subscribe", source, "export"], query)?;
         let request = self.request(Method::GET, url)?.timeout(DOWNLOAD_TIMEOUT);
         let response = self.send(request, &format!("source `{source}`")).await?;

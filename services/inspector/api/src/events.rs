@@ -16,7 +16,7 @@ use utoipa::{IntoParams, PartialSchema, ToSchema};
 /// The parameters of `GET /api/events`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
-pub struct EventQuery {
+pub struct SearchQuery {
     /// Only events of this source.
     pub source: Option<String>,
     /// Search conditions, such as `body.data.id=evt-1 and headers.x-github-event=push`. A bare

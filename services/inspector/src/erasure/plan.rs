@@ -14,7 +14,7 @@ use hooks_core::api::MAX_PAGE_SIZE;
 use hooks_core::db::Connection;
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::erasure::{ErasurePlan, ErasureQuery, PlannedEvent};
-use hooks_inspector_api::events::EventQuery;
+use hooks_inspector_api::events::SearchQuery;
 use std::collections::BTreeMap;
 
 /// How much of an unknown source's name an error repeats. No valid name is longer.
@@ -84,14 +84,14 @@ async fn plan_by_search(
         ..
     } = query;
 
-    let event_query = EventQuery {
+    let search_query = SearchQuery {
         q,
         from,
         until,
         limit: Some(MAX_PAGE_SIZE),
-        ..EventQuery::default()
+        ..SearchQuery::default()
     };
-    let mut filter = event_filter(context, event_query)?;
+    let mut filter = event_filter(context, search_query)?;
     if filter.search.is_empty() {
         return Err(Error::invalid("q: must have at least one condition"));
     }

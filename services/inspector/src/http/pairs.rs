@@ -212,11 +212,11 @@ pub fn period_start(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hooks_inspector_api::events::EventQuery;
+    use hooks_inspector_api::events::SearchQuery;
 
     #[test]
     fn query_takes_the_first_value_that_is_not_empty() {
-        let query: EventQuery = Pairs::parse("limit=&limit=7&limit=8&type=push&view=hex")
+        let query: SearchQuery = Pairs::parse("limit=&limit=7&limit=8&type=push&view=hex")
             .deserialize()
             .unwrap();
 
@@ -238,7 +238,7 @@ mod tests {
             ),
             ("q=%00", "q: must not contain NUL characters"),
         ] {
-            let error = Pairs::parse(text).deserialize::<EventQuery>().unwrap_err();
+            let error = Pairs::parse(text).deserialize::<SearchQuery>().unwrap_err();
 
             assert_eq!(error.to_string(), message);
         }

@@ -3,12 +3,12 @@
 //! `shared/docs/reference/stream.md` is the contract.
 //!
 //! ```
-//! use hooks_subscribe_api::{Comment, EventQuery, Order};
+//! use hooks_subscribe_api::{Comment, ListQuery, Order};
 //!
-//! let query = EventQuery {
+//! let query = ListQuery {
 //!     after: Some(41),
 //!     order: Some(Order::OldestFirst),
-//!     ..EventQuery::default()
+//!     ..ListQuery::default()
 //! };
 //! assert_eq!(serde_html_form::to_string(&query)?, "after=41&order=asc");
 //! assert_eq!(Comment::parse("keepalive"), Some(Comment::Keepalive));
@@ -31,5 +31,5 @@ pub use event::{
     Body, EventCount, EventDelivery, EventDetail, EventSummary, SourceList, StreamEvent,
 };
 pub use headers::{HeaderList, JoinedHeaders};
-pub use query::{CountQuery, EventQuery, MultiStreamQuery, Order, StreamQuery};
+pub use query::{CountQuery, ListQuery, MultiStreamQuery, Order, StreamQuery};
 pub use stream::{Comment, MissedEvents, NOTICE_EVENT, Notice, NoticeReason};

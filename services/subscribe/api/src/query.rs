@@ -21,7 +21,7 @@ text_enum! {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct EventQuery {
+pub struct ListQuery {
     /// Only events after this sequence
     #[serde(deserialize_with = "sequence")]
     #[param(minimum = 0)]
@@ -62,7 +62,7 @@ pub struct EventQuery {
     pub order: Option<Order>,
 }
 
-impl EventQuery {
+impl ListQuery {
     /// The default number of events per page. The description of `limit` repeats it.
     pub const DEFAULT_LIMIT: i64 = 50;
     /// The maximum number of events per page. The attributes of `limit` repeat it.
@@ -188,8 +188,8 @@ fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D:
 
 fn limit<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
     parameter(deserializer, |value| match value.parse() {
-        Ok(limit) if (1..=EventQuery::MAX_LIMIT).contains(&limit) => Ok(limit),
-        _ => Err(format!("must be a number from 1 to {}", EventQuery::MAX_LIMIT).into()),
+        Ok(limit) if (1..=ListQuery::MAX_LIMIT).contains(&limit) => Ok(limit),
+        _ => Err(format!("must be a number from 1 to {}", ListQuery::MAX_LIMIT).into()),
     })
 }
 

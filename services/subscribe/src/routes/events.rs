@@ -22,7 +22,7 @@ use hooks_filter::EventSearch;
 use hooks_subscribe_api::duplicates::{self, Duplicates};
 use hooks_subscribe_api::export::{self, Endings, OpenLine};
 use hooks_subscribe_api::{
-    CountQuery, EventCount, EventDelivery, EventDetail, EventQuery, EventSummary, Order,
+    CountQuery, EventCount, EventDelivery, EventDetail, EventSummary, ListQuery, Order,
 };
 use hooks_verify::Locations;
 use serde::Serialize;
@@ -34,7 +34,7 @@ use std::sync::Arc;
 pub(super) async fn list(
     context: RequestContext,
     path: Path<SourcePath>,
-    Query(query): Query<EventQuery>,
+    Query(query): Query<ListQuery>,
     filter: FilterHeader,
 ) -> Result<LargeJson<SearchPage<EventSummary>>, RequestError> {
     let token = authorized_token(&context, &path.source).await?;
@@ -68,7 +68,7 @@ pub(super) async fn list(
 pub(super) async fn export(
     context: RequestContext,
     path: Path<SourcePath>,
-    Query(query): Query<EventQuery>,
+    Query(query): Query<ListQuery>,
     filter: FilterHeader,
 ) -> Result<JsonLines, RequestError> {
     let token = authorized_token(&context, &path.source).await?;
@@ -103,7 +103,7 @@ async fn read_export(
     context: &RequestContext,
     token: &Token,
     source: &str,
-    query: &EventQuery,
+    query: &ListQuery,
     conditions: Arc<Conditions>,
 ) -> Result<ScanPage<OpenLine>, RequestError> {
     let database = &context.service.database;
@@ -142,7 +142,7 @@ async fn measure(lines: Vec<OpenLine>) -> Result<usize, RequestError> {
     measuring.await.map_err(|_| RequestError::Exhausted)
 }
 
-fn conditions(query: &EventQuery, header: &FilterHeader) -> Result<Arc<Conditions>, RequestError> {
+fn conditions(query: &ListQuery, header: &FilterHeader) -> Result<Arc<Conditions>, RequestError> {
     let search = EventSearch::parse(query.q.as_deref().unwrap_or_default())?;
     Ok(Arc::new(Conditions {
         filter: header.compile(query.filter.as_deref())?,
@@ -150,7 +150,7 @@ fn conditions(query: &EventQuery, header: &FilterHeader) -> Result<Arc<Condition
     }))
 }
 
-fn next_link(source: &str, route: &str, query: &EventQuery, sequence: i64) -> String {
+fn next_link(source: &str, route: &str, query: &ListQuery, sequence: i64) -> String {
     // Every member of the query is a single value, so this cannot fail.
     let parameters = serde_html_form::to_string(query.continue_after(sequence)).unwrap_or_default();
     format!("/subscribe/{source}/{route}?{parameters}")

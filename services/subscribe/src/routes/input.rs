@@ -214,9 +214,9 @@ impl FilterHeader {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hooks_subscribe_api::EventQuery;
+    use hooks_subscribe_api::ListQuery;
 
-    fn parse(text: &str) -> Result<EventQuery, String> {
+    fn parse(text: &str) -> Result<ListQuery, String> {
         Query::parse(text).0.map_err(|error| error.to_string())
     }
 
@@ -262,7 +262,7 @@ mod tests {
     fn empty_values_are_ignored_and_the_last_value_counts() {
         assert_eq!(
             parse("after=&from=&limit=&order=&where="),
-            Ok(EventQuery::default())
+            Ok(ListQuery::default())
         );
         assert_eq!(
             parse("after=1&after=2&after=").map(|query| query.after),

@@ -4,7 +4,7 @@ use hooks_core::db::{Connection, FromRow};
 use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_subscribe_api::event_days::DaySpan;
-use hooks_subscribe_api::{EventQuery, Order};
+use hooks_subscribe_api::{ListQuery, Order};
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 
@@ -72,7 +72,7 @@ pub struct ListPage {
 pub async fn list(
     connection: &Connection,
     source: &str,
-    query: &EventQuery,
+    query: &ListQuery,
 ) -> Result<ListPage, Error> {
     let mut days = days(connection, source, query).await?;
     let has_more_days = days.len() > MAX_DAYS;
@@ -111,7 +111,7 @@ pub async fn list(
 async fn days(
     connection: &Connection,
     source: &str,
-    query: &EventQuery,
+    query: &ListQuery,
 ) -> Result<Vec<DaySpan>, Error> {
     let first_day = match query.from {
         Some(from) => Day::containing(from.0).0,
@@ -155,7 +155,7 @@ async fn days(
 async fn list_day(
     connection: &Connection,
     source: &str,
-    query: &EventQuery,
+    query: &ListQuery,
     day: Day,
     max_rows: i64,
 ) -> Result<Vec<ListedEvent>, Error> {

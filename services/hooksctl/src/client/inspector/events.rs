@@ -8,12 +8,12 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hooks_inspector_api::bulk_replay::{BatchResults, BulkReplay, ReplayBatch, ReplayedEvents};
 use hooks_inspector_api::events::{
-    EventDetail, EventQuery, EventSummary, LiveEventQuery, ReplayResult, ReplayTargets,
+    EventDetail, EventSummary, LiveEventQuery, ReplayResult, ReplayTargets, SearchQuery,
 };
 use reqwest::{Method, Response};
 
 impl Inspector {
-    pub fn search_events(&self, query: &EventQuery) -> Result<Pages<'_, EventSummary>> {
+    pub fn search_events(&self, query: &SearchQuery) -> Result<Pages<'_, EventSummary>> {
         self.pages(&["api", "events"], query, "events")
     }
 

@@ -11,7 +11,7 @@ use futures_util::StreamExt as _;
 use hooks_filter::Filter;
 use hooks_push_api::settings::StartPosition;
 use hooks_subscribe_api::forward::Wanted;
-use hooks_subscribe_api::{Comment, EventQuery, MissedEvents, Order};
+use hooks_subscribe_api::{Comment, ListQuery, MissedEvents, Order};
 use rand::Rng;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -280,12 +280,12 @@ impl Reader {
             Err(error) => return Some(Err(error)),
         }
 
-        let query = EventQuery {
+        let query = ListQuery {
             after: Some(cursor),
             before: newest.checked_add(1),
             order: Some(Order::OldestFirst),
             filter: filter.as_ref().map(Filter::to_string),
-            ..EventQuery::default()
+            ..ListQuery::default()
         };
         let mut events = std::pin::pin!(endpoint.events(&source, &query));
         while let Some(event) = events.next().await {

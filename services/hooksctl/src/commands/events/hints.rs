@@ -48,7 +48,7 @@ async fn from_inspector(
         return None;
     }
 
-    let query = hooks_inspector_api::events::EventQuery {
+    let query = hooks_inspector_api::events::SearchQuery {
         source: source.map(str::to_owned),
         q: Some(text.to_owned()),
         limit: Some(1),
@@ -59,7 +59,7 @@ async fn from_inspector(
 }
 
 async fn from_subscribe(global: &Global, source: &str, text: &str) -> Result<Vec<SearchHint>> {
-    let query = hooks_subscribe_api::EventQuery {
+    let query = hooks_subscribe_api::ListQuery {
         q: Some(text.to_owned()),
         limit: Some(1),
         ..Default::default()

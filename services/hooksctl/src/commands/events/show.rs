@@ -13,7 +13,7 @@ use crate::output::{
 use crate::platform::shell::PAGER;
 use anyhow::Result;
 use hooks_core::Timestamp;
-use hooks_subscribe_api::{EventDetail, EventQuery};
+use hooks_subscribe_api::{EventDetail, ListQuery};
 use hooks_verify::Header;
 use serde_json::Value;
 use std::borrow::Cow;
@@ -96,9 +96,9 @@ async fn find(endpoint: &Endpoint, args: &ShowArgs) -> Result<EventName> {
 
 /// The newest event with this id in each source that has one.
 async fn with_provider_id(endpoint: &Endpoint, id: &str) -> Result<Vec<EventName>> {
-    let query = EventQuery {
+    let query = ListQuery {
         delivery_id: Some(id.to_owned()),
-        ..EventQuery::default()
+        ..ListQuery::default()
     };
 
     let mut found = Vec::new();

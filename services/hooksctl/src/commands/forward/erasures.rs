@@ -3,7 +3,7 @@
 use crate::client::Endpoint;
 use crate::client::stream::{Message, SleepAwareInstant};
 use anyhow::Result;
-use hooks_subscribe_api::{EventQuery, Order};
+use hooks_subscribe_api::{ListQuery, Order};
 use std::time::Duration;
 
 /// How long an answer of the relay allows sending. An erasure takes effect within five seconds.
@@ -61,10 +61,10 @@ impl ErasureCheck {
     async fn ask(&mut self, endpoint: &Endpoint, message: &Message) -> Result<bool> {
         let source = &message.source;
         let sequence = message.sequence;
-        let query = EventQuery {
+        let query = ListQuery {
             after: Some(sequence - 1),
             order: Some(Order::OldestFirst),
-            ..EventQuery::default()
+            ..ListQuery::default()
         };
         let page = endpoint
             .event_pages(source, &query)?

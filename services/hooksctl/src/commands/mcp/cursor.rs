@@ -5,7 +5,7 @@
 
 use crate::client::Endpoint;
 use anyhow::Result;
-use hooks_subscribe_api::{EventQuery, EventSummary, Order};
+use hooks_subscribe_api::{EventSummary, ListQuery, Order};
 use std::cmp::Ordering;
 
 /// Which events of a source to read.
@@ -47,19 +47,19 @@ impl EventReader<'_> {
     }
 
     async fn between(&self, after: i64, newest: i64) -> Result<Batch> {
-        let query = EventQuery {
+        let query = ListQuery {
             q: self.search.clone(),
             after: Some(after),
             before: newest.checked_add(1),
             order: Some(Order::OldestFirst),
             limit: Some(1),
-            ..EventQuery::default()
+            ..ListQuery::default()
         };
         let mut pages = self.endpoint.event_pages(self.source, &query)?;
         let events = pages.next().await?.unwrap_or_default();
         let cursor = pages
             .next_query()
-            .and_then(|next: EventQuery| next.after)
+            .and_then(|next: ListQuery| next.after)
             .unwrap_or(newest);
 
         // Checked after the list, so that a deletion in between is reported.
@@ -94,9 +94,9 @@ impl EventReader<'_> {
     /// Whether retention has deleted the event after a sequence. It deletes the oldest events
     /// first.
     async fn has_expired(&self, after: i64) -> Result<bool> {
-        let query = EventQuery {
+        let query = ListQuery {
             order: Some(Order::OldestFirst),
-            ..EventQuery::default()
+            ..ListQuery::default()
         };
         let oldest = self.endpoint.first(self.source, query).await?;
 

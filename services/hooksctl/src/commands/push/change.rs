@@ -18,7 +18,7 @@ use hooks_core::Timestamp;
 use hooks_core::config::parse_duration;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::events::EventQuery;
+use hooks_inspector_api::events::SearchQuery;
 use hooks_inspector_api::push::{
     CreateSubscriptionRequest, FilterPreviewQuery, PauseRequest, RotateSecretRequest,
     SettingsChange, Subscription,
@@ -97,10 +97,10 @@ async fn start_at(inspector: &Inspector, source: &str, since: Timestamp) -> Resu
         return Err(CommandError::usage("--since must be in the past").into());
     }
 
-    let query = EventQuery {
+    let query = SearchQuery {
         source: Some(source.to_owned()),
         until: Some(since),
-        ..EventQuery::default()
+        ..SearchQuery::default()
     };
     let (events, _) = inspector.search_events(&query)?.take(1).await?;
     let last_before = events.first().map_or(0, |event| event.sequence);

@@ -14,7 +14,7 @@ use crate::ranges::Ranges;
 use anyhow::Result;
 use futures_util::StreamExt as _;
 use hooks_filter::Filter;
-use hooks_subscribe_api::EventQuery;
+use hooks_subscribe_api::ListQuery;
 
 pub async fn run(global: &Global, args: &Args, to: &str, mut scope: ReplayScope) -> Result<()> {
     let source = &args.selection.source;
@@ -136,7 +136,7 @@ impl Replay {
     }
 
     /// Sends every event that matches the query. Returns false if there are none.
-    async fn send_matching(&mut self, source: &str, query: &EventQuery) -> Result<bool> {
+    async fn send_matching(&mut self, source: &str, query: &ListQuery) -> Result<bool> {
         let endpoint = self.endpoint.clone();
         let mut events = std::pin::pin!(endpoint.events(source, query));
         let mut has_events = false;

@@ -62,7 +62,7 @@ async fn numbers(
         }
     }
 
-    let query = args.event_query(scope, push);
+    let query = args.search_query(scope, push);
     let (events, mut has_more) = inspector.search_events(&query)?.take(MAX_EVENTS).await?;
     let mut numbers: Vec<i64> = events.iter().map(|event| event.sequence).collect();
 

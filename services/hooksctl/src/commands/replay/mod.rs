@@ -19,8 +19,8 @@ use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::Filter;
-use hooks_inspector_api::events::{EventQuery as SearchQuery, PushFilter, PushTargets};
-use hooks_subscribe_api::{EventQuery, Order};
+use hooks_inspector_api::events::{PushFilter, PushTargets, SearchQuery};
+use hooks_subscribe_api::{ListQuery, Order};
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
@@ -151,7 +151,7 @@ impl Args {
     }
 
     /// The search that finds the events of `scope`, and more if that is a list of numbers.
-    fn event_query(&self, scope: &ReplayScope, push: &PushTargets) -> SearchQuery {
+    fn search_query(&self, scope: &ReplayScope, push: &PushTargets) -> SearchQuery {
         let mut query = SearchQuery {
             source: Some(self.selection.source.clone()),
             q: self.search.clone(),
@@ -235,7 +235,7 @@ enum ReplayScope {
     /// The events with these numbers.
     Events(Ranges),
     /// The events of a period, or those with a provider's id.
-    Query(Box<EventQuery>),
+    Query(Box<ListQuery>),
 }
 
 impl ReplayScope {
@@ -281,12 +281,12 @@ impl ReplayScope {
         if let Some(events) = events {
             return Ok(ReplayScope::Events(events.clone()));
         }
-        Ok(ReplayScope::Query(Box::new(EventQuery {
+        Ok(ReplayScope::Query(Box::new(ListQuery {
             from,
             until,
             delivery_id: args.provider_id.clone(),
             order: Some(Order::OldestFirst),
-            ..EventQuery::default()
+            ..ListQuery::default()
         })))
     }
 
@@ -295,10 +295,10 @@ impl ReplayScope {
     }
 
     /// Returns the queries that together list the events, oldest first.
-    fn queries(&self, filter: Option<&Filter>) -> Vec<EventQuery> {
+    fn queries(&self, filter: Option<&Filter>) -> Vec<ListQuery> {
         let mut queries = match self {
             ReplayScope::Events(events) => events.iter().map(range_query).collect(),
-            ReplayScope::Query(query) => vec![EventQuery::clone(query)],
+            ReplayScope::Query(query) => vec![ListQuery::clone(query)],
         };
 
         for query in &mut queries {
@@ -329,12 +329,12 @@ impl ReplayScope {
     }
 }
 
-fn range_query(range: &RangeInclusive<i64>) -> EventQuery {
-    EventQuery {
+fn range_query(range: &RangeInclusive<i64>) -> ListQuery {
+    ListQuery {
         after: Some(range.start() - 1),
         before: range.end().checked_add(1),
         order: Some(Order::OldestFirst),
-        ..EventQuery::default()
+        ..ListQuery::default()
     }
 }
 

@@ -139,7 +139,7 @@ async fn list_events(
 
     // The search has an index of the providers' ids, while a batch would read every event.
     if args.provider_id.is_some() {
-        let query = args.event_query(scope, push);
+        let query = args.search_query(scope, push);
         let found = inspector.search_events(&query)?.all().await?;
         let stored = found.iter().filter(|event| event.erased_at.is_none());
         return Ok(Some(stored.map(|event| event.sequence).collect()));

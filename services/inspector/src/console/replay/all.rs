@@ -16,7 +16,7 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::{
     BulkReplay, BusySubscription, EventRange, ReplayTotals, ResultCounts,
 };
-use hooks_inspector_api::events::{EventQuery, PushTargets};
+use hooks_inspector_api::events::{PushTargets, SearchQuery};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
@@ -25,7 +25,7 @@ use std::time::Instant;
 
 /// The request for a search, without its period. The plan turns that into a range.
 fn search_request(query: &Pairs) -> Result<BulkReplay, Error> {
-    let search: EventQuery = query.only(&EVENT_FILTERS).deserialize()?;
+    let search: SearchQuery = query.only(&EVENT_FILTERS).deserialize()?;
     Ok(BulkReplay {
         source: search.source.ok_or(Error::invalid("choose a source"))?,
         q: search.q,

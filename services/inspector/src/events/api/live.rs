@@ -24,7 +24,7 @@ use futures_util::stream;
 use hooks_core::db::{Connection, PooledConnection, StoreError};
 use hooks_core::event::body_memory;
 use hooks_core::timing::day::Day;
-use hooks_inspector_api::events::{EventQuery, LiveEventQuery, PushState};
+use hooks_inspector_api::events::{LiveEventQuery, PushState, SearchQuery};
 use hooks_subscribe_api::json_line::escape_non_ascii;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -96,14 +96,14 @@ pub async fn live(
         until,
         after: _,
     } = query;
-    let query = EventQuery {
+    let query = SearchQuery {
         source,
         q,
         event_type,
         delivery_id,
         from,
         until,
-        ..EventQuery::default()
+        ..SearchQuery::default()
     };
 
     let filter = event_filter(&context, query)?;

@@ -18,8 +18,8 @@ use hooks_core::db::{Connection, StoreError};
 use hooks_core::event::{Event, header, stored_body};
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::events::{
-    CompletionQuery, Completions, EventDetail, EventQuery, EventSummary, ExcludedSubscription,
-    Header, PushState, ReplayResult, ReplayTargets,
+    CompletionQuery, Completions, EventDetail, EventSummary, ExcludedSubscription, Header,
+    PushState, ReplayResult, ReplayTargets, SearchQuery,
 };
 use hooks_inspector_api::push::Delivery;
 use hooks_verify::mask::MASK;
@@ -52,7 +52,7 @@ pub fn summary(context: &RequestContext, row: &EventRow, push: PushState) -> Eve
 }
 
 /// Builds the filter from the query parameters. Pages and API use the same names.
-pub fn event_filter(context: &RequestContext, query: EventQuery) -> Result<EventFilter, Error> {
+pub fn event_filter(context: &RequestContext, query: SearchQuery) -> Result<EventFilter, Error> {
     let mut search = Search::from_parameters(query.q.as_deref(), query.event_type.as_deref())?;
     if let Some(id) = &query.delivery_id {
         search = search.with_word(id);
@@ -103,7 +103,7 @@ pub fn parse_cursor_key(key: Option<(i128, String, i64)>) -> Result<Option<ListP
 
 pub async fn list(
     context: RequestContext,
-    Query(query): Query<EventQuery>,
+    Query(query): Query<SearchQuery>,
 ) -> Result<Json<SearchPage<EventSummary>>, Error> {
     let with_summaries = query.summaries == Some(true);
     let mut filter = event_filter(&context, query)?;

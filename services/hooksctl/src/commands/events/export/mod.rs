@@ -16,7 +16,7 @@ use crate::output::{
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_inspector_api::erasure::ErasurePlan;
-use hooks_subscribe_api::{EventQuery, Order};
+use hooks_subscribe_api::{ListQuery, Order};
 use std::path::PathBuf;
 use std::time::Duration;
 use target::ExportTarget;
@@ -136,12 +136,12 @@ impl Export {
         // `--since 2h` means a later time in every run, which would leave a gap after the file's
         // last event.
         let from = if after.is_some() { None } else { from };
-        let query = EventQuery {
+        let query = ListQuery {
             after,
             from,
             until,
             q: selection.text.clone(),
-            ..EventQuery::default()
+            ..ListQuery::default()
         };
 
         let sources = match &selection.source {
@@ -165,7 +165,7 @@ impl Export {
     ///
     /// It ends with the event that is the newest now, so that a busy source cannot keep the export
     /// running.
-    async fn write_source(&mut self, source: &str, query: EventQuery) -> Result<()> {
+    async fn write_source(&mut self, source: &str, query: ListQuery) -> Result<()> {
         let first = self
             .first_sequence(source, &query, Order::OldestFirst)
             .await?;
@@ -176,7 +176,7 @@ impl Export {
             return Ok(());
         };
 
-        let mut next = Some(EventQuery {
+        let mut next = Some(ListQuery {
             after: Some(first - 1),
             before: last.checked_add(1),
             ..query
@@ -201,10 +201,10 @@ impl Export {
     async fn first_sequence(
         &self,
         source: &str,
-        query: &EventQuery,
+        query: &ListQuery,
         order: Order,
     ) -> Result<Option<i64>> {
-        let query = EventQuery {
+        let query = ListQuery {
             q: None,
             order: Some(order),
             ..query.clone()
@@ -217,12 +217,12 @@ impl Export {
     async fn write_scanned(&mut self, plan: &ErasurePlan) -> Result<()> {
         for event in &plan.events {
             // Also ask for the time, so that another relay's event of this name cannot match.
-            let query = EventQuery {
+            let query = ListQuery {
                 after: Some(event.sequence - 1),
                 before: event.sequence.checked_add(1),
                 from: Some(event.received_at),
                 until: Some(Timestamp(event.received_at.0 + Duration::from_micros(1))),
-                ..EventQuery::default()
+                ..ListQuery::default()
             };
             let page = self.endpoint.export_page(&event.source, &query).await?;
             let Some(line) = page.open_lines else {

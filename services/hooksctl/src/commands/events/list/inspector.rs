@@ -8,7 +8,7 @@ use crate::error::CommandError;
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_inspector_api::events::{EventQuery, EventSummary};
+use hooks_inspector_api::events::{EventSummary, SearchQuery};
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -37,9 +37,9 @@ pub async fn search_index(
         return None;
     }
 
-    let unfiltered_query = EventQuery {
+    let unfiltered_query = SearchQuery {
         source: source.clone(),
-        ..EventQuery::default()
+        ..SearchQuery::default()
     };
     let query = args.inspector_query(global, selection).ok()?;
 
@@ -121,7 +121,7 @@ pub async fn search_by_delivery(
 /// Reads `rows`, which are oldest first, from the inspector. `None` unless it shows all of them.
 pub async fn look_up(
     global: &Global,
-    mut query: EventQuery,
+    mut query: SearchQuery,
     rows: &[ListedEvent],
 ) -> Option<Vec<EventSummary>> {
     let newest = rows.last()?.event.received_at;
@@ -144,7 +144,7 @@ pub async fn look_up(
 }
 
 /// Whether to print an event: not an erased one, and the relay's own only on request.
-fn is_listed(event: &EventSummary, query: &EventQuery) -> bool {
+fn is_listed(event: &EventSummary, query: &SearchQuery) -> bool {
     let has_one_source = query.source.is_some() || query.subscription.is_some();
     event.erased_at.is_none() && (has_one_source || event.source != SYSTEM_SOURCE)
 }

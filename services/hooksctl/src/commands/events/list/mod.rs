@@ -16,7 +16,7 @@ use crate::output::{Hint, hooksctl, note, printable, quoted, with_commands};
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::events::{EventQuery, PushFilter};
+use hooks_inspector_api::events::{PushFilter, SearchQuery};
 use inspector::IndexMatches;
 use rows::{COLUMNS, ListedEvent, PAGE_COLUMNS, Remainder, cells, page_cells};
 
@@ -119,9 +119,9 @@ impl ListArgs {
     }
 
     /// The options as the inspector takes them, except for the subscription.
-    fn inspector_query(&self, global: &Global, selection: &Selection) -> Result<EventQuery> {
+    fn inspector_query(&self, global: &Global, selection: &Selection) -> Result<SearchQuery> {
         let Bounds { from, until } = self.period.bounds()?;
-        Ok(EventQuery {
+        Ok(SearchQuery {
             source: selection.source.clone(),
             q: selection.text.clone(),
             event_type: self.event_type.clone(),
@@ -130,7 +130,7 @@ impl ListArgs {
             summaries: if global.json { None } else { Some(true) },
             from,
             until,
-            ..EventQuery::default()
+            ..SearchQuery::default()
         })
     }
 

@@ -7,7 +7,7 @@ use crate::args::when::Bounds;
 use crate::client::Endpoint;
 use crate::output::note;
 use anyhow::Result;
-use hooks_subscribe_api::{EventQuery, Order};
+use hooks_subscribe_api::{ListQuery, Order};
 
 /// How many pages to request for a search. The server checks up to 1,000 events for each.
 const MAX_FILTERED_PAGES: u32 = 20;
@@ -64,7 +64,7 @@ async fn list_source(
     mut on_page: impl FnMut(Vec<ListedEvent>) -> Result<()>,
 ) -> Result<Remainder> {
     let Bounds { from, until } = args.period.bounds()?;
-    let query = EventQuery {
+    let query = ListQuery {
         after: args.after,
         before: args.before,
         from,
@@ -98,7 +98,7 @@ async fn list_source(
         missing -= count;
 
         page_count += 1;
-        let position = |next: EventQuery| if args.asc { next.after } else { next.before };
+        let position = |next: ListQuery| if args.asc { next.after } else { next.before };
         if query.q.is_some()
             && page_count == MAX_FILTERED_PAGES
             && let Some(number) = pages.next_query().and_then(position)

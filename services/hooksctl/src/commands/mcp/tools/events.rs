@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use hooks_core::event::header;
 use hooks_filter::BodyFormat;
-use hooks_subscribe_api::EventQuery;
+use hooks_subscribe_api::ListQuery;
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -81,10 +81,10 @@ impl Tool for ListEvents {
         let endpoint = context.global.subscribe()?;
         let deadline = Instant::now() + SEARCH_TIME;
         let Limit(limit) = self.limit.unwrap_or_default();
-        let mut query = EventQuery {
+        let mut query = ListQuery {
             q: self.r#where.map(String::from),
             before: self.before.map(|before| before.0),
-            ..EventQuery::default()
+            ..ListQuery::default()
         };
 
         let mut events = Vec::new();
@@ -96,7 +96,7 @@ impl Tool for ListEvents {
                 page.iter()
                     .map(|event| Summary::from_list_entry(&self.source, event)),
             );
-            query.before = pages.next_query().and_then(|next: EventQuery| next.before);
+            query.before = pages.next_query().and_then(|next: ListQuery| next.before);
 
             let is_full = events.len() >= usize::from(limit);
             if query.before.is_none() || is_full || Instant::now() >= deadline {
