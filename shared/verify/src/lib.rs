@@ -12,6 +12,7 @@ pub mod doctor;
 mod error;
 mod handler;
 mod handshake;
+mod jwt;
 mod keys;
 pub mod mask;
 mod message;
@@ -30,6 +31,7 @@ pub use config::scheme_type::is_published;
 pub use config::settings::VerifierSettings;
 pub use error::{CertificateError, RecordError, SettingsError, SignError};
 pub use handler::{HANDSHAKE_NOTE, SignatureObstacle, has_handshakes, signs_forms, signs_url};
+pub use jwt::JwtParts;
 pub use keys::certificate::Certificate;
 pub use keys::store::{
     Fetch, FetchError, FetchFuture, FetchRequest, KeyRequest, KeyStore, PlaidAccount,

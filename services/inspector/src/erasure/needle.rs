@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use bytes::Bytes;
 use hooks_filter::{BodyFormat, fold_case};
-use hooks_verify::Header;
+use hooks_verify::{Header, JwtParts};
 use percent_encoding::percent_decode_str;
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
@@ -156,14 +156,13 @@ fn decode_base64(value: &str) -> Option<Vec<u8>> {
 
 /// The claims of a compact JSON Web Signature (RFC 7515). Its header has only keys and algorithms.
 fn decode_claims(value: &str) -> Option<Vec<u8>> {
-    let (header, rest) = value.split_once('.')?;
-    let (claims, _signature) = rest.split_once('.')?;
+    let parts = JwtParts::split_leniently(value)?;
 
     // A JSON object in Base64 begins with this letter.
-    if !header.starts_with('e') {
+    if !parts.header.starts_with('e') {
         return None;
     }
-    decode_base64(claims)
+    decode_base64(parts.claims)
 }
 
 /// The body without its compression and character set. None if it cannot be decompressed.

@@ -12,6 +12,7 @@ use super::timestamp::{TimeUnit, describe_duration};
 use super::token::{after_prefix, www_authenticate};
 use crate::config::fields::Fields;
 use crate::handshake::OpenTexts;
+use crate::jwt::JwtParts;
 use crate::keys::encoding::Encoding;
 use crate::keys::jwk::Jwk;
 use crate::keys::key_set::KeySet;
@@ -315,19 +316,14 @@ struct Token {
 }
 
 fn parse(value: &[u8]) -> Option<Token> {
-    let mut parts = value.split(|b| *b == b'.');
-    let header = parts.next()?;
-    let claims = parts.next()?;
-    let signature = parts.next()?;
-    if parts.next().is_some() {
-        return None;
-    }
+    let text = std::str::from_utf8(value).ok()?;
+    let parts = JwtParts::split(text)?;
 
     Some(Token {
-        header: decode_object(header)?,
-        claims: decode_object(claims)?,
-        signature: Encoding::Base64Url.decode(signature)?,
-        signing_input: value[..header.len() + 1 + claims.len()].to_vec(),
+        header: decode_object(parts.header.as_bytes())?,
+        claims: decode_object(parts.claims.as_bytes())?,
+        signature: Encoding::Base64Url.decode(parts.signature.as_bytes())?,
+        signing_input: parts.signed_text.as_bytes().to_vec(),
     })
 }
 

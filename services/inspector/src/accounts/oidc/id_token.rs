@@ -6,6 +6,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hooks_verify::JwtParts;
 use openidconnect::core::{CoreIdToken, CoreIdTokenVerifier, CoreProviderMetadata};
 use openidconnect::{
     ClaimsVerificationError, ClientId, JsonWebKey as _, JwsSigningAlgorithm as _, Nonce,
@@ -115,11 +116,8 @@ struct UnverifiedToken {
 
 impl UnverifiedToken {
     fn parse(text: &str) -> Result<Self, InvalidToken> {
-        let parts: Vec<&str> = text.split('.').collect();
-        let [header, payload, signature] = parts[..] else {
-            return Err(InvalidToken::Format);
-        };
-        let claims: Value = serde_json::from_slice(&decode(payload)?)?;
+        let parts = JwtParts::split(text).ok_or(InvalidToken::Format)?;
+        let claims: Value = serde_json::from_slice(&decode(parts.claims)?)?;
         let identity = Identity::from_claims(&claims).ok_or(InvalidToken::Subject)?;
 
         let mut checked_claims = Map::new();
@@ -131,9 +129,9 @@ impl UnverifiedToken {
         let reduced_payload = URL_SAFE_NO_PAD.encode(serde_json::to_vec(&checked_claims)?);
 
         Ok(Self {
-            signed_text: format!("{header}.{payload}"),
-            signature: decode(signature)?,
-            copy: format!("{header}.{reduced_payload}.").parse()?,
+            signed_text: parts.signed_text.to_owned(),
+            signature: decode(parts.signature)?,
+            copy: format!("{}.{reduced_payload}.", parts.header).parse()?,
             identity,
         })
     }

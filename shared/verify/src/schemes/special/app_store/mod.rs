@@ -1,6 +1,7 @@
 //! Apple's App Store Server Notifications V2: a body with one signed token, which brings its own
 //! certificates (ADR 60).
 
+use crate::jwt::JwtParts;
 use crate::keys::apple_chain::{APPLE_ROOT, Chain, ChainError, Root};
 use crate::keys::encoding::Encoding;
 use crate::request::RequestView;
@@ -64,6 +65,8 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
 /// A compact token whose parts are decoded, but not verified.
 struct Token<'v> {
     text: Cow<'v, str>,
+    /// How many bytes of the text the signature covers.
+    signed_length: usize,
     header: Vec<u8>,
     claims: Vec<u8>,
     signature: Vec<u8>,
@@ -94,25 +97,24 @@ impl<'v> Token<'v> {
     }
 
     fn decode(text: Cow<'v, str>) -> Option<Self> {
-        let (signed, signature) = text.rsplit_once('.')?;
-        let (header, claims) = signed.split_once('.')?;
-        if header.len() > MAX_HEADER_BYTES {
+        let parts = JwtParts::split(&text)?;
+        if parts.header.len() > MAX_HEADER_BYTES {
             return None;
         }
 
         let decode = |part: &str| Encoding::Base64Url.decode(part.as_bytes());
         Some(Self {
-            header: decode(header)?,
-            claims: decode(claims)?,
-            signature: decode(signature)?,
+            header: decode(parts.header)?,
+            claims: decode(parts.claims)?,
+            signature: decode(parts.signature)?,
+            signed_length: parts.signed_text.len(),
             text,
         })
     }
 
     /// The encoded header, a dot, and the encoded claims.
     fn signed_text(&self) -> &[u8] {
-        let (signed, _signature) = self.text.rsplit_once('.').unwrap_or_default();
-        signed.as_bytes()
+        &self.text.as_bytes()[..self.signed_length]
     }
 
     fn claims(&self) -> Option<Json<'_>> {
