@@ -120,8 +120,7 @@ fn main() -> ExitCode {
 
 #[tokio::main]
 async fn run_parent() -> ExitCode {
-    // All TLS connections use this provider. Installing it fails only if there already is one.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    hooks_core::net::https::install_tls_provider();
     hooks_core::telemetry::logging::start_at("hooksctl", log::LevelFilter::Warn);
 
     let cli = match Cli::try_parse() {

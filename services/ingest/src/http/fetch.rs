@@ -32,8 +32,7 @@ impl HttpFetch {
         builder: impl FnOnce() -> reqwest::ClientBuilder,
         timeout: Duration,
     ) -> Result<Self, StartError> {
-        // Installs the TLS provider of the process. This fails only if one is already installed.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        https::install_tls_provider();
 
         let client = builder()
             .https_only(true)

@@ -113,8 +113,6 @@ fn check(signs: &SignsOfLife, broken_chats: Option<&[SubscriptionId]>) -> Result
 async fn request(url: &Secret) -> Result<(), Silence> {
     let url = Url::parse(url.expose_secret()).map_err(|_| Silence::Unreachable)?;
 
-    // Installs the TLS provider of the process. This fails only if one is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let mut builder = https::client_builder()
         .user_agent(concat!("hooks/", env!("CARGO_PKG_VERSION")))
         .redirect(reqwest::redirect::Policy::none())

@@ -11,10 +11,20 @@ pub fn has_own_authorities() -> bool {
     VARIABLES.into_iter().any(is_set)
 }
 
+/// Installs the TLS provider of the process, which a client needs before it is built.
+///
+/// [`client_builder`] does this itself.
+pub fn install_tls_provider() {
+    // This fails only if one is already installed.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+}
+
 /// Starts a client that honours `SSL_CERT_FILE` and `SSL_CERT_DIR`.
 ///
 /// reqwest reads them only on Linux. Elsewhere, it lets the system check certificates.
 pub fn client_builder() -> ClientBuilder {
+    install_tls_provider();
+
     let builder = reqwest::Client::builder();
     if cfg!(target_os = "linux") || !has_own_authorities() {
         return builder;

@@ -21,9 +21,6 @@ pub struct ProviderClient {
 
 impl ProviderClient {
     pub fn new(issuer: &Url) -> Result<Self, Failure> {
-        // Installs the TLS provider of the process. This fails only if one is already installed.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-
         let mut builder = https::client_builder()
             .user_agent(concat!("hooks/", env!("CARGO_PKG_VERSION")))
             .redirect(reqwest::redirect::Policy::none())

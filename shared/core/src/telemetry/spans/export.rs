@@ -116,9 +116,6 @@ struct RuntimeClient {
 
 impl RuntimeClient {
     fn new() -> reqwest::Result<Self> {
-        // This only fails if the process has a TLS provider already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-
         Ok(Self {
             client: client_builder().build()?,
             local_client: client_builder().no_proxy().build()?,
