@@ -47,7 +47,7 @@ pub use presets::{
 pub use renewal::Renewer;
 pub use request::recorded::{OwnedRequest, RecordedRequest};
 pub use request::{Header, Request};
-pub use schemes::expiry::{ExpiredSignature, signature_lifetime};
+pub use schemes::expiry::{ExpiredSignature, USUAL_TOLERANCE, signature_lifetime};
 pub use schemes::renewable::{NotRenewable, Renewable, RenewedSignature};
 pub use secrecy::{ExposeSecret, SecretString as Secret};
 pub use setup::mistaken_secrets;

@@ -5,11 +5,11 @@ use super::Attempt;
 use crate::client::stream::Message;
 use crate::output::duration;
 use hooks_core::event::header;
-use hooks_verify::{ExpiredSignature, Locations, Preset, can_sign, presets, signs_url};
-use time::{Duration, OffsetDateTime};
+use hooks_verify::{
+    ExpiredSignature, Locations, Preset, USUAL_TOLERANCE, can_sign, presets, signs_url,
+};
+use time::OffsetDateTime;
 
-/// The age from which the SDKs of Stripe, Slack and Standard Webhooks reject a signature.
-const USUAL_TOLERANCE: Duration = Duration::minutes(5);
 /// These identify PayPal and Amazon SNS, which sign with a certificate. Their schemes list no
 /// headers.
 const CERTIFICATE_HEADERS: [&str; 2] = ["paypal-cert-url", "x-amz-sns-message-type"];

@@ -17,6 +17,9 @@ use serde_json::Value;
 use std::sync::LazyLock;
 use time::{Duration, OffsetDateTime};
 
+/// The age from which the SDKs of Stripe, Slack and Standard Webhooks reject a signature.
+pub const USUAL_TOLERANCE: Duration = Duration::minutes(5);
+
 /// A rule for each table of the presets whose signatures expire.
 static RULES: LazyLock<Vec<ExpiryRule>> = LazyLock::new(|| {
     let mut rules = Vec::new();

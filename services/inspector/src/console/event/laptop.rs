@@ -21,14 +21,12 @@ use hooks_core::event::Event;
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::sources::Listener;
 use hooks_subscribe_api::forward::ForwardError;
+use hooks_verify::USUAL_TOLERANCE;
 use maud::{Markup, html};
-use time::Duration;
 use uuid::Uuid;
 
 /// After this many seconds without a result, the page says why there may be none.
 const PATIENCE_SECONDS: f64 = 5.0;
-/// The age from which the SDKs of Stripe, Slack and Standard Webhooks reject a signature.
-const USUAL_TOLERANCE: Duration = Duration::minutes(5);
 
 /// Sending needs the same rights as a replay to listeners.
 fn check_may_send(context: &RequestContext) -> Result<(), Error> {
