@@ -59,6 +59,6 @@ pub use dns_cache::DnsCache;
 pub use hop::forwarded_headers;
 pub use pem::{Pem, PemError, PemField, certificate_expiry};
 pub use pool::Connection;
-pub use request::{Request, request_target};
+pub use request::{Request, is_token, request_target};
 pub use response::{Head, Response, send};
 pub use stream::{Io, Stream, tls};

@@ -126,7 +126,7 @@ impl Request {
 }
 
 /// Whether the text can be a method or a header's name (RFC 9110, section 5.6.2).
-fn is_token(text: &[u8]) -> bool {
+pub fn is_token(text: &[u8]) -> bool {
     const PUNCTUATION: &[u8] = b"!#$%&'*+-.^_`|~";
 
     !text.is_empty()

@@ -3,6 +3,7 @@
 use super::{BasicAuth, EncryptedSettings, Headers, OAuth2, Tls};
 use crate::SigningScheme;
 use hooks_core::FieldError;
+use hooks_http1::is_token;
 use hooks_verify::{Message, Secret, Signer, SigningChanges};
 use std::collections::BTreeSet;
 use time::OffsetDateTime;
@@ -111,18 +112,10 @@ fn has_control(text: &str) -> bool {
     text.contains(char::is_control)
 }
 
-/// Whether this is a header name (RFC 9110, 5.6.2).
-fn is_token(name: &str) -> bool {
-    !name.is_empty()
-        && name
-            .bytes()
-            .all(|b| b.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&b))
-}
-
 /// Returns the path of a header in errors. An invalid name is left out, because it may be a
 /// misplaced secret.
 pub(super) fn header_field(name: &str) -> String {
-    if is_token(name) {
+    if is_token(name.as_bytes()) {
         format!("headers.{name}")
     } else {
         "headers".to_owned()
@@ -161,7 +154,7 @@ fn header_errors(headers: &Headers, signing_headers: &[String]) -> Vec<FieldErro
     let mut earlier_names = BTreeSet::new();
     for (name, value) in headers {
         let key = normalize_name(name);
-        let message = if !is_token(name) {
+        let message = if !is_token(name.as_bytes()) {
             "has an invalid name; use letters, digits and `-`, without spaces or a colon"
         } else if CONNECTION_HEADERS.contains(&key.as_str()) || key.starts_with("proxy-") {
             "belongs to the connection and cannot be set; remove it"
