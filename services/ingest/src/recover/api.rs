@@ -8,7 +8,6 @@ use reqwest::{Method, StatusCode};
 use serde::Serialize;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
-use time::format_description::well_known::Rfc2822;
 
 /// The maximum number of requests per run.
 pub const MAX_REQUESTS: u32 = 1_000;
@@ -208,13 +207,7 @@ fn rate_limit_wait(
     now: OffsetDateTime,
 ) -> Option<Duration> {
     if let Some(value) = retry_after::value(status.as_u16(), |name| header_text(headers, name)) {
-        if let Some(wait) = retry_after::seconds(value) {
-            return Some(wait);
-        }
-        return match OffsetDateTime::parse(value, &Rfc2822) {
-            Ok(date) => Some(time_until(date.unix_timestamp(), now)),
-            Err(_) => Some(DEFAULT_WAIT),
-        };
+        return Some(retry_after::parse(value, now).unwrap_or(DEFAULT_WAIT));
     }
 
     if header_number(headers, "x-ratelimit-remaining") == Some(0) {

@@ -3,7 +3,6 @@
 use hooks_push_api::{DueReason, RetrySchedule};
 use rand::Rng;
 use std::time::Duration;
-use time::OffsetDateTime;
 
 /// The longest wait that a receiver can request.
 pub const MAX_RETRY_AFTER: Duration = Duration::from_secs(24 * 3600);
@@ -30,22 +29,9 @@ pub fn wait(
     }
 }
 
-/// Parses `Retry-After` (RFC 9110, section 10.2.3): seconds, or an HTTP date in one of its three
-/// formats.
-pub fn retry_after(value: &str, now: OffsetDateTime) -> Option<Duration> {
-    let value = value.trim();
-    if let Some(wait) = hooks_core::net::retry_after::seconds(value) {
-        return Some(wait);
-    }
-
-    let at = OffsetDateTime::from(httpdate::parse_http_date(value).ok()?);
-    Some(Duration::try_from(at - now).unwrap_or(Duration::ZERO))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use time::macros::datetime;
 
     #[test]
     fn waits_follow_the_schedule_with_ten_percent_jitter() {
@@ -90,42 +76,5 @@ mod tests {
             (MAX_RETRY_AFTER, DueReason::RetryAfter)
         );
         assert_eq!(retry_after(1).1, DueReason::Schedule);
-    }
-
-    #[test]
-    fn every_format_of_retry_after_is_parsed() {
-        let now = datetime!(2030-01-01 00:00 UTC);
-        let read = |text| retry_after(text, now);
-
-        assert_eq!(read("60.5"), Some(Duration::from_millis(60_500)));
-        assert_eq!(read(" 120 "), Some(Duration::from_secs(120)));
-        assert_eq!(
-            read("Tue, 01 Jan 2030 00:10:00 GMT"),
-            Some(Duration::from_secs(600))
-        );
-        assert_eq!(
-            read("Tuesday, 01-Jan-30 00:10:00 GMT"),
-            Some(Duration::from_secs(600))
-        );
-        assert_eq!(
-            read("Tue Jan  1 00:10:00 2030"),
-            Some(Duration::from_secs(600))
-        );
-        assert_eq!(read("Mon, 31 Dec 2029 00:10:00 GMT"), Some(Duration::ZERO));
-        assert!(read("99999999999999999999999").is_some_and(|wait| wait > MAX_RETRY_AFTER));
-
-        for text in [
-            "",
-            "soon",
-            "-5",
-            "1.5.0",
-            ".",
-            "1e3",
-            "inf",
-            "NaN",
-            "Tue, 99 Jan 2030",
-        ] {
-            assert_eq!(read(text), None, "{text}");
-        }
     }
 }

@@ -14,7 +14,7 @@ use crate::attempt::{backoff, chat};
 use crate::work::result::{AttemptResult, storable};
 use hooks_core::Clock;
 use hooks_core::event::Event;
-use hooks_core::net::redirect;
+use hooks_core::net::{redirect, retry_after};
 use hooks_http1::destination::{Blocked, ResolveError};
 use hooks_outgoing::{Draft, SendReason};
 use hooks_push_api::{ErrorKind, Outcome};
@@ -246,7 +246,7 @@ fn interpret_response(
     }
 
     if let Some(header) = &response.retry_after
-        && let Some(wait) = backoff::retry_after(header, clock.now())
+        && let Some(wait) = retry_after::parse(header, clock.now())
     {
         result.retry_after = Some(wait.min(backoff::MAX_RETRY_AFTER));
     }

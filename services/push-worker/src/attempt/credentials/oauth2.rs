@@ -1,11 +1,10 @@
 //! Requests tokens with the client credentials grant (RFC 6749, section 4.4).
 
 use super::token::{MAX_RESPONSE_BYTES, Token, TokenError};
-use crate::attempt::backoff;
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::network::Network;
 use crate::attempt::sender::{OutgoingRequest, Response};
-use hooks_core::net::redirect;
+use hooks_core::net::{redirect, retry_after};
 use hooks_http1::destination::ResolveError;
 use hooks_http1::{Request, TlsClient, request_target};
 use hooks_outgoing::USER_AGENT;
@@ -188,7 +187,7 @@ impl Client {
             status,
             code: oauth2::error_code(&json, &secrets),
             description: oauth2::error_description(&json, &secrets).map(Into::into),
-            retry_after: retry_after.and_then(|value| backoff::retry_after(value, now)),
+            retry_after: retry_after.and_then(|value| retry_after::parse(value, now)),
         })
     }
 
