@@ -2,10 +2,11 @@
 //! circle.
 //!
 //! A module is a file. An import is any path to another module, in a `use` or in an expression.
-//! Unit tests do not count, nor does a parent's use of its own children.
+//! Unit tests do not count. A parent and its children may use one another, but no circle may lead
+//! out of their folder and back into it.
 
 use crate::package_dependencies::{product_crates, root};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
 
 /// The top modules of each program. A module may import only from those after it. Every folder must
@@ -37,6 +38,10 @@ const LAYERS: [(&str, &str); 6] = [
          durable process ranges interrupt error platform",
     ),
 ];
+
+/// The same for the modules in the inspector's `console`.
+const CONSOLE_LAYERS: &str =
+    "jump help overview event replay list sources subscriptions deliveries audit accounts parts";
 
 /// Imports against that order, as program, module and imported top module. Every request has a
 /// caller, which `accounts` identifies, and errors of pages are rendered as pages. The state holds
@@ -161,10 +166,13 @@ fn is_export(statement: &str) -> bool {
 fn imports(code: &Code) -> Imports {
     let mut imports = Imports::new();
     for (from, text) in code {
-        for path in paths(text) {
-            let to = resolve(code, from, &path);
-            if !to.starts_with(from) {
-                imports.insert((from.clone(), to));
+        for statement in text.split_inclusive(';') {
+            for path in paths(statement) {
+                let to = resolve(code, from, &path);
+                let exports_child = to.starts_with(from) && is_export(statement);
+                if to != *from && !exports_child {
+                    imports.insert((from.clone(), to));
+                }
             }
         }
     }
@@ -195,36 +203,65 @@ fn code_of(folder: &Path) -> Code {
     code
 }
 
-/// A circle as `a -> b -> a`, if there is one.
-fn circle(mut imports: Imports) -> Option<String> {
-    // An import of a module that imports nothing is in no circle. Without those, every walk ends in
-    // a circle.
-    loop {
-        let importers: BTreeSet<Module> = imports.iter().map(|(from, _)| from.clone()).collect();
-        let before = imports.len();
-        imports.retain(|(_, to)| importers.contains(to));
-        if imports.len() == before {
-            break;
+/// The shortest chain of imports from `start` to `end` through the descendants of `parent`.
+fn chain<'a>(
+    imports: &'a Imports,
+    parent: &[String],
+    start: &'a Module,
+    end: &Module,
+) -> Option<Vec<&'a Module>> {
+    let mut seen = BTreeSet::from([start]);
+    let mut chains = VecDeque::from([vec![start]]);
+
+    while let Some(chain) = chains.pop_front() {
+        let last = *chain.last()?;
+        if last == end {
+            return Some(chain);
+        }
+
+        let imports_of_last = imports
+            .range((last.clone(), Module::new())..)
+            .take_while(|(from, _)| from == last);
+        for (_, next) in imports_of_last {
+            let is_descendant = next.starts_with(parent) && next != parent;
+            if is_descendant && seen.insert(next) {
+                chains.push_back([&chain[..], &[next]].concat());
+            }
         }
     }
 
-    let mut walk = Vec::new();
-    let mut next = &imports.first()?.0;
-    while !walk.contains(&next) {
-        walk.push(next);
-        next = &imports.iter().find(|(from, _)| from == next)?.1;
+    None
+}
+
+/// A circle as `a -> b -> a`, if there is one.
+fn circle(imports: &Imports) -> Option<String> {
+    for (from, to) in imports {
+        if from.starts_with(to) || to.starts_with(from) {
+            continue;
+        }
+
+        let common_names = from.iter().zip(to).take_while(|(a, b)| a == b).count();
+        if let Some(way_back) = chain(imports, &from[..common_names], to, from) {
+            let modules = [from].into_iter().chain(way_back);
+            let names: Vec<_> = modules.map(|module| module.join("::")).collect();
+            return Some(names.join(" -> "));
+        }
     }
 
-    let circle = walk
-        .into_iter()
-        .skip_while(|module| *module != next)
-        .chain([next]);
-    Some(
-        circle
-            .map(|module| module.join("::"))
-            .collect::<Vec<_>>()
-            .join(" -> "),
-    )
+    None
+}
+
+/// The modules in the top module `name`, as if that were a crate.
+fn as_crate(code: &Code, name: &str) -> Code {
+    let mut inner = Code::new();
+    for (module, text) in code {
+        if module.first().is_some_and(|top| top == name) {
+            let text = text.replace("crate::", "outer::");
+            let text = text.replace(&format!("outer::{name}::"), "crate::");
+            inner.insert(module[1..].to_vec(), text);
+        }
+    }
+    inner
 }
 
 /// The position of the module's top module in `order`.
@@ -279,8 +316,11 @@ fn imports_follow_the_layers_and_form_no_circle() {
         ));
     }
 
+    let console = as_crate(&code_of(&root().join("services/inspector")), "console");
+    violations.extend(against_order("console", CONSOLE_LAYERS, &console));
+
     for folder in product_crates() {
-        if let Some(circle) = circle(imports(&code_of(&folder))) {
+        if let Some(circle) = circle(&imports(&code_of(&folder))) {
             violations.push(format!("{}: circle {circle}", folder.display()));
         }
     }
@@ -288,10 +328,49 @@ fn imports_follow_the_layers_and_form_no_circle() {
     assert!(violations.is_empty(), "{violations:#?}");
 }
 
+fn example(files: &[(&[&str], &str)]) -> Code {
+    let module = |path: &[&str]| path.iter().map(ToString::to_string).collect::<Module>();
+    files
+        .iter()
+        .map(|(path, text)| (module(path), (*text).to_owned()))
+        .collect()
+}
+
+#[test]
+fn circle_through_a_parent_is_found_once_it_leaves_the_folder() {
+    let mut code = example(&[
+        (&[], ""),
+        (&["list"], "fn page() { rows::render(); }"),
+        (&["list", "rows"], "use super::{View, count::Count};"),
+        (&["list", "count"], "use super::View;"),
+        (&["pane"], "use crate::list::page;"),
+    ]);
+    assert_eq!(circle(&imports(&code)), None);
+
+    code.extend(example(&[(&["list", "rows"], "use crate::pane::Pane;")]));
+    assert_eq!(
+        circle(&imports(&code)).as_deref(),
+        Some("list::rows -> pane -> list -> list::rows")
+    );
+}
+
+#[test]
+fn order_inside_a_top_module_is_checked() {
+    let code = example(&[
+        (&["console"], ""),
+        (&["console", "sources"], ""),
+        (&["console", "list"], "use crate::sources::Source;"),
+        (&["console", "parts"], "use crate::console::list::View;"),
+    ]);
+
+    let violations = against_order("console", "sources list parts", &as_crate(&code, "console"));
+    assert_eq!(Vec::from_iter(violations), ["console: parts imports list"]);
+}
+
 /// Applies the checks to a crate that breaks every rule, with every way to write an import.
 #[test]
 fn wrong_imports_are_found() {
-    let files: [(&[&str], &str); 6] = [
+    let code = example(&[
         (&[], "pub use high::Thing;"),
         (&["high"], "pub use inner::{Other, Thing};"),
         (
@@ -301,15 +380,10 @@ fn wrong_imports_are_found() {
         (&["low"], "fn new() { super::other::last::run(); }"),
         (&["other"], "mod last;"),
         (&["other", "last"], "use crate::Thing;"),
-    ];
-    let module = |path: &[&str]| path.iter().map(ToString::to_string).collect::<Module>();
-    let code: Code = files
-        .into_iter()
-        .map(|(path, text)| (module(path), text.to_owned()))
-        .collect();
+    ]);
 
     assert_eq!(
-        circle(imports(&code)).as_deref(),
+        circle(&imports(&code)).as_deref(),
         Some("high::inner -> low -> other::last -> high::inner")
     );
     assert_eq!(
