@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 /// The stream that `live.js` follows when more than ten events arrive in a second.
 const STREAM_PATH: &str = "/events/live?count=1";
-/// How often `workspace.js` loads the counts and the histogram.
+/// How often `counts.js` loads the counts and the histogram.
 const COUNTS_EVERY: Duration = Duration::from_secs(15);
 
 /// Runs a measurement that has no inspector of its own. With `--console`, every build gets one.

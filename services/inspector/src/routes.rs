@@ -478,6 +478,7 @@ fn service() -> Vec<Route> {
             .about("getOpenapi", "Get this API description")
             .media(&["application/json"]),
         route!(Get "/assets/{file}" Public ui::assets::file),
+        route!(Get "/assets/{folder}/{name}" Public ui::assets::script),
         route!(Get "/jump" Reader jump::show),
         route!(Get "/help" Reader help::index),
         route!(Get "/help/{folder}/{name}" Reader help::show),

@@ -39,73 +39,50 @@ const STYLE: &str = concat!(
     include_str!("../../assets/style/narrow.css"),
 );
 
-/// The style comes first and the icon last. All between them are scripts.
-const ALL: [Asset; 12] = [
+/// Pairs the name of each file in `assets/scripts` with its text.
+macro_rules! scripts {
+    ($($name:literal,)*) => {
+        &[$(($name, include_str!(concat!("../../assets/scripts/", $name)))),*]
+    };
+}
+
+/// The JavaScript modules. Every page names them all, so that the browser loads them at once
+/// instead of import by import, and an error in one stops only those that import it.
+const SCRIPTS: &[(&str, &str)] = scripts![
+    "controls.js",
+    "copy.js",
+    "counts.js",
+    "dom.js",
+    "failure-note.js",
+    "findings.js",
+    "forms.js",
+    "fresh.js",
+    "keys.js",
+    "list.js",
+    "live.js",
+    "load.js",
+    "palette.js",
+    "parts.js",
+    "payload-search.js",
+    "payload.js",
+    "plots.js",
+    "replay.js",
+    "rows.js",
+    "search.js",
+    "shortcut-help.js",
+    "times.js",
+    "workspace.js",
+];
+
+const CACHE_FOREVER: &str = "public, max-age=31536000, immutable";
+
+/// The assets that have their own hash in their name.
+const FILES: [Asset; 2] = [
     Asset {
         name: "style",
         extension: "css",
         media: "text/css; charset=utf-8",
         text: STYLE,
-    },
-    Asset {
-        name: "page",
-        extension: "js",
-        media: "text/javascript; charset=utf-8",
-        text: include_str!("../../assets/page.js"),
-    },
-    Asset {
-        name: "keys",
-        extension: "js",
-        media: "text/javascript; charset=utf-8",
-        text: include_str!("../../assets/keys.js"),
-    },
-    Asset {
-        name: "live",
-        extension: "js",
-        media: "text/javascript; charset=utf-8",
-        text: include_str!("../../assets/live.js"),
-    },
-    Asset {
-        name: "workspace",
-        extension: "js",
-        media: "text/javascript; charset=utf-8",
-        text: include_str!("../../assets/workspace.js"),
-    },
-    Asset {
-        name: "payload",
-        extension: "js",
-        media: "text/javascript; charset=utf-8",
-        text: include_str!("../../assets/payload.js"),
-    },
-    Asset {
-        name: "palette",
-        extension: "js",
-        media: "text/javascript; charset=utf-8",
-        text: include_str!("../../assets/palette.js"),
-    },
-    Asset {
-        name: "replay",
-        extension: "js",
-        media: "text/javascript; charset=utf-8",
-        text: include_str!("../../assets/replay.js"),
-    },
-    Asset {
-        name: "search",
-        extension: "js",
-        media: "text/javascript; charset=utf-8",
-        text: include_str!("../../assets/search.js"),
-    },
-    Asset {
-        name: "forms",
-        extension: "js",
-        media: "text/javascript; charset=utf-8",
-        text: include_str!("../../assets/forms.js"),
-    },
-    Asset {
-        name: "findings",
-        extension: "js",
-        media: "text/javascript; charset=utf-8",
-        text: include_str!("../../assets/findings.js"),
     },
     Asset {
         name: "icon",
@@ -126,14 +103,28 @@ impl Asset {
 
     /// The file name, with the beginning of the content's hash.
     fn file(&self) -> String {
-        let digest = hex::encode(Sha256::digest(self.text));
-        format!("{}.{}.{}", self.name, &digest[..16], self.extension)
+        format!("{}.{}.{}", self.name, short_hash(self.text), self.extension)
     }
 }
 
+fn short_hash(text: &str) -> String {
+    hex::encode(&Sha256::digest(text)[..8])
+}
+
+/// The name of the scripts' folder, which is the hash of them all. They import each other by
+/// relative paths, so a browser never mixes the scripts of two builds.
+static SCRIPT_FOLDER: LazyLock<String> = LazyLock::new(|| {
+    let parts: Vec<&str> = SCRIPTS
+        .iter()
+        .flat_map(|(name, text)| [*name, *text])
+        .collect();
+    short_hash(&parts.join("\0"))
+});
+
 /// The addresses, in the order of the assets.
-static PATHS: LazyLock<[String; ALL.len()]> = LazyLock::new(|| {
-    ALL.each_ref()
+static PATHS: LazyLock<[String; FILES.len()]> = LazyLock::new(|| {
+    FILES
+        .each_ref()
         .map(|asset| format!("/assets/{}", asset.file()))
 });
 
@@ -142,9 +133,11 @@ pub fn style_path() -> &'static str {
     style
 }
 
-pub fn script_paths() -> &'static [String] {
-    let [_style, scripts @ .., _icon] = &*PATHS;
-    scripts
+/// The addresses of all JavaScript modules.
+pub fn script_paths() -> impl Iterator<Item = String> {
+    SCRIPTS
+        .iter()
+        .map(|(name, _)| format!("/assets/{}/{name}", *SCRIPT_FOLDER))
 }
 
 pub fn icon_path() -> &'static str {
@@ -152,18 +145,34 @@ pub fn icon_path() -> &'static str {
     icon
 }
 
-/// Serves an asset. A page of another build may ask for another hash; it gets the current file,
-/// which is not cached.
+/// Serves the style or the icon. A page of another build may ask for another hash; it gets the
+/// current file, which is not cached.
 pub async fn file(context: RequestContext) -> Result<Response, Error> {
     let file_name = context.param("file");
-    let Some(asset) = ALL.iter().find(|asset| asset.matches(file_name)) else {
+    let Some(asset) = FILES.iter().find(|asset| asset.matches(file_name)) else {
         return Err(Error::NotFound("page"));
     };
 
     let caching = if file_name == asset.file() {
-        "public, max-age=31536000, immutable"
+        CACHE_FOREVER
     } else {
         "no-cache"
     };
     Ok(Response::new(200, asset.media, asset.text).with_header("Cache-Control", caching))
+}
+
+/// Serves a script. The folder of another build is not found, and like every error, that response
+/// is not cached, because the next request may reach an inspector that has the folder.
+pub async fn script(context: RequestContext) -> Result<Response, Error> {
+    if context.param("folder") != SCRIPT_FOLDER.as_str() {
+        return Err(Error::NotFound("page"));
+    }
+
+    let file_name = context.param("name");
+    let Some(&(_, text)) = SCRIPTS.iter().find(|(name, _)| *name == file_name) else {
+        return Err(Error::NotFound("page"));
+    };
+
+    let response = Response::new(200, "text/javascript; charset=utf-8", text);
+    Ok(response.with_header("Cache-Control", CACHE_FOREVER))
 }

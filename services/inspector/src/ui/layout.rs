@@ -48,7 +48,7 @@ fn document(title: &str, body: Markup) -> Markup {
                 title { (title) " · hooks" }
                 link rel="stylesheet" href=(assets::style_path());
                 link rel="icon" type="image/svg+xml" href=(assets::icon_path());
-                @for path in assets::script_paths() { script src=(path) defer {} }
+                @for path in assets::script_paths() { script type="module" src=(path) {} }
             }
             body { a.skip href="#main" { "Skip to content" } (body) (sprite()) }
         }

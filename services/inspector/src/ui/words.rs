@@ -16,7 +16,7 @@ pub fn to_the_second(at: impl Into<OffsetDateTime>) -> String {
         .unwrap_or_default()
 }
 
-/// A time that is less than this far away is "just now", as in `page.js`.
+/// A time that is less than this far away is "just now", as in `times.js`.
 const JUST_NOW_SECONDS: i64 = 3;
 
 /// How long ago, or in how long. The page's script updates it in the same words.

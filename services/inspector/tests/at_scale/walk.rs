@@ -280,6 +280,8 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
         ),
         "/help/{folder}/{name}" => Some(vec!["/help/guides/deliver".to_owned()]),
         "/assets/{file}" => Some(vec![route.path.replace("{file}", "style.css")]),
+        // Its address depends on the build, and it reads no more than the style does.
+        "/assets/{folder}/{name}" => Some(Vec::new()),
         "/tokens/{id}" => once(&places.token),
         "/users/{id}" => once(&places.user),
         _ => None,

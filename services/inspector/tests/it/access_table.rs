@@ -13,6 +13,7 @@ const PUBLIC: &[&str] = &[
     "POST /api/auth/device/poll",
     "GET /api/openapi.json",
     "GET /assets/{file}",
+    "GET /assets/{folder}/{name}",
     "GET /login",
     "POST /login",
     "GET /login/oidc",

@@ -336,7 +336,12 @@ async fn assets_are_immutable_under_their_content_hash() {
         .split('"')
         .filter(|part| part.starts_with("/assets/"))
         .collect();
-    assert_eq!(named.len(), 12, "{named:?}");
+    for extension in [".css", ".js", ".svg"] {
+        assert!(
+            named.iter().any(|path| path.ends_with(extension)),
+            "{named:?}"
+        );
+    }
 
     for path in &named {
         let asset = app.get(As::Nobody, path).await;
@@ -371,6 +376,38 @@ async fn assets_are_immutable_under_their_content_hash() {
         "/assets/..css",
     ] {
         assert_eq!(app.get(As::Nobody, path).await.status, 404, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn all_scripts_are_modules_in_the_folder_of_this_build() {
+    let app = TestApp::open().await;
+    let page = app.get(As::Nobody, "/login").await.text();
+    let folder = page
+        .split('"')
+        .find_map(|part| part.strip_suffix("/load.js"))
+        .expect("the loader");
+
+    let sources = concat!(env!("CARGO_MANIFEST_DIR"), "/assets/scripts");
+    for entry in std::fs::read_dir(sources).expect("the scripts") {
+        let file_name = entry.expect("a script").file_name();
+        let name = file_name.to_string_lossy();
+        let tag = format!(r#"<script type="module" src="{folder}/{name}">"#);
+        assert!(
+            name.starts_with('.') || page.contains(&tag),
+            "assets.rs does not list {name}"
+        );
+    }
+
+    let unknown_script = format!("{folder}/nothing.js");
+    for path in [
+        "/assets/0123456789abcdef/load.js",
+        "/assets/load.js",
+        unknown_script.as_str(),
+    ] {
+        let response = app.get(As::Nobody, path).await;
+        assert_eq!(response.status, 404, "{path}");
+        assert_eq!(response.header("cache-control"), Some("no-store"), "{path}");
     }
 }
 

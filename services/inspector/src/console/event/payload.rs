@@ -74,7 +74,7 @@ impl<'a> Payload<'a> {
         is_readable && self.decompressed.is_none() && !self.data.is_body_masked
     }
 
-    /// The controls beside the tabs. They all need `payload.js`.
+    /// The controls beside the tabs. They all need scripts.
     pub fn controls(&self) -> Markup {
         let has_text = self.view.is_some_and(|view| view != View::Image);
 

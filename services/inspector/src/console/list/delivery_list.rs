@@ -252,7 +252,7 @@ async fn render(
     })
 }
 
-/// `assets/workspace.js` shows this link when the list changes while its rows must stay in place.
+/// `counts.js` shows this link when the list changes while its rows must stay in place.
 fn refresh_link(view: &View<'_>) -> Markup {
     let path = view.path_with("cursor", view.context.query.get("cursor"));
     html! {

@@ -32,7 +32,7 @@ use tokio::sync::SemaphorePermit;
 use tokio::sync::broadcast::{self, error::RecvError};
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// How often a comment is sent, so that proxies keep an idle connection open. `assets/live.js`
+/// How often a comment is sent, so that proxies keep an idle connection open. `live.js`
 /// reconnects after two are missing.
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(15);
 /// How long a stream lasts. Browsers reconnect by themselves.

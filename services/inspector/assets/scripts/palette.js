@@ -1,33 +1,32 @@
 // Opens the palette with Ctrl K or ⌘ K, and shows the results of `/jump` while somebody types.
-"use strict";
-(() => {
-  // Milliseconds without typing before a request.
-  const TYPING_PAUSE_MS = 120;
-  // A request that takes longer has failed.
-  const TIMEOUT_MS = 15_000;
+import { all, closest, create, find, findPart, get } from "./dom.js";
+import { LatestRequest, loadPage } from "./load.js";
 
-  const palette = document.getElementById("palette");
-  if (!palette) return;
+// Milliseconds without typing before a request.
+const TYPING_PAUSE_MS = 120;
 
-  const form = palette.querySelector("form");
-  const box = form.elements.q;
-  const list = Object.assign(document.createElement("div"), {
+/** @param {HTMLElement} palette */
+function setUp(palette) {
+  const form = get(palette, "form", HTMLFormElement);
+  const box = get(form, "[name=q]", HTMLInputElement);
+  const list = create("div", {
     id: "palette-results",
     className: "targets",
     role: "listbox",
     ariaLabel: "Results",
     hidden: true,
   });
-  const failure = Object.assign(document.createElement("p"), { role: "alert" });
+  const failure = create("p", { role: "alert" });
   form.after(list, failure);
 
   Object.assign(box, { role: "combobox", ariaExpanded: "false" });
   box.setAttribute("aria-controls", list.id);
-  if (navigator.platform.startsWith("Mac")) document.querySelector(".jump kbd").textContent = "⌘ K";
+  if (navigator.platform.startsWith("Mac")) get(document, ".jump kbd").textContent = "⌘ K";
 
-  const options = () => [...list.querySelectorAll("a")];
-  const chosen = () => list.querySelector("[aria-selected=true]");
+  const options = () => all(list, "a");
+  const chosen = () => find(list, "[aria-selected=true]");
 
+  /** @param {HTMLElement | undefined} option */
   function choose(option) {
     for (const other of options()) other.ariaSelected = String(other === option);
     if (option) box.setAttribute("aria-activedescendant", option.id);
@@ -35,44 +34,49 @@
     option?.scrollIntoView({ block: "nearest" });
   }
 
+  /** @param {HTMLElement[]} groups */
   function show(groups) {
     list.replaceChildren(...groups);
     list.hidden = groups.length === 0;
     list.scrollTop = 0;
     box.ariaExpanded = String(!list.hidden);
 
-    for (const heading of list.querySelectorAll("h2")) heading.ariaHidden = "true";
+    for (const heading of all(list, "h2")) heading.ariaHidden = "true";
     for (const [index, link] of options().entries()) {
       Object.assign(link, { id: `palette-result-${index}`, role: "option", tabIndex: -1 });
     }
     choose(options()[0]);
   }
 
-  let timer;
-  let loading;
-  // The text whose results are shown.
+  let timer = 0;
+  const request = new LatestRequest();
+
+  /**
+   * The text whose results are shown.
+   * @type {string | undefined}
+   */
   let shownText;
 
   /** Shows the results for the text in the box. Returns false if a newer text has replaced it. */
   async function load() {
     window.clearTimeout(timer);
-    loading?.abort();
-    loading = new AbortController();
-    const { signal } = loading;
+    const signal = request.next();
 
     const text = box.value;
     const url = `${form.action}?${new URLSearchParams({ q: text })}`;
-    const html = await fetch(url, {
-      signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
-    })
-      .then((response) => response.text())
-      .catch(() => "");
+    const page = await loadPage(url, {
+      expectedId: "found",
+      signal,
+      onFailure: ({ kind, reason }) => {
+        const advice = kind === "signed-out" ? "" : " Press Enter to try again.";
+        failure.textContent = `The results could not be loaded. ${reason}${advice}`;
+      },
+    });
     if (signal.aborted) return false;
 
-    const found = new DOMParser().parseFromString(html, "text/html").getElementById("found");
-    failure.textContent = found ? "" : "The results could not be loaded. Press Enter to try again.";
+    if (page) failure.textContent = "";
     shownText = text;
-    show([...(found?.children ?? [])]);
+    show(page ? all(page, "#found > *") : []);
     return true;
   }
 
@@ -86,8 +90,9 @@
     if (!step || event.isComposing) return;
 
     event.preventDefault();
-    const all = options();
-    choose(all.at((all.indexOf(chosen()) + step) % all.length));
+    const links = options();
+    const index = links.findIndex((link) => link === chosen());
+    choose(links.at((index + step) % links.length));
   });
 
   // Enter may come before the results of a pasted id. Without any, the page says what is wrong.
@@ -95,17 +100,18 @@
     event.preventDefault();
     if (shownText !== box.value && !(await load())) return;
 
-    if (chosen()) chosen().click();
+    const link = chosen();
+    if (link) link.click();
     else form.submit();
   });
 
   // A link into the open page of the guide loads nothing.
   list.addEventListener("click", ({ target }) => {
-    if (target.closest("a")) palette.hidePopover();
+    if (closest(target, "a")) palette.hidePopover();
   });
 
   palette.addEventListener("focusout", ({ relatedTarget }) => {
-    if (relatedTarget && !relatedTarget.closest("#palette, .jump")) palette.hidePopover();
+    if (relatedTarget && !closest(relatedTarget, "#palette, .jump")) palette.hidePopover();
   });
 
   palette.addEventListener("beforetoggle", ({ newState }) => {
@@ -118,9 +124,12 @@
 
   document.addEventListener("keydown", (event) => {
     const hasModifier = (event.ctrlKey || event.metaKey) && !event.shiftKey && !event.altKey;
-    if (!hasModifier || event.key !== "k" || document.querySelector("dialog:modal")) return;
+    if (!hasModifier || event.key !== "k" || find(document, "dialog:modal")) return;
 
     event.preventDefault();
     palette.togglePopover();
   });
-})();
+}
+
+const palette = findPart("palette");
+if (palette) setUp(palette);

@@ -1,0 +1,67 @@
+// Small additions to forms, menus and folds.
+import { all, closest, find, findPart, get, required } from "./dom.js";
+
+// A form with `data-confirm` asks first. Capturing puts this before the listeners that send forms.
+document.addEventListener(
+  "submit",
+  (event) => {
+    const question = closest(event.target, "form")?.dataset.confirm;
+    if (question && !window.confirm(question)) event.preventDefault();
+  },
+  { capture: true },
+);
+
+// A click outside an open menu closes it.
+document.addEventListener("click", (event) => {
+  for (const menu of all(document, "details.menu[open]", HTMLDetailsElement)) {
+    if (!event.composedPath().includes(menu)) menu.open = false;
+  }
+});
+
+// Choosing from a list beside a radio button also selects that button.
+document.addEventListener("change", ({ target }) => {
+  const choice = closest(target, "div.check > select")?.parentElement;
+  const radio = choice && find(choice, "input[type=radio]", HTMLInputElement);
+  if (radio) radio.checked = true;
+});
+
+// A box that narrows the choices below it. Enter chooses the first match.
+for (const box of all(document, "[data-narrows]", HTMLInputElement)) {
+  const choices = required(box.parentElement);
+  const radios = all(choices, "[type=radio]", HTMLInputElement);
+
+  /** @param {HTMLInputElement} radio */
+  const labelOf = (radio) => required(radio.labels)[0];
+  /** @param {string} text */
+  const plain = (text) => text.toLowerCase().replace(/[\s_.-]/g, "");
+  /** @param {HTMLInputElement} radio */
+  const matches = (radio) =>
+    plain(`${labelOf(radio).textContent}/${radio.value}`).includes(plain(box.value));
+
+  box.addEventListener("input", () => {
+    // The form sends the checked one, so it stays visible.
+    for (const radio of radios) labelOf(radio).hidden = !matches(radio) && !radio.checked;
+    get(choices, "[role=status]").textContent = radios.some(matches)
+      ? ""
+      : "No provider matches. See below for how to add any other.";
+  });
+
+  box.addEventListener("keydown", (event) => {
+    if (event.key !== "Enter") return;
+    event.preventDefault();
+    radios.find(matches)?.click();
+    radios.find(matches)?.focus();
+  });
+}
+
+/** Older browsers do not open the fold of the guide that a link leads into. */
+function unfold() {
+  const target = findPart(window.location.hash.slice(1));
+  const fold = closest(target, "article.document details:not([open])", HTMLDetailsElement);
+  if (!target || !fold) return;
+
+  fold.open = true;
+  target.scrollIntoView();
+}
+unfold();
+window.addEventListener("hashchange", unfold);

@@ -1,0 +1,48 @@
+// The note at the bottom of the window, for failures that have no place of their own on the page.
+// An outage makes several things fail at once, so it shows only the failure that began last.
+import { create, part } from "./dom.js";
+
+/** @typedef {"page" | "event" | "list" | "counts" | "findings" | "completions" | "copy"} Topic */
+
+/** @type {Map<Topic, string>} */
+const failures = new Map();
+
+const message = create("span", { role: "alert" });
+const dismiss = create("button", { type: "button", className: "small", textContent: "Dismiss" });
+const note = create("p", { className: "note wait floating" });
+note.append(message, dismiss);
+
+function render() {
+  const text = [...failures.values()].at(-1);
+  if (!text) {
+    note.remove();
+    return;
+  }
+
+  // Screen readers announce every change.
+  if (message.textContent !== text) message.textContent = text;
+  if (!note.isConnected) part("main").prepend(note);
+}
+
+/**
+ * Shows a failure until its topic is cleared or the reader dismisses it.
+ * @param {Topic} topic
+ * @param {string} text
+ */
+export function showFailure(topic, text) {
+  failures.set(topic, text);
+  render();
+}
+
+/**
+ * Takes back a failure that is over, or that no longer matters.
+ * @param {Topic} topic
+ */
+export function clearFailure(topic) {
+  if (failures.delete(topic)) render();
+}
+
+dismiss.addEventListener("click", () => {
+  failures.clear();
+  render();
+});

@@ -1,0 +1,123 @@
+// Keyboard shortcuts. `?` lists them; they can be turned off, because speech input may trigger
+// single keys.
+import { all, closest, consoleUrl, find, findPart, get, part } from "./dom.js";
+import { areShortcutsOff, showHelp } from "./shortcut-help.js";
+
+// How long `g` waits for the key that names a page.
+const GO_TIMEOUT_MS = 1500;
+
+/** @type {Record<string, string>} */
+const pages = { o: "", e: "events", d: "events?push=failed", s: "sources", u: "push" };
+
+/**
+ * Finds a control of the open event, unless another event is about to replace it.
+ * @param {string} selector
+ */
+const inEvent = (selector) => find(document, `#event:not([aria-busy]) ${selector}`);
+/** @param {string} selector */
+const clickInEvent = (selector) => inEvent(selector)?.click();
+const openRow = () => find(document, ".row:has(> a[aria-current])");
+
+/**
+ * Opens the adjacent row of the list, or else the neighbour that the server has found.
+ * @param {1 | -1} by
+ */
+function openAdjacent(by) {
+  const neighbour = `[data-key=${by > 0 ? "j" : "k"}]`;
+  const row = by > 0 ? openRow()?.nextElementSibling : openRow()?.previousElementSibling;
+  // A retried delivery has left its list, so start at the top.
+  const firstRow = !openRow() && find(document, "#deliveries .row");
+
+  const next = row || firstRow;
+  if (next) get(next, "a").click();
+  else clickInEvent(neighbour);
+}
+
+/** @param {1 | -1} by */
+function move(by) {
+  if (findPart("event")) {
+    openAdjacent(by);
+    return;
+  }
+
+  const links = all(document, ".row > a, tbody td.lead > a");
+  const at = links.findIndex((link) => link.closest(".row, tr")?.contains(document.activeElement));
+  links[Math.max(0, Math.min(links.length - 1, at + by))]?.focus();
+}
+
+function tick() {
+  const row = closest(document.activeElement, ".row") ?? openRow();
+  row?.querySelector("input")?.click();
+}
+
+// An open menu closes first.
+function close() {
+  const menu = find(document, "details.menu[open]", HTMLDetailsElement);
+  if (!menu) {
+    clickInEvent(".close");
+    return;
+  }
+
+  menu.open = false;
+  get(menu, "summary").focus();
+}
+
+function replay() {
+  const form = findPart("replay");
+  if (!(form instanceof HTMLDetailsElement)) return;
+
+  form.open = true;
+  find(form, "input:checked")?.focus();
+}
+
+/** @param {KeyboardEvent} event */
+function retry(event) {
+  if (event.repeat) return;
+
+  const hasTicks = () => find(document, "#deliveries .row > input:checked");
+  if (!hasTicks() && !openRow() && closest(document.activeElement, "#deliveries")) tick();
+
+  if (hasTicks()) part("retry-selected").click();
+  else clickInEvent("#result form[action*='/retry?'] button");
+}
+
+/** @type {Record<string, (event: KeyboardEvent) => void>} */
+const actions = {
+  "/": () => find(document, "input[type=search]")?.focus(),
+  j: () => move(1),
+  k: () => move(-1),
+  x: tick,
+  1: () => clickInEvent(".tabs a:nth-child(1)"),
+  2: () => clickInEvent(".tabs a:nth-child(2)"),
+  3: () => clickInEvent(".tabs a:nth-child(3)"),
+  Escape: close,
+  r: replay,
+  l: (event) => event.repeat || clickInEvent("#to-laptop"),
+  t: retry,
+  c: () => clickInEvent(".event-bar [data-copy]"),
+  f: () => findPart("find")?.focus(),
+  p: () => clickInEvent("#line-tools:not([hidden]) #copy-path:not([hidden])"),
+  "?": showHelp,
+};
+
+let goPressedAt = 0;
+
+/** @param {KeyboardEvent} event */
+function handleKey(event) {
+  const field = closest(event.target, "input:not([type=checkbox]), textarea, select, dialog[open]");
+  const leavesMenu = event.key === "Escape" && closest(event.target, "details.menu[open]");
+  if ((field && !leavesMenu) || event.ctrlKey || event.altKey || event.metaKey || areShortcutsOff())
+    return;
+
+  const isPage = Date.now() - goPressedAt < GO_TIMEOUT_MS && Object.hasOwn(pages, event.key);
+  const page = isPage && consoleUrl(pages[event.key]);
+  goPressedAt = event.key === "g" ? Date.now() : 0;
+
+  const handler = page ? () => window.location.assign(page) : actions[event.key];
+  if (!handler) return;
+  event.preventDefault();
+  handler(event);
+}
+
+// Only signed-in users have a menu.
+if (find(document, "nav.main")) document.addEventListener("keydown", handleKey);

@@ -1,0 +1,60 @@
+// The list of the workspace: which row is open, and how parts are replaced around it.
+import { all, find, findPart, get, part } from "./dom.js";
+import { announceReplaced } from "./parts.js";
+
+const SEARCH_CONTINUE_MS = 200;
+
+/** The links of all rows. */
+export const rowLinks = () => all(document, ".row > a", HTMLAnchorElement);
+
+/**
+ * The link of the row for an address. In Failed and Pending, each subscription has its own row.
+ * @param {URL} url
+ */
+export function rowLink(url) {
+  const recipient = url.searchParams.get("recipient");
+  const links = rowLinks().filter((link) => link.pathname === url.pathname);
+  if (!recipient || !findPart("deliveries")) return links[0];
+  return links.find((link) => new URL(link.href).searchParams.get("recipient") === recipient);
+}
+
+/**
+ * Marks the row for an address as the open one, and scrolls to it.
+ * @param {URL} url
+ */
+export function markOpenRow(url) {
+  const open = rowLink(url);
+  for (const link of rowLinks()) link.ariaCurrent = link === open ? "true" : null;
+  open?.scrollIntoView({ block: "nearest" });
+}
+
+/**
+ * Replaces a part of this page with that of another. A new event is added at the end.
+ * @param {string} id
+ * @param {Document} page
+ */
+export function replace(id, page) {
+  const next = page.getElementById(id);
+  if (!next) return;
+
+  // On a phone the tabs of the list scroll sideways.
+  const tabs = () => get(part("list"), ".tabs");
+  const { scrollLeft } = tabs();
+
+  if (findPart(id)) part(id).replaceWith(next);
+  else part("main").append(next);
+  if (scrollLeft > 0) tabs().scrollLeft = scrollLeft;
+  announceReplaced(next);
+}
+
+// On a phone the tabs are wider than the window.
+find(document, ".list .tabs [aria-current]")?.scrollIntoView({
+  block: "nearest",
+  inline: "nearest",
+});
+
+// A search that has found nothing so far continues by itself.
+const searchOn = find(document, "#search-on", HTMLAnchorElement);
+if (searchOn && !findPart("event")) {
+  window.setTimeout(() => window.location.replace(searchOn.href), SEARCH_CONTINUE_MS);
+}

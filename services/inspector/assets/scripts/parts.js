@@ -1,0 +1,36 @@
+// Prepares the server's HTML for a browser with scripts, and tells other modules about new parts.
+import { all } from "./dom.js";
+import { preparePlots } from "./plots.js";
+import { prepareTimes } from "./times.js";
+
+/** @type {((part: HTMLElement) => void)[]} */
+const listeners = [];
+
+/**
+ * Must run once for the page, and once for every part that is taken from another page.
+ * @param {ParentNode} root
+ */
+export function prepare(root) {
+  for (const control of all(root, "[data-copy], [data-script]")) control.hidden = false;
+  prepareTimes(root);
+  preparePlots(root);
+}
+
+/**
+ * Prepares a part that has just been put into the page, and calls the listeners.
+ * @param {HTMLElement} part
+ */
+export function announceReplaced(part) {
+  prepare(part);
+  for (const listener of listeners) listener(part);
+}
+
+/**
+ * Calls the listener with every part that is announced from now on.
+ * @param {(part: HTMLElement) => void} listener
+ */
+export function onReplaced(listener) {
+  listeners.push(listener);
+}
+
+prepare(document);

@@ -1,0 +1,42 @@
+// Ticks the rows of a list, and updates their results.
+import { all, closest, get } from "./dom.js";
+
+/**
+ * Takes the result from a newer copy of a row. The row itself stays ticked and keeps the focus.
+ * @param {Element | null} listedRow
+ * @param {Element} row
+ */
+export function updateResult(listedRow, row) {
+  if (!listedRow) return;
+
+  listedRow.classList.toggle("troubled", row.classList.contains("troubled"));
+  for (const selector of ["a > .i", ".result"]) {
+    get(listedRow, selector).replaceWith(get(row, selector));
+  }
+}
+
+/**
+ * Says how many rows of a list are ticked, and enables the buttons that need this many.
+ * @param {HTMLElement} list
+ */
+function countTicked(list) {
+  const boxes = all(list, ".row > input").length;
+  const ticked = all(list, ".row > input:checked").length;
+
+  get(list, "[data-ticked-count]").textContent = `${ticked} selected`;
+  get(list, "[data-all]", HTMLInputElement).checked = ticked === boxes;
+  for (const button of all(list, "[data-needs]", HTMLButtonElement)) {
+    button.disabled = ticked !== Number(button.dataset.needs);
+  }
+}
+
+document.addEventListener("change", ({ target }) => {
+  const list = closest(target, ".listing");
+  if (!list) return;
+
+  const allBox = closest(target, "[data-all]", HTMLInputElement);
+  if (allBox) {
+    for (const box of all(list, ".row > input", HTMLInputElement)) box.checked = allBox.checked;
+  }
+  countTicked(list);
+});
