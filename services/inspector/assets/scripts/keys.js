@@ -63,11 +63,35 @@ function close() {
 }
 
 function replay() {
-  const form = findPart("replay");
+  const form = inEvent("#replay");
   if (!(form instanceof HTMLDetailsElement)) return;
 
   form.open = true;
   find(form, "input:checked")?.focus();
+}
+
+/** The id of the subscription for which the event was opened, if it was opened for one. */
+function openSubscription() {
+  const link = find(document, "#deliveries .row > a[aria-current]", HTMLAnchorElement);
+  const query = new URLSearchParams((link ?? window.location).search);
+  return query.get("recipient") || query.get("subscription");
+}
+
+/** Retries the delivery that is meant. If that one can't be retried, no other takes its place. */
+function retryOpenDelivery() {
+  const result = inEvent("#result");
+  if (!result) return;
+
+  const subscription = openSubscription();
+  const buttons = all(result, "[data-retry-for]");
+  if (subscription) {
+    buttons.find((button) => button.dataset.retryFor === subscription)?.click();
+  } else if (buttons.length === 1) {
+    buttons[0].click();
+  } else {
+    // Only the user knows which of several is meant.
+    buttons[0]?.focus();
+  }
 }
 
 /** @param {KeyboardEvent} event */
@@ -78,7 +102,7 @@ function retry(event) {
   if (!hasTicks() && !openRow() && closest(document.activeElement, "#deliveries")) tick();
 
   if (hasTicks()) part("retry-selected").click();
-  else clickInEvent("#result form[action*='/retry?'] button");
+  else retryOpenDelivery();
 }
 
 /** @type {Record<string, (event: KeyboardEvent) => void>} */
@@ -87,15 +111,15 @@ const actions = {
   j: () => move(1),
   k: () => move(-1),
   x: tick,
-  1: () => clickInEvent(".tabs a:nth-child(1)"),
-  2: () => clickInEvent(".tabs a:nth-child(2)"),
-  3: () => clickInEvent(".tabs a:nth-child(3)"),
+  1: () => clickInEvent("[data-key='1']"),
+  2: () => clickInEvent("[data-key='2']"),
+  3: () => clickInEvent("[data-key='3']"),
   Escape: close,
   r: replay,
   l: (event) => event.repeat || clickInEvent("#to-laptop"),
   t: retry,
   c: () => clickInEvent(".event-bar [data-copy]"),
-  f: () => findPart("find")?.focus(),
+  f: () => inEvent("#find")?.focus(),
   p: () => clickInEvent("#line-tools:not([hidden]) #copy-path:not([hidden])"),
   "?": showHelp,
 };
@@ -106,8 +130,8 @@ let goPressedAt = 0;
 function handleKey(event) {
   const field = closest(event.target, "input:not([type=checkbox]), textarea, select, dialog[open]");
   const leavesMenu = event.key === "Escape" && closest(event.target, "details.menu[open]");
-  if ((field && !leavesMenu) || event.ctrlKey || event.altKey || event.metaKey || areShortcutsOff())
-    return;
+  const hasModifier = event.ctrlKey || event.altKey || event.metaKey;
+  if ((field && !leavesMenu) || hasModifier || areShortcutsOff()) return;
 
   const isPage = Date.now() - goPressedAt < GO_TIMEOUT_MS && Object.hasOwn(pages, event.key);
   const page = isPage && consoleUrl(pages[event.key]);

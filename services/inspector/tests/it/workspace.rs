@@ -492,3 +492,23 @@ async fn retry_says_that_it_leaves_out_a_paused_subscription() {
         &["2 failed deliveries", "wait until you resume shop"],
     );
 }
+
+#[tokio::test]
+async fn targets_of_shortcuts_say_what_they_are() {
+    let Mixed { app, ada, shop } = mixed().await;
+    let path = format!("/events/alpha/1?push=failed&recipient={shop}");
+
+    let active = app.get(As::Browser(&ada), &path).await.text();
+    let recipients = attributes(&active, " data-retry-for=\"", "");
+    assert_eq!(recipients.len(), 2);
+    assert_eq!(recipients[0], shop);
+    assert_eq!(attributes(&active, " data-key=\"", ""), ["1", "2", "3"]);
+
+    app.form(Some(&ada), &format!("/push/{shop}/pause"), &[])
+        .await;
+    let paused = app.get(As::Browser(&ada), &path).await.text();
+    assert_eq!(
+        attributes(&paused, " data-retry-for=\"", ""),
+        &recipients[1..]
+    );
+}

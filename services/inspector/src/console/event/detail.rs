@@ -71,15 +71,16 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
 }
 
 fn tabs(context: &RequestContext, data: &EventData, current: Tab) -> Markup {
-    let link = |tab: Tab, name: Markup| {
-        html! { a href=(tab.path(context, data)) aria-current=[(tab == current).then_some("page")] { (name) } }
+    let link = |tab: Tab, key: &str, name: Markup| {
+        let aria_current = (tab == current).then_some("page");
+        html! { a href=(tab.path(context, data)) data-key=(key) aria-current=[aria_current] { (name) } }
     };
     let count = data.deliveries.len();
 
     html! { nav.tabs aria-label="Parts of the event" {
-        (link(Tab::Payload, html! { "Payload" }))
-        (link(Tab::Deliveries, html! { "Deliveries" @if count > 0 { " " span.count { (count) } } }))
-        (link(Tab::Headers, html! { "Headers" }))
+        (link(Tab::Payload, "1", html! { "Payload" }))
+        (link(Tab::Deliveries, "2", html! { "Deliveries" @if count > 0 { " " span.count { (count) } } }))
+        (link(Tab::Headers, "3", html! { "Headers" }))
     } }
 }
 

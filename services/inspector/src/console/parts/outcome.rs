@@ -5,6 +5,7 @@ use crate::push::cause::Cause;
 use crate::push::rights::may_change;
 use crate::ui::fields::button;
 use crate::ui::icons::styled_icon;
+use crate::ui::layout::csrf;
 use crate::ui::links::{event_path, list_query};
 use crate::ui::words::{Tone, prose, sign, time_ago, took};
 use hooks_core::event::delivery::{DeliveryState, FailureReason};
@@ -370,7 +371,10 @@ pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool
         }
         @else if delivery.subscription_state == SubscriptionState::Active {
             @if delivery.state == DeliveryState::Failed || delivery.next_attempt_at.is_some() {
-                (button(context, &action("retry"), label, class, None))
+                form.inline method="post" action=(action("retry")) {
+                    (csrf(&context.caller))
+                    button data-retry-for=(delivery.subscription_id) class=(class) { (label) }
+                }
             }
         }
         @else { (resume_hint(context)) }
