@@ -1,6 +1,7 @@
 // Adds new events to the list as they arrive. Whenever moving the rows would disturb the reader or
 // cost too much, new events are only counted, and a link shows them.
 import { find, findPart, get, part, required } from "./dom.js";
+import { moveToOlderPage } from "./older-link.js";
 import { onReplaced } from "./parts.js";
 import { updateResult } from "./rows.js";
 import { showLocalTimes } from "./times.js";
@@ -172,6 +173,8 @@ class Follower {
   }
 
   insert() {
+    if (!this.list.isConnected) return;
+
     // The stream may repeat the events that arrived while the page was being made.
     for (const row of this.waitingRows.splice(0).filter((row) => !findPart(row.id))) {
       row.classList.add("new");
@@ -180,7 +183,9 @@ class Follower {
     }
 
     findPart("no-rows")?.remove();
-    while (this.list.childElementCount > MAX_ROWS) this.list.lastElementChild?.remove();
+    while (this.list.childElementCount > MAX_ROWS) {
+      moveToOlderPage(required(this.list.lastElementChild));
+    }
   }
 
   /** @param {HTMLElement} row */

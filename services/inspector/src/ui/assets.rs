@@ -61,6 +61,7 @@ const SCRIPTS: &[(&str, &str)] = scripts![
     "list.js",
     "live.js",
     "load.js",
+    "older-link.js",
     "palette.js",
     "parts.js",
     "payload-search.js",

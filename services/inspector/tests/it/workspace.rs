@@ -2,6 +2,10 @@
 
 use crate::event_pages::{assert_order, deliver, open, page_text, subscribe};
 use crate::test_app::{As, Browser, Stored, TestApp};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 /// A relay on which every kind of delivery exists once.
 struct Mixed {
@@ -511,4 +515,21 @@ async fn targets_of_shortcuts_say_what_they_are() {
         attributes(&paused, " data-retry-for=\"", ""),
         &recipients[1..]
     );
+}
+
+/// `older-link.js` relies on the link, on the exact time in a row, and on the cursor's format.
+#[tokio::test]
+async fn a_row_has_all_that_the_cursor_of_its_page_needs() {
+    let (app, ada) = open(&["a"; 3]).await;
+    let page = app.get(As::Browser(&ada), "/events").await.text();
+    assert_eq!(attributes(&page, " id=\"", "older"), ["older"]);
+
+    let (_, row) = page.split_once("value=\"alpha/2\"").expect("the row");
+    let times = attributes(row, " datetime=\"", "");
+    let at = OffsetDateTime::parse(&times[0], &Rfc3339).expect("a time");
+    let key = format!(r#"[{},"alpha",3]"#, at.unix_timestamp_nanos());
+
+    let path = format!("/events?cursor={}", URL_SAFE_NO_PAD.encode(key));
+    let older = app.get(As::Browser(&ada), &path).await.text();
+    assert_eq!(listed(&older), ["alpha/1", "alpha/2"]);
 }

@@ -323,7 +323,10 @@ fn foot(view: &View<'_>, page: &ListPage, total: Option<count::Count>) -> Markup
         }
         @if !page.is_first { a.link href=(view.path()) { "Newest" } }
         @if let Some(next) = &page.next {
-            a.link href=(next) rel="next" { "Older" (styled_icon("right", "small")) }
+            a.link id="older" href=(next) rel="next" { "Older" (styled_icon("right", "small")) }
+        } @else if page.is_first && view.tab == Tab::All {
+            // `older-link.js` shows it once new events have pushed rows off this page.
+            a.link id="older" href=(view.path()) hidden { "Older" (styled_icon("right", "small")) }
         }
     } }
 }

@@ -76,6 +76,8 @@ pub fn event_filter(context: &RequestContext, query: SearchQuery) -> Result<Even
 }
 
 /// The cursor of a position in the list.
+///
+/// `older-link.js` writes the same key for the rows that a live list drops.
 pub fn cursor_key(position: &ListPosition) -> (i128, &str, i64) {
     (
         position.at.unix_timestamp_nanos(),
