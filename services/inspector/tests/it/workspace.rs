@@ -4,8 +4,8 @@ use crate::event_pages::{assert_order, deliver, open, page_text, subscribe};
 use crate::test_app::{As, Browser, Stored, TestApp};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
+use time::{Duration, OffsetDateTime};
 
 /// A relay on which every kind of delivery exists once.
 struct Mixed {
@@ -480,6 +480,34 @@ async fn histogram_of_a_new_relay_has_the_events_before_its_first_sample() {
             .await;
         assert_order(&page_text(&page), &[legend]);
     }
+}
+
+#[tokio::test]
+async fn histogram_claims_no_count_for_times_before_its_bars() {
+    let (app, ada) = open(&["a"; 3]).await;
+    app.store("beta", "10 days", &[Stored::default(); 4]).await;
+
+    let today = OffsetDateTime::now_utc().date();
+    let from = format!("from={}T00:00:00Z", today - Duration::days(12));
+    let until = format!("until={}T00:00:00Z", today - Duration::days(8));
+    let text_of = async |query: &str| {
+        let path = format!("/events?{query}");
+        page_text(&app.get(As::Browser(&ada), &path).await)
+    };
+
+    for query in [
+        format!("{from}&{until}"),
+        format!("{until}&push=delivered"),
+        format!("{until}&type=a&counts=1"),
+        until,
+    ] {
+        let text = text_of(&query).await;
+        assert_order(&text, &["The chart shows only the last 7 days"]);
+        assert!(!text.contains("0 events"), "{query}: {text}");
+    }
+
+    let partly_covered = text_of(&format!("{from}&source=alpha")).await;
+    assert_order(&partly_covered, &["3 events in the last 7 days"]);
 }
 
 #[tokio::test]

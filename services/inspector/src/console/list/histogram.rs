@@ -60,7 +60,12 @@ impl Histogram {
     /// else the time `oldest`.
     fn new(view: &View<'_>, counted: Counted, oldest: Option<OffsetDateTime>) -> Self {
         let now = OffsetDateTime::now_utc();
-        let start = view.filter.from.or(oldest).unwrap_or(now);
+        let start = view
+            .filter
+            .from
+            .or(oldest)
+            .or(view.filter.until)
+            .unwrap_or(now);
         let axis_of = |span| Axis::aligned(period::length(span), now);
         let span = [Period::Hour, Period::Day]
             .into_iter()
@@ -210,11 +215,24 @@ impl Histogram {
 
     /// The successful attempts of the chosen subscription, if the bars cover the chosen period.
     pub fn delivered_in_period(&self, view: &View<'_>) -> Option<i64> {
-        let is_covered = view.filter.from.is_some_and(|from| from >= self.axis.from);
-        if !is_covered || view.chosen.is_none() {
+        if !self.covers_period(view) || view.chosen.is_none() {
             return None;
         }
         Some(self.chosen_bars(view).map(|bar| bar.count).sum())
+    }
+
+    /// Whether the bars reach back to the start of the chosen period.
+    fn covers_period(&self, view: &View<'_>) -> bool {
+        view.filter.from.is_some_and(|from| from >= self.axis.from)
+    }
+
+    /// Whether the chosen period ends before the bars begin, so that they say nothing about it.
+    fn misses_period(&self, view: &View<'_>) -> bool {
+        let ends_earlier = view
+            .filter
+            .until
+            .is_some_and(|until| until <= self.axis.from);
+        ends_earlier && self.chosen_bars(view).next().is_none()
     }
 
     fn chosen_bars<'a>(&'a self, view: &'a View<'_>) -> impl Iterator<Item = &'a Bar> {
@@ -266,11 +284,17 @@ impl Histogram {
             Period::Week => "Last 7 days",
         };
 
+        // A list can reach further back than the bars, whose count must not pass for that of the list.
+        let misses_period = self.misses_period(view);
+        let is_partial = view.has_period() && !self.covers_period(view) && !misses_period;
+
         html! {
-            span.swatch { (self.count_text(count)) }
+            @if misses_period { span.cut { "The chart shows only the " (span.to_lowercase()) } }
+            @else { span.swatch { (self.count_text(count)) } }
             @if failed > 0 {
                 " " span.swatch.failed { b { (grouped(failed)) } " " (noun(failed, "failed attempt")) }
             }
+            @if is_partial { " " span.cut { "in the " (span.to_lowercase()) } }
             " "
             @if let Some(at) = self.searched_back_to { span.end { "Searched back to " (time_ago(at)) } }
             @else if view.has_period() { a.link.end href=(view.path_with_period(&[])) { "Show all times" } }
