@@ -43,6 +43,12 @@ pub async fn titles(
     Titles::read(db, &context.state.schemes, &events).await
 }
 
+/// Whether the page of its event shows a delivery. It does not if the event is gone, or if it was
+/// replayed to a subscription of another source.
+pub fn is_shown_by_event(delivery: &Delivery, titles: &Titles) -> bool {
+    !delivery.from_other_source && titles.get(&delivery.source, delivery.sequence).is_some()
+}
+
 /// A link to a delivery that names its event: `invoice.paid · stripe/12`.
 pub fn link(row: &Delivery, titles: &Titles) -> Markup {
     let event = format!("{}/{}", row.source, row.sequence);

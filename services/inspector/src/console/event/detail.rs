@@ -5,10 +5,9 @@ use super::event_tab::Tab;
 use super::pane::Pane;
 use super::payload::Payload;
 use super::timeline::{Timeline, recording_offer};
-use super::{laptop, payload, result};
+use super::{laptop, payload, replay_menu, result};
 use crate::console::deliveries::delivery;
 use crate::console::parts::facts::readable_fact;
-use crate::console::replay::chosen;
 use crate::event_log::store::events::ListPosition;
 use crate::event_log::titles::Title;
 use crate::events::api::find;
@@ -61,7 +60,9 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
 
     let pane = Pane {
         event: ListPosition::of_event(event),
-        buttons: html! { (laptop::button(&context, &data, &here)) (chosen::menu(&context, &data, &here)) },
+        buttons: html! {
+            (laptop::button(&context, &data, &here)) (replay_menu::show(&context, &data, &here))
+        },
         menu: menu(&context, &data, &here),
         facts: about(&context, &data, &title),
         title: title.name,

@@ -2,23 +2,15 @@
 
 use super::pane::Pane;
 use super::timeline::Timeline;
-use crate::console::deliveries::delivery::{facts, titles};
+use crate::console::deliveries::delivery::{facts, is_shown_by_event, titles};
 use crate::console::parts::outcome;
 use crate::event_log::store::events::ListPosition;
-use crate::event_log::titles::Titles;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::push::api::deliveries::find;
 use crate::ui::links::event_path;
 use crate::ui::words::date_time;
-use hooks_inspector_api::push::Delivery;
 use maud::html;
-
-/// Whether the page of its event shows a delivery. It does not if the event is gone, or if it was
-/// replayed to a subscription of another source.
-pub fn is_shown_by_event(delivery: &Delivery, titles: &Titles) -> bool {
-    !delivery.from_other_source && titles.get(&delivery.source, delivery.sequence).is_some()
-}
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let detail = find(&context).await?;

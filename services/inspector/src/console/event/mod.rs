@@ -12,5 +12,6 @@ mod laptop_data;
 pub mod lone_delivery;
 pub mod pane;
 pub mod payload;
+mod replay_menu;
 pub mod result;
 pub mod timeline;

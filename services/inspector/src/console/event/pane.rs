@@ -1,7 +1,8 @@
 //! The frame of whatever is open beside the list. `workspace.js` replaces it without loading the
 //! page again.
 
-use crate::console::list::{self, OpenEvent, parse_filter};
+use crate::console::list::filter::parse_filter;
+use crate::console::list::{self, OpenEvent};
 use crate::console::parts::source_tile::source_tile;
 use crate::event_log::store::events::{EventRow, ListPosition};
 use crate::events::{newer, older};

@@ -1,12 +1,12 @@
 //! Why the deliveries of the chosen subscription fail.
 
-use super::View;
 use super::count::{Count, Undelivered};
+use super::filter::chosen_cause;
 use super::tab::Tab;
+use super::view::View;
 use crate::console::parts::failures::{findings_link, limit_note};
 use crate::console::parts::outcome::{last_error, preview};
 use crate::events::undelivered::Entry;
-use crate::http::Pairs;
 use crate::http::error::Error;
 use crate::push::api::deliveries::details;
 use crate::push::cause::Cause;
@@ -26,18 +26,6 @@ use std::collections::{BTreeMap, HashMap};
 const MAX_EXAMPLES: usize = 5;
 /// How many subscriptions get a link to their causes. The menu of subscriptions has the others.
 const MAX_SUBSCRIPTIONS: usize = 3;
-
-/// The cause that the list is limited to.
-pub(super) fn chosen(query: &Pairs) -> Result<Option<Cause>, Error> {
-    let cause = query.value("cause")?;
-    let is_possible = query.has("subscription") && query.get("push") == Some("failed");
-    if cause.is_some() && !is_possible {
-        return Err(Error::invalid(
-            "cause: requires a subscription and the tab Failed",
-        ));
-    }
-    Ok(cause)
-}
 
 /// The causes of the newest failures. Only the tab Failed of one subscription has any.
 #[derive(Debug, Default)]
@@ -62,7 +50,7 @@ impl Causes {
         Ok(Self {
             by_delivery: with_cause.collect(),
             is_partial: failures.is_partial,
-            chosen: chosen(&view.query)?,
+            chosen: chosen_cause(&view.query)?,
         })
     }
 

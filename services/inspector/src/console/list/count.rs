@@ -1,6 +1,6 @@
 //! Bounded counts, and the deliveries from which those of Failed and Pending are made.
 
-use super::View;
+use super::view::View;
 use crate::events::undelivered::{Entries, Part};
 use crate::http::error::Error;
 use crate::ui::words::grouped;

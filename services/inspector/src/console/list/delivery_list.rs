@@ -2,10 +2,12 @@
 
 use super::causes::Causes;
 use super::count::{Count, Undelivered};
+use super::empty;
 use super::event_list::select_all;
+use super::page::{ListPage, PAGE_ROWS};
 use super::tab::Tab;
-use super::{ListPage, PAGE_ROWS, View, empty};
-use crate::console::event::lone_delivery::is_shown_by_event;
+use super::view::View;
+use crate::console::deliveries::delivery::is_shown_by_event;
 use crate::console::parts::outcome::short_response;
 use crate::console::parts::rows::{Row, RowResult, facts_of, row_id};
 use crate::event_log::store::events::ListPosition;
@@ -182,7 +184,7 @@ fn pending_head(view: &View<'_>, newest: &Undelivered) -> Head {
     let has_retries = newest.failed.items.iter().any(|entry| entry.is_retrying);
     let remark = html! { @if has_retries { p.hint.advice {
         "Deliveries that wait for a retry are listed under "
-        a.link href=(Tab::Failed.path(view)) { "Failed" } "."
+        a.link href=(view.tab_path(Tab::Failed)) { "Failed" } "."
     } } };
     Head {
         words,
@@ -236,7 +238,7 @@ async fn render(
                 @if items.is_empty() { (empty::search_advice(view, db, true).await?) }
                 @else { p.hint.advice {
                     "To export or replay events, see "
-                    a.link href=(Tab::Undelivered.path(view)) { "all undelivered events" } "."
+                    a.link href=(view.tab_path(Tab::Undelivered)) { "all undelivered events" } "."
                 } }
                 (refresh_link(view))
             }

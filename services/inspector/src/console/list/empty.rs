@@ -1,8 +1,8 @@
 //! What the list says when it has no rows, or fewer than the reader may expect.
 
-use super::View;
 use super::query_bar::subscribe_link;
 use super::tab::Tab;
+use super::view::View;
 use crate::console::parts::guide::test_command;
 use crate::event_log::store::events::ListPosition;
 use crate::events::search::hints::encoding_advice;
@@ -71,7 +71,7 @@ fn empty_tab(view: &View<'_>) -> Markup {
         },
         _ => {
             h2 { "No events in this tab" }
-            p { a href=(Tab::All.path(view)) { "Show all events" } }
+            p { a href=(view.tab_path(Tab::All)) { "Show all events" } }
         },
     } }
 }

@@ -1,6 +1,8 @@
 //! The tabs whose rows are events.
 
-use super::{ListPage, PAGE_ROWS, View, empty, live};
+use super::page::{ListPage, PAGE_ROWS};
+use super::view::View;
+use super::{empty, live};
 use crate::console::parts::rows::event_row;
 use crate::event_log::store::events::{self as store, ListPosition, SequenceRange};
 use crate::event_log::titles::Titles;

@@ -1,6 +1,6 @@
 //! Downloads the events of the list as JSON lines, newest first.
 
-use super::parse_filter;
+use super::filter::parse_filter;
 use crate::accounts;
 use crate::event_log::store::events::{EventRow, show_on_day};
 use crate::events::{EventFilter, list};

@@ -1,7 +1,8 @@
 //! The bars above the list. A click on one chooses its period.
 
+use super::page::ListPage;
 use super::tab::Tab;
-use super::{ListPage, View};
+use super::view::View;
 use crate::console::parts::chart::{event_period, visible_attempts};
 use crate::events::EventPage;
 use crate::http::error::Error;

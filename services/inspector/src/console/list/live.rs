@@ -1,6 +1,7 @@
 //! The stream that brings new rows to an open list. `live.js` follows it.
 
-use super::{View, parse_filter};
+use super::filter::parse_filter;
+use super::view::View;
 use crate::console::parts::rows::event_row;
 use crate::event_log::position::Position;
 use crate::event_log::store::events::EventRow;

@@ -9,38 +9,31 @@ mod delivery_list;
 mod empty;
 mod event_list;
 pub mod export;
+pub(super) mod filter;
 mod histogram;
 pub mod live;
+mod page;
 mod phrase;
 mod query_bar;
 pub mod rejected;
 mod tab;
 mod tabs;
+mod view;
 
 use self::count::Undelivered;
+use self::filter::parse_filter;
+use self::page::{ListPage, PAGE_ROWS};
 use self::tab::Tab;
+use self::view::View;
 use crate::event_log::store::events::ListPosition;
-use crate::event_log::titles::Titles;
-use crate::events::EventFilter;
-use crate::events::api::event_filter;
-use crate::events::undelivered::Scope;
-use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
-use crate::push::store::undelivered::with_replays_from;
-use crate::push::subscriptions;
-use crate::sources::store::sources::{Head, heads};
+use crate::sources::store::sources::heads;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::{full_page, notice};
-use crate::ui::links::{EVENT_FILTERS, event_path, parse_event_number, with_query};
+use crate::ui::links::{EVENT_FILTERS, event_path, parse_event_number};
 use crate::ui::words::{grouped, prose};
-use hooks_core::db::Connection;
-use hooks_inspector_api::push::Subscription;
 use maud::{Markup, html};
-use time::OffsetDateTime;
-
-/// How many rows a page of the list has.
-const PAGE_ROWS: usize = 50;
 
 /// The event that is open beside the list.
 #[derive(Debug)]
@@ -48,148 +41,6 @@ pub struct OpenEvent {
     pub position: ListPosition,
     pub title: String,
     pub pane: Markup,
-}
-
-/// What all parts of the workspace need to know about the request.
-#[derive(Debug)]
-pub struct View<'a> {
-    context: &'a RequestContext,
-    /// The filters of the list.
-    query: Pairs,
-    tab: Tab,
-    /// The filters without the page.
-    filter: EventFilter,
-    visible: VisibleSources,
-    /// The heads of the visible sources. They are read before the rows, so that the live stream may
-    /// repeat an event but never skips one.
-    heads: Vec<Head>,
-    /// The subscriptions whose deliveries the caller may see.
-    subscriptions: Vec<Subscription>,
-    /// The subscription that the list is limited to. It can be a deleted one.
-    chosen: Option<Subscription>,
-}
-
-impl<'a> View<'a> {
-    /// Reads what the filters in `query` refer to.
-    pub async fn read(
-        context: &'a RequestContext,
-        db: &Connection,
-        query: Pairs,
-    ) -> Result<Self, Error> {
-        let filter = parse_filter(context, &query, PAGE_ROWS)?;
-        let visible = context.caller.visible_sources();
-        let mut heads = heads(db).await?;
-        heads.retain(|head| visible.covers(&head.source));
-
-        let chosen = match filter.find_subscription(db, &visible).await? {
-            Some(choice) => Some(subscriptions::show(db, &choice.id).await?),
-            None => None,
-        };
-
-        Ok(Self {
-            context,
-            tab: Tab::of(filter.push),
-            subscriptions: visible_subscriptions(db, &visible).await?,
-            query,
-            filter,
-            visible,
-            heads,
-            chosen,
-        })
-    }
-
-    /// The deliveries that this filter lists in Failed and Pending.
-    fn scope<'b>(&'b self, filter: &'b EventFilter) -> Scope<'b> {
-        let subscriptions = match &self.chosen {
-            Some(chosen) => std::slice::from_ref(chosen),
-            None => &self.subscriptions,
-        };
-        Scope {
-            subscriptions,
-            visible: &self.visible,
-            filter,
-        }
-    }
-
-    /// The heads of the sources whose events the tab All lists.
-    fn listed_heads(&self) -> Vec<Head> {
-        let heads = self
-            .heads
-            .iter()
-            .filter(|head| self.filter.covers(&head.source));
-        heads.cloned().collect()
-    }
-
-    fn has_search(&self) -> bool {
-        !self.filter.search.is_empty()
-    }
-
-    fn has_period(&self) -> bool {
-        self.filter.from.is_some() || self.filter.until.is_some()
-    }
-
-    fn is_first_page(&self) -> bool {
-        !self.context.query.has("cursor")
-    }
-
-    /// The address of the newest page of the list.
-    fn path(&self) -> String {
-        with_query("/events", &self.query)
-    }
-
-    /// The address of the list with one parameter changed.
-    fn path_with(&self, name: &str, value: Option<&str>) -> String {
-        with_query("/events", self.query.with(name, value))
-    }
-
-    /// The address of the list with another period, or with none.
-    fn path_with_period(&self, period: &[(&str, &str)]) -> String {
-        let others = self.query.without(&["last", "from", "until"]);
-        let query = Pairs::parse(&format!("{others}&{}", Pairs::from_slice(period)));
-        with_query("/events", query)
-    }
-}
-
-/// The subscriptions of the visible sources, and those to which their events were replayed.
-async fn visible_subscriptions(
-    db: &Connection,
-    visible: &VisibleSources,
-) -> Result<Vec<Subscription>, Error> {
-    let mut all = subscriptions::list(db, None).await?;
-    let Some(sources) = visible.names() else {
-        return Ok(all);
-    };
-
-    let hidden_ids: Vec<_> = all
-        .iter()
-        .filter(|subscription| !visible.covers(&subscription.source))
-        .filter(|subscription| subscription.failed > 0 || subscription.open > 0)
-        .map(|subscription| &subscription.id)
-        .collect();
-    let recipients = with_replays_from(db, &hidden_ids, sources).await?;
-
-    all.retain(|subscription| {
-        visible.covers(&subscription.source) || recipients.contains(&subscription.id)
-    });
-    Ok(all)
-}
-
-/// One page of a tab.
-struct ListPage {
-    /// The form with the rows.
-    listing: Markup,
-    titles: Titles,
-    /// When the event of each row was received.
-    times: Vec<OffsetDateTime>,
-    is_first: bool,
-    /// The address of the next page.
-    next: Option<String>,
-}
-
-impl ListPage {
-    fn is_whole_list(&self) -> bool {
-        self.is_first && self.next.is_none()
-    }
 }
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
@@ -329,21 +180,4 @@ fn foot(view: &View<'_>, page: &ListPage, total: Option<count::Count>) -> Markup
             a.link id="older" href=(view.path()) hidden { "Older" (styled_icon("right", "small")) }
         }
     } }
-}
-
-/// Reads the filter of the list. It leaves out the relay's own events, unless their source or a
-/// subscription is chosen.
-pub fn parse_filter(
-    context: &RequestContext,
-    query: &Pairs,
-    limit: usize,
-) -> Result<EventFilter, Error> {
-    causes::chosen(query)?;
-
-    Ok(EventFilter {
-        without_system: !query.has("subscription"),
-        includes_skipped: true,
-        limit,
-        ..event_filter(context, query.only(&EVENT_FILTERS).deserialize()?)?
-    })
 }

@@ -3,7 +3,8 @@
 //! The browser is sent to the search in quotes, so that exports, replays and the live list mean the
 //! same events. The parameter `words` keeps what was typed, and prevents a second try.
 
-use super::{View, parse_filter};
+use super::filter::parse_filter;
+use super::view::View;
 use crate::events;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};

@@ -1,8 +1,10 @@
 //! The bar above the list: the search, the filters as chips, and what acts on all that they match.
 
 use super::count::Undelivered;
+use super::filter::chosen_cause;
+use super::page::ListPage;
 use super::tab::Tab;
-use super::{ListPage, View, causes};
+use super::view::View;
 use crate::console::parts::source_tile::source_tile;
 use crate::events::search::{Search, completion};
 use crate::http::error::Error;
@@ -48,7 +50,7 @@ pub(super) async fn show(
         (source_chip(view, "/events", &received))
         (type_chip(view, &common_types(view, db, page).await?))
         (subscription_chip(view, undelivered))
-        @if let Some(cause) = causes::chosen(&view.query)? {
+        @if let Some(cause) = chosen_cause(&view.query)? {
             div.chip.set {
                 p { span { "Cause" } " " (cause.label()) }
                 (remove_link("Cause", &view.path_with("cause", None)))
@@ -71,7 +73,7 @@ pub(super) async fn show(
 }
 
 /// The bar above the rejected requests, which have only a source.
-pub fn for_rejected(view: &View<'_>) -> Markup {
+pub(super) fn for_rejected(view: &View<'_>) -> Markup {
     bar(
         &view.query,
         source_chip(view, "/rejected", &HashMap::new()),

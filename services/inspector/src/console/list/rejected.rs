@@ -1,6 +1,7 @@
 //! The tab Rejected. Only administrators see it, because a rejected request can contain anything.
 
-use super::{View, query_bar, tabs};
+use super::view::View;
+use super::{query_bar, tabs};
 use crate::console::sources::rejected::{SourceColumn, cause_table, request_table};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, paging};

@@ -1,7 +1,5 @@
 //! Which tab of the list is meant.
 
-use super::View;
-use crate::ui::links::with_query;
 use hooks_inspector_api::events::PushFilter;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,7 +37,7 @@ impl Tab {
     }
 
     /// Its name, and the value of `push`.
-    fn words(self) -> (&'static str, Option<&'static str>) {
+    pub fn words(self) -> (&'static str, Option<&'static str>) {
         match self {
             Self::All => ("All", None),
             Self::Failed => ("Failed", Some("failed")),
@@ -53,12 +51,6 @@ impl Tab {
 
     pub fn name(self) -> &'static str {
         self.words().0
-    }
-
-    /// The address of this tab with the filters of a view.
-    pub fn path(self, view: &View<'_>) -> String {
-        let (_, push) = self.words();
-        with_query("/events", view.query.without(&["cause"]).with("push", push))
     }
 
     /// Whether its rows are events. Otherwise, each is one event for one subscription.

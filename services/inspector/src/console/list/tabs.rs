@@ -2,8 +2,9 @@
 
 use super::count::{Count, Undelivered};
 use super::histogram::Histogram;
+use super::page::ListPage;
 use super::tab::Tab;
-use super::{ListPage, View};
+use super::view::View;
 use crate::events::undelivered::Entries;
 use crate::events::{self, EventFilter};
 use crate::http::error::Error;
@@ -116,7 +117,7 @@ pub(super) async fn summary(
 }
 
 /// The tabs above the rejected requests.
-pub async fn for_rejected(view: &View<'_>, db: &Connection) -> Result<Markup, Error> {
+pub(super) async fn for_rejected(view: &View<'_>, db: &Connection) -> Result<Markup, Error> {
     let undelivered = Undelivered::read(view, db).await?;
     let counts = Counts::read(view, db, &undelivered).await?;
     Ok(tabs(view, None, &counts))
@@ -132,7 +133,7 @@ fn tabs(view: &View<'_>, current: Option<Tab>, counts: &Counts) -> Markup {
 
     html! { nav.tabs aria-label="State" {
         @for tab in Tab::ALWAYS_SHOWN.into_iter().chain(extra) {
-            a href=(tab.path(view)) aria-current=[(current == Some(tab)).then_some("page")] {
+            a href=(view.tab_path(tab)) aria-current=[(current == Some(tab)).then_some("page")] {
                 (tab.name()) (badge(counts.of(tab), tab == Tab::Failed))
             }
         }

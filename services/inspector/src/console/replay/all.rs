@@ -3,9 +3,10 @@
 //! The address holds the progress, so a reloaded page can continue. `replay.js` submits the form
 //! for each batch.
 
-use super::chosen::{SEARCH_TIME, resend_warning, search_facts, totals_text};
+use super::chosen::{SEARCH_TIME, search_facts, totals_text};
 use super::results::{Latest, PATH, Progress, QueuedEvents};
-use crate::console::list::parse_filter;
+use super::targets::resend_warning;
+use crate::console::list::filter::parse_filter;
 use crate::events::bulk_replay::next_batch;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, paging};

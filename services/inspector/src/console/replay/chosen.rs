@@ -1,15 +1,14 @@
 //! Sends stored events again: one from its page, or several from the list.
 
 use super::results::results_path;
-use crate::console::event::detail_data::EventData;
-use crate::console::list::parse_filter;
+use super::targets::{TargetChoices, parse_targets, target_fields};
+use crate::console::list::filter::parse_filter;
 use crate::events::bulk_replay::replay_selection;
 use crate::events::replay::{check_permissions, replay};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::push::api::subscriptions::visible;
 use crate::sources;
-use crate::ui::icons::icon;
 use crate::ui::layout::{csrf, detail};
 use crate::ui::links::{EVENT_FILTERS, event_path, list_query};
 use crate::ui::phrases::counted;
@@ -20,7 +19,6 @@ use hooks_inspector_api::bulk_replay::{
 };
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
 use hooks_inspector_api::push::Subscription;
-use hooks_push_api::LatestOnly;
 use maud::{Markup, html};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
@@ -31,140 +29,6 @@ const MAX_EVENTS: usize = BATCH_EVENTS;
 pub(super) const SEARCH_TIME: Duration = Duration::from_secs(10);
 /// How many events that search reads at a time.
 const SEARCH_PAGE_EVENTS: usize = 100;
-
-fn may_replay(context: &RequestContext) -> bool {
-    context.caller.is_operator() || context.caller.acts_as_user()
-}
-
-fn was_delivered(data: &EventData, subscription: &Subscription) -> bool {
-    data.deliveries.iter().any(|detail| {
-        detail.delivery.subscription_id == subscription.id && detail.delivery.is_delivered()
-    })
-}
-
-/// The menu that replays one event from its page, whose path is `here`.
-pub fn menu(context: &RequestContext, data: &EventData, here: &str) -> Markup {
-    // Prefer a subscription whose filter matches, and that has not received the event.
-    let preselected = data
-        .subscriptions
-        .iter()
-        .filter(|subscription| !data.excluding_ids.contains(&subscription.id))
-        .min_by_key(|subscription| was_delivered(data, subscription));
-    let choices = TargetChoices {
-        subscriptions: &data.subscriptions,
-        preselected,
-        listener_count: data.listeners.len(),
-        is_one_source: true,
-    };
-    let query = list_query(&context.query);
-
-    html! { @if may_replay(context) { details.menu.right id="replay" {
-        summary.button { (icon("retry")) "Replay…" }
-        div { form method="post" action=(format!("{here}/replay?{query}")) {
-            (csrf(&context.caller))
-            (target_fields(context, choices))
-            button.primary { "Replay" }
-        } }
-    } } }
-}
-
-/// The receivers that a replay can have.
-struct TargetChoices<'a> {
-    subscriptions: &'a [Subscription],
-    /// The subscription that is selected at first.
-    preselected: Option<&'a Subscription>,
-    listener_count: usize,
-    /// Whether all events are of one source. Only then can a single subscription be chosen.
-    is_one_source: bool,
-}
-
-/// The fields that choose who receives the events. Members may not send them to subscriptions.
-fn target_fields(context: &RequestContext, choices: TargetChoices<'_>) -> Markup {
-    let subscriptions = choices.subscriptions;
-    let default_id = choices.preselected.map(|subscription| &subscription.id);
-    let offers_push = context.caller.is_operator() && !subscriptions.is_empty();
-    let offers_one = offers_push && choices.is_one_source;
-    // Checked at first: all subscriptions for several sources, else the preselected subscription.
-    // The listeners are the fallback.
-    let prefers_listeners = !offers_push || (offers_one && default_id.is_none());
-
-    let has_filter = subscriptions
-        .iter()
-        .any(|subscription| subscription.settings.r#where.is_some());
-    let all_label = if has_filter {
-        "All subscriptions whose filter matches"
-    } else {
-        "All subscriptions"
-    };
-
-    html! { fieldset {
-        legend { "Send to" }
-        label.check {
-            input type="radio" name="to" value="listeners" checked[prefers_listeners];
-            "Connected listeners (" (choices.listener_count) ")"
-        }
-        @if offers_one { div.check {
-            label.check {
-                input type="radio" name="to" value="subscription" checked[default_id.is_some()];
-                "Subscription"
-            }
-            select.short name="subscription" aria-label="Subscription" {
-                @if default_id.is_none() { option value="" { "Choose…" } }
-                @for subscription in subscriptions {
-                    option value=(subscription.id) selected[default_id == Some(&subscription.id)] {
-                        (subscription.settings.name)
-                    }
-                }
-            }
-        } }
-        @if offers_one && has_filter && context.caller.is_admin() {
-            label.check {
-                input type="checkbox" name="ignore_filter" value="1"; "Ignore its filter"
-            }
-        }
-        @if offers_push {
-            label.check {
-                input type="radio" name="to" value="all" checked[!choices.is_one_source];
-                (all_label) " (sends duplicates)"
-            }
-            (resend_warning(subscriptions))
-        }
-    } }
-}
-
-/// Names the subscriptions to which a replay can send older state last, if there are any.
-pub(super) fn resend_warning(subscriptions: &[Subscription]) -> Markup {
-    let names: Vec<&str> = subscriptions
-        .iter()
-        .filter(|subscription| subscription.settings.latest_only.is_some())
-        .map(|subscription| subscription.settings.name.as_str())
-        .collect();
-
-    html! { @if !names.is_empty() {
-        p.note.wait { strong { (names.join(", ")) ": " } (LatestOnly::RESEND_WARNING) }
-    } }
-}
-
-fn parse_targets(form: &Pairs) -> Result<ReplayTargets, Error> {
-    let push = match form.get("to") {
-        Some("listeners") => PushTargets::None,
-        Some("all") => PushTargets::All,
-        Some("subscription") => {
-            let id = form
-                .text("subscription")?
-                .ok_or(Error::invalid("choose a subscription"))?;
-            PushTargets::Only(vec![id.into()])
-        }
-        _ => return Err(Error::invalid("choose who receives the event")),
-    };
-
-    Ok(ReplayTargets {
-        listeners: push.is_none(),
-        push,
-        ignore_filter: form.flag("ignore_filter"),
-        dry_run: false,
-    })
-}
 
 /// Replays one event, and returns to its page.
 pub async fn single(context: RequestContext) -> Result<Response, Error> {

@@ -3,3 +3,4 @@
 pub mod all;
 pub mod chosen;
 mod results;
+pub(super) mod targets;

@@ -1,0 +1,26 @@
+//! What the pages of all tabs have in common.
+
+use crate::event_log::titles::Titles;
+use maud::Markup;
+use time::OffsetDateTime;
+
+/// How many rows a page of the list has.
+pub(super) const PAGE_ROWS: usize = 50;
+
+/// One page of a tab.
+pub(super) struct ListPage {
+    /// The form with the rows.
+    pub listing: Markup,
+    pub titles: Titles,
+    /// When the event of each row was received.
+    pub times: Vec<OffsetDateTime>,
+    pub is_first: bool,
+    /// The address of the next page.
+    pub next: Option<String>,
+}
+
+impl ListPage {
+    pub fn is_whole_list(&self) -> bool {
+        self.is_first && self.next.is_none()
+    }
+}
