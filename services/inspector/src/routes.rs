@@ -323,7 +323,7 @@ fn sources_pages() -> Vec<Route> {
         route!(Get "/sources/{name}/delete" Admin sources::removal::confirm),
         route!(Post "/sources/{name}/delete" Admin sources::removal::delete),
         route!(Post "/sources/{name}/restore" Admin sources::removal::restore),
-        route!(Post "/sources/{source}/renew-secret" Admin sources::list::renew_secret),
+        route!(Post "/sources/{source}/renew-secret" Admin sources::source::renew_secret),
         route!(Get "/sources/{source}/rejected/{id}" Admin sources::rejected::show),
         route!(Get "/rejected" Admin list::rejected::list),
         route!(Get "/listeners" Reader sources::list::listeners),

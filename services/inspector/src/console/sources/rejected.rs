@@ -3,6 +3,7 @@
 
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
+use crate::problems::store::rejections;
 use crate::sources::managed::{SecretUse, secret_use};
 use crate::sources::store;
 use crate::sources::store::rejected::{Cause, RequestContent};
@@ -13,9 +14,11 @@ use crate::ui::phrases::counted;
 use crate::ui::words::{Tone, date_and_age, prose, sentence_case, size, time_ago};
 use hooks_core::config::Source;
 use hooks_core::event::header;
+use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::sources::RejectedRequest;
 use hooks_verify::mask::MASK;
 use maud::{Markup, html};
+use time::{Duration, OffsetDateTime};
 
 /// Whether a table names the source in each row. The page of a source does not need that.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,6 +65,16 @@ pub fn cause_table(
             } } }
         }
     } } }
+}
+
+/// Rejected requests of the last day, by source. Only administrators may see them.
+pub(super) async fn rejected_today(context: &RequestContext) -> Result<Vec<Rejections>, Error> {
+    if !context.caller.is_admin() {
+        return Ok(Vec::new());
+    }
+
+    let day_ago = OffsetDateTime::now_utc() - Duration::DAY;
+    Ok(rejections(&*context.connection().await?, day_ago).await?)
 }
 
 /// A table of the requests with one verdict, below its name.
