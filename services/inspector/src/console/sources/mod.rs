@@ -9,7 +9,7 @@ mod secret_form;
 pub mod settings;
 pub mod setup;
 pub mod source;
-pub mod status;
+mod status;
 
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};

@@ -2,7 +2,7 @@
 
 pub mod alerts;
 pub mod created;
-pub mod destination;
+mod destination;
 pub mod findings;
 mod form;
 pub mod list;

@@ -2,15 +2,15 @@
 
 use super::status::StatusPanel;
 use super::{destination, retry_schedule};
+use crate::console::deliveries::delivery;
 use crate::console::parts::chart::AttemptChart;
 use crate::console::parts::{failures, outcome};
 use crate::event_log::titles::Titles;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
 use crate::push::api::subscriptions::{find, listed_url, notes};
-use crate::push::store;
 use crate::push::store::deliveries::DeliveryFilter;
-use crate::push::timeout;
+use crate::push::{store, timeout};
 use crate::sources::series::{self, Aggregate};
 use crate::ui::fields::{button, copyable, filter_text};
 use crate::ui::layout::{crumb, full_page, head, notice, sentence, tabs};
@@ -91,7 +91,7 @@ async fn overview(context: &RequestContext, subscription: &Subscription) -> Resu
         ..DeliveryFilter::default()
     };
     let newest = store::deliveries::page(&db, &of_subscription).await?.rows;
-    let titles = crate::console::deliveries::delivery::titles(context, &db, &newest).await?;
+    let titles = delivery::titles(context, &db, &newest).await?;
     let blocked = ordering::blocked_keys(&db, &context.state.schemes, subscription).await?;
     drop(db);
 
@@ -178,7 +178,7 @@ fn recent_deliveries(rows: &[Delivery], titles: &Titles) -> Markup {
         div.card.scroll { table.records {
             thead { tr { th { "Event" } th { "Result" } th.num { "Attempts" } th { "Received" } } }
             tbody { @for row in rows { tr {
-                td.lead { (crate::console::deliveries::delivery::link(row, titles)) }
+                td.lead { (delivery::link(row, titles)) }
                 td.wrap { (outcome::delivery_summary(row)) }
                 td.num data-l="attempts" { (row.tries) }
                 td { (time_ago(row.received_at)) }
