@@ -14,6 +14,7 @@ use crate::sources::store::sources::heads;
 use crate::ui::icons::icon;
 use crate::ui::layout::{SETTINGS, page_with};
 use crate::ui::links::{event_path, parse_event_number};
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use hooks_core::db::Connection;
 use hooks_inspector_api::push::Subscription;
 use maud::{Markup, html};
@@ -24,17 +25,6 @@ const MAX_RESULTS: usize = 5;
 const MAX_SECTIONS: usize = 3;
 /// The longest text that is looked up, in characters. It is that of the search box.
 const MAX_TEXT_CHARS: usize = 1_000;
-
-/// The pages that everybody may open, each with the key that leads there after `g`.
-const PAGES: [(&str, &str, &str); 7] = [
-    ("/", "Overview", "O"),
-    ("/events", "Events", "E"),
-    ("/events?push=failed", "Failed deliveries", "D"),
-    ("/sources", "Sources", "S"),
-    ("/push", "Subscriptions", "U"),
-    ("/events?push=pending", "Pending deliveries", ""),
-    ("/help", "Guide", ""),
-];
 
 /// One result.
 struct Link {
@@ -250,11 +240,8 @@ fn subscription_links(subscriptions: &[Subscription], text: &str) -> Vec<Link> {
 fn failures(subscriptions: &[Subscription]) -> Vec<Link> {
     let link = |subscription: &Subscription| {
         let text = format!("Failed deliveries of {}", subscription.settings.name);
-        Link::new(
-            "failed",
-            text,
-            format!("/events?push=failed&subscription={}", subscription.id),
-        )
+        let list = ListAddress::of_tab(Tab::Failed).with(Param::Subscription, &subscription.id);
+        Link::new("failed", text, list.path())
     };
 
     let failing = subscriptions
@@ -269,7 +256,20 @@ fn pages(context: &RequestContext) -> Vec<Link> {
         ..Link::new("arrow", name, path)
     };
 
-    let mut links: Vec<_> = PAGES.map(page).into();
+    let failed = ListAddress::of_tab(Tab::Failed).path();
+    let pending = ListAddress::of_tab(Tab::Pending).path();
+    // The pages that everybody may open, each with the key that leads there after `g`.
+    let common = [
+        ("/", "Overview", "O"),
+        (ListAddress::PATH, "Events", "E"),
+        (failed.as_str(), "Failed deliveries", "D"),
+        ("/sources", "Sources", "S"),
+        ("/push", "Subscriptions", "U"),
+        (pending.as_str(), "Pending deliveries", ""),
+        ("/help", "Guide", ""),
+    ];
+
+    let mut links: Vec<_> = common.map(page).into();
     if context.caller.browser.is_some() {
         links.push(Link::new("arrow", "Your account", "/me"));
     }
@@ -323,7 +323,7 @@ fn search_link(text: &str) -> Link {
     Link::new(
         "search",
         format!("Search events for “{text}”"),
-        format!("/events?q={}", encode(text)),
+        ListAddress::default().with(Param::Search, text).path(),
     )
 }
 

@@ -134,11 +134,6 @@ impl Pairs {
         }
     }
 
-    /// The start of the requested period: `from`, or `last` for a period before now.
-    pub fn period_start(&self) -> Result<Option<OffsetDateTime>, Error> {
-        period_start(self.get("last"), self.timestamp("from")?)
-    }
-
     /// Only the pairs with these names.
     pub fn only(&self, names: &[&str]) -> Self {
         self.0
@@ -169,13 +164,18 @@ impl Pairs {
 
     /// The query string, without `?`, with one value replaced or removed.
     pub fn with(&self, name: &str, value: Option<&str>) -> String {
+        self.replacing(name, value).to_string()
+    }
+
+    /// These pairs with one value replaced or removed. A new value comes last.
+    pub fn replacing(&self, name: &str, value: Option<&str>) -> Self {
         let mut pairs = self.0.clone();
         pairs.retain(|(key, _)| key != name);
         if let Some(value) = value {
             pairs.push((name.to_owned(), value.to_owned()));
         }
 
-        Self(pairs).to_string()
+        Self(pairs)
     }
 }
 

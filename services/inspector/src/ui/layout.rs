@@ -2,6 +2,7 @@
 
 use super::assets;
 use super::icons::{icon, sprite, styled_icon};
+use super::list_address::ListAddress;
 use super::phrases::counted;
 use super::words::{Tone, prose, sentence_case, sign};
 use crate::http::caller::Caller;
@@ -11,7 +12,7 @@ use maud::{DOCTYPE, Markup, html};
 
 const TABS: [(&str, &str); 4] = [
     ("/", "Overview"),
-    ("/events", "Events"),
+    (ListAddress::PATH, "Events"),
     ("/sources", "Sources"),
     ("/push", "Subscriptions"),
 ];
@@ -31,7 +32,7 @@ fn is_at(path: &str, current_path: &str) -> bool {
 /// The tab to which a page belongs. Rejected requests and deliveries are found under Events.
 fn current_tab(current_path: &str) -> &str {
     if current_path == "/rejected" || is_at("/deliveries", current_path) {
-        "/events"
+        ListAddress::PATH
     } else {
         current_path
     }

@@ -1,31 +1,12 @@
 //! The names and paths by which pages link to one another.
 
-use crate::http::{Pairs, encode};
+use crate::http::encode;
 use std::fmt::Display;
 
 /// The name and path of the list of sources.
 pub const SOURCES: (&str, &str) = ("Sources", "/sources");
 /// The name and path of the list of subscriptions.
 pub const SUBSCRIPTIONS: (&str, &str) = ("Subscriptions", "/push");
-
-/// The filters of the list of events. `push` names its tab.
-pub const EVENT_FILTERS: [&str; 9] = [
-    "source",
-    "q",
-    "type",
-    "subscription",
-    "push",
-    "cause",
-    "last",
-    "from",
-    "until",
-];
-
-/// The parameters that describe the list beside an event: its filters, its page, and the
-/// subscription of the open row. Links and forms within the event keep them.
-pub fn list_query(query: &Pairs) -> Pairs {
-    query.only(&[&EVENT_FILTERS[..], &["cursor", "recipient"]].concat())
-}
 
 /// A path with a query, which may be empty.
 pub fn with_query(path: &str, query: impl Display) -> String {

@@ -9,6 +9,7 @@ pub mod form_errors;
 pub mod icons;
 pub mod layout;
 pub mod links;
+pub mod list_address;
 pub mod period;
 pub mod plot;
 pub mod task;

@@ -2,6 +2,7 @@
 //! outside it. Lines keep their thickness. Slots lie over the picture; each shows its values and
 //! links to its list.
 
+use super::list_address::ListAddress;
 use super::words::{duration, grouped};
 use hooks_core::Timestamp;
 use hooks_inspector_api::overview::Point;
@@ -244,15 +245,9 @@ impl Axis {
     }
 }
 
-/// Appends parameters to an address that may have some already.
-fn with_query(address: &str, query: &str) -> String {
-    let separator = if address.contains('?') { '&' } else { '?' };
-    format!("{address}{separator}{query}")
-}
-
 /// A line over time. A click opens the events of that time.
 pub fn line(name: &str, points: &[Point], unit: Unit, span: Span) -> Plot {
-    lines(name, points, ("", &[]), unit, span, "/events")
+    lines(name, points, ("", &[]), unit, span, &ListAddress::default())
 }
 
 /// A line over time with a second one in red, which is left out while it is zero. A click opens
@@ -263,7 +258,7 @@ pub fn lines(
     (second_name, second_points): (&str, &[Point]),
     unit: Unit,
     span: Span,
-    list: &str,
+    list: &ListAddress,
 ) -> Plot {
     let axis = span.axis;
     let visible_period = span.from.max(axis.from)..axis.to;
@@ -305,9 +300,7 @@ pub fn lines(
         if values.is_empty() {
             slots.push(empty_slot());
         } else {
-            let from = Timestamp(period.start);
-            let until = Timestamp(period.end);
-            let link = with_query(list, &format!("from={from}&until={until}"));
+            let link = list.path_during(&period);
             slots.push(axis.slot(&period, &link, &values.join(", ")));
         }
     }
@@ -798,7 +791,7 @@ mod tests {
                 ("rejected", &zero),
                 Unit::Number,
                 span,
-                "/events",
+                &ListAddress::default(),
             )
             .render()
             .into_string();
@@ -819,7 +812,7 @@ mod tests {
             ("rejected", &second),
             Unit::Number,
             span,
-            "/events",
+            &ListAddress::default(),
         )
         .render()
         .into_string()

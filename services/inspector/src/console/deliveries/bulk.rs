@@ -9,7 +9,7 @@ use crate::push::deliveries::{self, BulkFilter};
 use crate::push::store::deliveries::CancelScope;
 use crate::push::{OperatorError, rights, store};
 use crate::ui::layout::{csrf, detail};
-use crate::ui::links::{EVENT_FILTERS, with_query};
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::words::{count, date_and_age, date_time};
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
@@ -58,21 +58,24 @@ async fn oldest_first(db: &Connection, mut ids: Vec<DeliveryId>) -> Result<Vec<D
     Ok(ids)
 }
 
-/// Reads which deliveries an action is for. `push` names a tab of the list, and selects exactly its
-/// deliveries.
+/// Reads which deliveries an action is for. A tab of the list selects exactly its deliveries.
 fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
+    let address = ListAddress::of(query);
+
     // Ignoring them would affect more deliveries than the list has shown.
-    if let Some(name) = ["q", "type"].into_iter().find(|name| query.has(name)) {
+    let unsupported = [Param::Search, Param::Type];
+    if let Some(param) = unsupported.into_iter().find(|param| address.has(*param)) {
+        let name = param.name();
         return Err(Error::invalid(format!(
             "deliveries cannot be selected by a search or a type (`{name}`); tick them in the list"
         )));
     }
 
-    let (state, retrying) = match query.get("push") {
-        None => (query.value("state")?, None),
-        Some("failed") => (None, Some(true)),
-        Some("pending") => (Some(DeliveryState::Pending), Some(false)),
-        Some(_) => {
+    let (state, retrying) = match address.tab() {
+        Some(Tab::All) => (query.value("state")?, None),
+        Some(Tab::Failed) => (None, Some(true)),
+        Some(Tab::Pending) => (Some(DeliveryState::Pending), Some(false)),
+        _ => {
             return Err(Error::invalid(
                 "the parameter `push` must be failed or pending",
             ));
@@ -80,14 +83,14 @@ fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
     };
 
     Ok(BulkFilter {
-        subscription: query.text("subscription")?.map(Into::into),
-        source: query.text("source")?,
-        from: query.period_start()?,
-        until: query.timestamp("until")?,
+        subscription: address.text(Param::Subscription)?.map(Into::into),
+        source: address.text(Param::Source)?,
+        from: address.period_start()?,
+        until: address.period_end()?,
         status: query
             .number("status", 100, 999)?
             .map(|status| status as i32),
-        cause: query.value("cause")?,
+        cause: address.value(Param::Cause)?,
         retrying,
         ids: None,
         within: None,
@@ -95,22 +98,28 @@ fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
     })
 }
 
-/// The filters of the list that shows the deliveries of an action.
-fn list_filters(query: &Pairs) -> String {
+/// The list that shows the deliveries of an action.
+fn list_address(query: &Pairs) -> ListAddress {
     let shows_pending = query.get("state") == Some("pending") || query.flag(UNDELIVERED);
-    let usual_tab = if shows_pending { "pending" } else { "failed" };
+    let usual_tab = if shows_pending {
+        Tab::Pending
+    } else {
+        Tab::Failed
+    };
 
-    let tab = query.get("push").unwrap_or(usual_tab);
-    query.only(&EVENT_FILTERS).with("push", Some(tab))
+    let address = ListAddress::filters_of(query);
+    let tab = address.get(Param::Tab).or(usual_tab.value());
+    address.with_optional(Param::Tab, tab)
 }
 
 /// Leads back to where the action began: to the list, whose filters are in the address of the form,
 /// or to the subscription.
 fn path_back(context: &RequestContext, form: &Pairs, word: &str, total: i64) -> String {
     let notice = format!("done={word}&n={total}");
-    match form.get("subscription") {
-        Some(id) if !context.query.has("push") => format!("/push/{}?{notice}", encode(id)),
-        _ => format!("/events?{}&{notice}", list_filters(&context.query)),
+    let began_in_list = ListAddress::of(&context.query).has(Param::Tab);
+    match ListAddress::of(form).get(Param::Subscription) {
+        Some(id) if !began_in_list => format!("/push/{}?{notice}", encode(id)),
+        _ => format!("{}&{notice}", list_address(&context.query).path()),
     }
 }
 
@@ -477,9 +486,9 @@ impl BulkPreview {
         let takes_failed = filter
             .retrying
             .unwrap_or(is_retry || self.state == "failed");
-        let list = with_query("/events", list_filters(&context.query));
+        let list = list_address(&context.query).path();
         // The address of the form names the list to return to.
-        let action = with_query(self.action.path(), context.query.only(&EVENT_FILTERS));
+        let action = ListAddress::filters_of(&context.query).at(self.action.path());
 
         let content = html! {
             div.card { dl.facts {
@@ -533,21 +542,28 @@ impl BulkPreview {
 /// action affects what was shown.
 fn hidden_fields(filter: &BulkFilter) -> Markup {
     let text = |at: Option<OffsetDateTime>| at.map(|at| Timestamp(at).to_string());
-    let tab = filter
-        .retrying
-        .map(|is_retrying| if is_retrying { "failed" } else { "pending" });
+    let tab = filter.retrying.map(|is_retrying| {
+        if is_retrying {
+            Tab::Failed
+        } else {
+            Tab::Pending
+        }
+    });
     let all = [
         (
-            "subscription",
+            Param::Subscription.name(),
             filter.subscription.as_ref().map(SubscriptionId::to_string),
         ),
-        ("source", filter.source.clone()),
-        ("push", tab.map(str::to_owned)),
+        (Param::Source.name(), filter.source.clone()),
+        (
+            Param::Tab.name(),
+            tab.and_then(Tab::value).map(str::to_owned),
+        ),
         ("state", filter.state.map(|state| state.to_string())),
         ("status", filter.status.map(|status| status.to_string())),
-        ("cause", filter.cause_text()),
-        ("from", text(filter.from)),
-        ("until", text(filter.until)),
+        (Param::Cause.name(), filter.cause_text()),
+        (Param::From.name(), text(filter.from)),
+        (Param::Until.name(), text(filter.until)),
     ];
 
     html! { @for (name, value) in all {

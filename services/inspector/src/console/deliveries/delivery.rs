@@ -3,11 +3,12 @@
 use crate::event_log::store::events::ListPosition;
 use crate::event_log::titles::Titles;
 use crate::http::error::Error;
-use crate::http::{Pairs, RequestContext, Response, encode};
+use crate::http::{RequestContext, Response, encode};
 use crate::push::api::deliveries::find;
 use crate::push::deliveries;
 use crate::ui::fields::copyable;
-use crate::ui::links::{EVENT_FILTERS, event_path, list_query, with_query};
+use crate::ui::links::event_path;
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::phrases::capped;
 use crate::ui::words::{Tone, date_and_age, date_and_age_or, sentence_case, status};
 use hooks_core::db::Connection;
@@ -18,19 +19,18 @@ use maud::{Markup, html};
 
 /// Leads from the lists of deliveries that 1.0.0 had to the same filter in the list of events.
 pub async fn redirect_list(context: RequestContext) -> Result<Response, Error> {
-    let query = &context.query;
-    let tab = match query.get("state") {
-        _ if query.has("cause") => Some("failed"),
-        Some("processing") => Some("pending"),
-        state => state,
+    let filters = ListAddress::filters_of(&context.query);
+    let mut address = match context.query.get("state") {
+        _ if filters.has(Param::Cause) => filters.with_tab(Tab::Failed),
+        Some("processing") => filters.with_tab(Tab::Pending),
+        state => filters.with_optional(Param::Tab, state),
     };
 
-    let mut filters = query.only(&EVENT_FILTERS).with("push", tab);
     let id = context.param("id");
     if !id.is_empty() {
-        filters = Pairs::parse(&filters).with("subscription", Some(id));
+        address = address.with(Param::Subscription, id);
     }
-    Ok(Response::see_other(with_query("/events", filters)))
+    Ok(Response::see_other(address.path()))
 }
 
 /// The titles of the deliveries' events.
@@ -101,7 +101,8 @@ pub fn trial_path(subscription: &SubscriptionId, delivery: &DeliveryId) -> Strin
 /// Where an action leads: to the event or the test if it was started there, else to the delivery.
 fn back(context: &RequestContext, detail: &DeliveryDetail, done: &str) -> Response {
     let delivery = &detail.delivery;
-    let query = list_query(&context.query).with("done", Some(done));
+    let list = ListAddress::of(&context.query);
+    let query = list.query().with("done", Some(done));
 
     Response::see_other(match context.query.get("back") {
         Some("event") => event_path(&delivery.source, delivery.sequence, &query),

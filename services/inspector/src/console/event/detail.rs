@@ -15,7 +15,8 @@ use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
 use crate::ui::fields::{copy_icon, copyable};
 use crate::ui::icons::{icon, styled_icon};
-use crate::ui::links::{event_path, list_query, with_query};
+use crate::ui::links::{event_path, with_query};
+use crate::ui::list_address::ListAddress;
 use crate::ui::words::{date_and_age, date_and_age_or, recent_time, sentence_case};
 use hooks_core::config::SYSTEM_SOURCE;
 use maud::{Markup, html};
@@ -86,7 +87,8 @@ fn tabs(context: &RequestContext, data: &EventData, current: Tab) -> Markup {
 }
 
 fn menu(context: &RequestContext, data: &EventData, here: &str) -> Markup {
-    let curl = with_query(here, list_query(&context.query).with("view", Some("curl")));
+    let list = ListAddress::of(&context.query);
+    let curl = with_query(here, list.query().with("view", Some("curl")));
 
     html! {
         a href={ (here) "/compare" } { (icon("compare")) "Compare with previous" }

@@ -2,7 +2,8 @@
 
 use super::detail_data::EventData;
 use crate::http::RequestContext;
-use crate::ui::links::{event_path, list_query};
+use crate::ui::links::event_path;
+use crate::ui::list_address::ListAddress;
 
 /// The parts of an event. The parameter `tab` chooses one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +30,8 @@ impl Tab {
             Self::Deliveries => Some("deliveries"),
             Self::Headers => Some("headers"),
         };
-        let query = list_query(&context.query).with("tab", name);
+        let list = ListAddress::of(&context.query);
+        let query = list.query().with("tab", name);
         event_path(&data.event.source, data.event.sequence, &query)
     }
 }

@@ -14,7 +14,8 @@ use crate::sources::laptops;
 use crate::sources::store::forwards::{ForwardRequest, ReportedResult};
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::csrf;
-use crate::ui::links::{event_path, list_query, with_query};
+use crate::ui::links::{event_path, with_query};
+use crate::ui::list_address::ListAddress;
 use crate::ui::phrases::status_text;
 use crate::ui::words::{Tone, duration, time_ago, without_scheme};
 use hooks_core::event::Event;
@@ -70,7 +71,8 @@ pub async fn send(context: RequestContext) -> Result<Response, Error> {
     )
     .await?;
 
-    let query = list_query(&context.query).with("tab", context.query.get("tab"));
+    let list = ListAddress::of(&context.query);
+    let query = list.query().with("tab", context.query.get("tab"));
     Ok(Response::see_other(event_path(source, sequence, &query)))
 }
 
@@ -85,7 +87,8 @@ pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Markup 
         return html! {};
     }
 
-    let query = list_query(&context.query).with("tab", context.query.get("tab"));
+    let list = ListAddress::of(&context.query);
+    let query = list.query().with("tab", context.query.get("tab"));
     let action = with_query(&format!("{here}/forward"), query);
     let form = |id: Uuid, target: &str, button: Markup| {
         html! { form.inline method="post" action=(action) {

@@ -9,6 +9,7 @@ use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::push::api::deliveries::find;
 use crate::ui::links::event_path;
+use crate::ui::list_address::Param;
 use crate::ui::words::date_time;
 use maud::html;
 
@@ -21,7 +22,8 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let event = format!("{}/{}", delivery.source, delivery.sequence);
     if is_shown_by_event(delivery, &titles) {
         let kept = context.query.without(&["tab"]);
-        let query = kept.with("recipient", Some(&delivery.subscription_id)) + "&tab=deliveries";
+        let query =
+            kept.with(Param::Recipient.name(), Some(&delivery.subscription_id)) + "&tab=deliveries";
         let path = event_path(&delivery.source, delivery.sequence, &query);
         return Ok(Response::see_other(path));
     }

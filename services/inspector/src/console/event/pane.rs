@@ -10,7 +10,8 @@ use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::ui::icons::icon;
 use crate::ui::layout::notice;
-use crate::ui::links::{EVENT_FILTERS, event_path, list_query, with_query};
+use crate::ui::links::event_path;
+use crate::ui::list_address::{ListAddress, Param};
 use maud::{Markup, html};
 
 /// An event, what remains of one, or a delivery without its event.
@@ -30,10 +31,9 @@ pub struct Pane {
 impl Pane {
     /// Renders the workspace with this pane. Takes its own connections.
     pub async fn page(self, context: &RequestContext) -> Result<Response, Error> {
-        let list = with_query(
-            "/events",
-            list_query(&context.query).without(&["recipient"]),
-        );
+        let list = ListAddress::of(&context.query)
+            .without(&[Param::Recipient])
+            .path();
         let menu = html! { (neighbours(context, &self.event).await?) (self.menu) };
 
         let pane = html! { article.event id="event" aria-labelledby="event-title" {
@@ -74,13 +74,13 @@ impl Pane {
 
 /// Links to the events before and after this one in the list that led here, if its rows are events.
 async fn neighbours(context: &RequestContext, position: &ListPosition) -> Result<Markup, Error> {
-    let lists_deliveries = matches!(context.query.get("push"), Some("failed" | "pending"));
-    if lists_deliveries || context.incoming.is_background() {
+    let address = ListAddress::of(&context.query);
+    if address.lists_deliveries() || context.incoming.is_background() {
         return Ok(html! {});
     }
 
     // Without a valid filter, the neighbours are those of the whole list.
-    let filter = parse_filter(context, &context.query, 1).unwrap_or_default();
+    let filter = parse_filter(context, &address, 1).unwrap_or_default();
     let db = context.reader().await?;
     let visible = context.caller.visible_sources();
     let newer_event = newer(&db, &visible, &filter, position).await?;
@@ -88,7 +88,7 @@ async fn neighbours(context: &RequestContext, position: &ListPosition) -> Result
 
     let query = context
         .query
-        .only(&[&EVENT_FILTERS[..], &["tab", "view"]].concat())
+        .only(&[&Param::FILTERS.map(Param::name)[..], &["tab", "view"]].concat())
         .to_string();
     let path = |event: &EventRow| event_path(&event.source, event.sequence, &query);
     Ok(html! {

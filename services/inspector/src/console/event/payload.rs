@@ -5,12 +5,13 @@ use super::detail_data::{EventData, MAX_BODY_BYTES};
 use crate::console::parts::tree;
 use crate::events::api::content_type;
 use crate::events::search::search_for;
+use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::http::{RequestContext, encode};
 use crate::ui::body::{self, View};
 use crate::ui::fields::copy_icon;
 use crate::ui::icons::icon;
-use crate::ui::links::{event_path, list_query, with_query};
+use crate::ui::links::{event_path, with_query};
+use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::words::size;
 use bytes::Bytes;
 use hooks_core::event::{Event, body_memory};
@@ -144,10 +145,12 @@ impl<'a> Payload<'a> {
 
     /// The tools that `payload.js` moves to the current line.
     fn line_tools(&self) -> Markup {
+        let list = ListAddress::of_source(&self.data.event.source);
+
         html! { span.tools id="line-tools" hidden {
             button.plain id="copy-path" type="button" { "Copy path" }
             button.plain id="copy-value" type="button" { "Copy value" }
-            a.button.plain id="find-events" href={ "/events?source=" (encode(&self.data.event.source)) } {
+            a.button.plain id="find-events" href=(list.path()) {
                 "Find events"
             }
         } }
@@ -155,7 +158,7 @@ impl<'a> Payload<'a> {
 
     /// The line below the payload, with the current path, the size and the views.
     pub fn foot(&self) -> Markup {
-        let query = list_query(&self.context.query);
+        let list = ListAddress::of(&self.context.query);
 
         html! { div.foot {
             code.cut id="current-path" {}
@@ -165,7 +168,7 @@ impl<'a> Payload<'a> {
                 @if let Some(body) = &self.decompressed { ", decompressed " (size(body.len() as u64)) }
             }
             nav.views aria-label="Format" { @for view in &self.views {
-                a href=(with_query(&self.path(), query.with("view", Some(view.name()))))
+                a href=(with_query(&self.path(), list.query().with("view", Some(view.name()))))
                     aria-current=[(self.view == Some(*view)).then_some("true")]
                 {
                     (title(*view))
@@ -227,7 +230,7 @@ fn header_value(source: &str, name: &str, value: &str) -> Markup {
 
     html! { @match search_for(&path, value.trim_ascii()) {
         Some(search) => {
-            @let href = format!("/events?source={}&q={}", encode(source), encode(&search));
+            @let href = ListAddress::of_source(source).with(Param::Search, &search).path();
             a.s title={ "Find events with " (search) } href=(href) { (value) }
         }
         None => (value),

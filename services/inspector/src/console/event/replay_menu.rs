@@ -5,7 +5,7 @@ use crate::console::replay::targets::{TargetChoices, target_fields};
 use crate::http::RequestContext;
 use crate::ui::icons::icon;
 use crate::ui::layout::csrf;
-use crate::ui::links::list_query;
+use crate::ui::list_address::ListAddress;
 use hooks_inspector_api::push::Subscription;
 use maud::{Markup, html};
 
@@ -23,11 +23,11 @@ pub fn show(context: &RequestContext, data: &EventData, here: &str) -> Markup {
         listener_count: data.listeners.len(),
         is_one_source: true,
     };
-    let query = list_query(&context.query);
+    let list = ListAddress::of(&context.query);
 
     html! { @if may_replay(context) { details.menu.right id="replay" {
         summary.button { (icon("retry")) "Replay…" }
-        div { form method="post" action=(format!("{here}/replay?{query}")) {
+        div { form method="post" action=(format!("{here}/replay?{}", list.query())) {
             (csrf(&context.caller))
             (target_fields(context, choices))
             button.primary { "Replay" }

@@ -9,7 +9,8 @@ use crate::http::{RequestContext, encode};
 use crate::push::status::Status;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::csrf;
-use crate::ui::links::{event_path, list_query, new_subscription_path};
+use crate::ui::links::{event_path, new_subscription_path};
+use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::phrases::counted;
 use crate::ui::words::{Tone, took};
 use hooks_core::event::Event;
@@ -109,10 +110,8 @@ fn subscription_cards(
     data: &EventData,
     undelivered: &[&DeliveryDetail],
 ) -> Vec<Card> {
-    let recipient = context
-        .query
-        .get("recipient")
-        .or(context.query.get("subscription"));
+    let list = ListAddress::of(&context.query);
+    let recipient = list.get(Param::Recipient).or(list.get(Param::Subscription));
     let rank = |id: &SubscriptionId, urgency: u8| (recipient != Some(id.as_str()), urgency);
 
     let mut cards = Vec::new();
@@ -250,7 +249,7 @@ fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId)
     // The plan warns that this can send older state last.
     if subscription.settings.latest_only.is_some() {
         let event = format!("{}/{}", encode(&data.event.source), data.event.sequence);
-        let plan = format!("/events/replay?id={event}&recipient={id}");
+        let plan = format!("/events/replay?id={event}&{}={id}", Param::Recipient.name());
         return html! { a.button href=(plan) { "Replay…" } };
     }
     replay_button(context, data, id, "Replay")
@@ -263,9 +262,9 @@ fn replay_button(
     label: &str,
 ) -> Markup {
     let here = event_path(&data.event.source, data.event.sequence, "");
-    let query = list_query(&context.query);
+    let list = ListAddress::of(&context.query);
 
-    html! { form.inline method="post" action=(format!("{here}/replay?{query}")) {
+    html! { form.inline method="post" action=(format!("{here}/replay?{}", list.query())) {
         (csrf(&context.caller))
         input type="hidden" name="to" value="subscription";
         input type="hidden" name="subscription" value=(id);

@@ -2,7 +2,6 @@
 
 use super::count::{Count, Undelivered};
 use super::filter::chosen_cause;
-use super::tab::Tab;
 use super::view::View;
 use crate::console::parts::failures::{findings_link, limit_note};
 use crate::console::parts::outcome::{last_error, preview};
@@ -12,6 +11,7 @@ use crate::push::api::deliveries::details;
 use crate::push::cause::Cause;
 use crate::push::store::deliveries::failures;
 use crate::ui::icons::styled_icon;
+use crate::ui::list_address::{Param, Tab};
 use crate::ui::phrases::status_text;
 use crate::ui::words::grouped;
 use hooks_core::db::Connection;
@@ -50,7 +50,7 @@ impl Causes {
         Ok(Self {
             by_delivery: with_cause.collect(),
             is_partial: failures.is_partial,
-            chosen: chosen_cause(&view.query)?,
+            chosen: chosen_cause(&view.address)?,
         })
     }
 
@@ -126,7 +126,7 @@ impl Causes {
     ) -> Markup {
         let more = if self.is_partial { "+" } else { "" };
         let count = format!("{}{more}", grouped(count as i64));
-        let query = view.query.with("cause", Some(&cause.to_string()));
+        let address = view.address.with(Param::Cause, &cause.to_string());
 
         let state = view.chosen.as_ref().map(|subscription| subscription.state);
         let may_retry = view.context.caller.is_operator()
@@ -134,13 +134,13 @@ impl Causes {
             && cause.can_retry();
 
         html! { li.cause {
-            a href={ "/events?" (query) } aria-current=[(self.chosen == Some(cause)).then_some("true")] {
+            a href=(address.path()) aria-current=[(self.chosen == Some(cause)).then_some("true")] {
                 span.status.bad { (cause.label()) } " "
                 samp.cut { (explanation(cause, example)) } " "
                 b { (count) }
             }
             @if may_retry {
-                a.button.plain href={ "/deliveries/retry?" (query) }
+                a.button.plain href=(address.at("/deliveries/retry"))
                     aria-label={ "Retry the " (count) " with the cause " (cause.label()) }
                 {
                     "Retry…"
@@ -171,7 +171,7 @@ fn failing_subscriptions(view: &View<'_>, undelivered: &Undelivered) -> Markup {
     html! { @if !failing.is_empty() {
         section.why.card id="causes" aria-label="Where they fail" {
             ul { @for (subscription, count) in failing { li.cause {
-                a href=(view.path_with("subscription", Some(subscription.id.as_str()))) {
+                a href=(view.path_with(Param::Subscription, Some(subscription.id.as_str()))) {
                     span.cut { (subscription.settings.name) } " "
                     span.count.bad { (Count::exactly(count).or_more_if(may_be_more)) } " "
                     span.link.end { "See why" (styled_icon("right", "small")) }

@@ -5,7 +5,6 @@ use super::count::{Count, Undelivered};
 use super::empty;
 use super::event_list::select_all;
 use super::page::{ListPage, PAGE_ROWS};
-use super::tab::Tab;
 use super::view::View;
 use crate::console::deliveries::delivery::is_shown_by_event;
 use crate::console::parts::outcome::short_response;
@@ -22,7 +21,8 @@ use crate::push::store::deliveries::{by_ids, ids_by_event};
 use crate::push::subscriptions;
 use crate::ui::icons::icon;
 use crate::ui::layout::csrf;
-use crate::ui::links::{event_path, list_query, with_query};
+use crate::ui::links::event_path;
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::phrases::counted;
 use crate::ui::words::{Tone, grouped, time_until};
 use hooks_core::db::Connection;
@@ -39,7 +39,7 @@ pub(super) async fn failed(
     causes: &Causes,
     open: Option<&ListPosition>,
 ) -> Result<ListPage, Error> {
-    let cursor = FailedCursor::parse(view.context.query.get("cursor"))?;
+    let cursor = FailedCursor::parse(view.requested.get(Param::Cursor))?;
     let (mut entries, mut next_part) = if cursor.part == Part::default() {
         (newest.failed.clone(), newest.next_part.clone())
     } else {
@@ -84,7 +84,7 @@ pub(super) async fn pending(
     newest: &Undelivered,
     open: Option<&ListPosition>,
 ) -> Result<ListPage, Error> {
-    let below = parse_cursor_key(paging::cursor(view.context)?)?;
+    let below = parse_cursor_key(paging::decode(view.requested.get(Param::Cursor))?)?;
     let filter = EventFilter {
         below,
         ..view.filter.clone()
@@ -128,7 +128,6 @@ fn failed_head(view: &View<'_>, count: Count, entries: &Entries, causes: &Causes
         .iter()
         .filter(|entry| entry.is_retrying)
         .count() as i64;
-    let query = &view.query;
 
     let words = html! {
         @if view.has_search() { b { "Failed" } } @else {
@@ -151,10 +150,10 @@ fn failed_head(view: &View<'_>, count: Count, entries: &Entries, causes: &Causes
     let buttons = html! { @if can_act_on_all(view) && !count.is_zero() {
         // Deliveries cannot be cancelled by their cause.
         @if causes.chosen.is_none() {
-            a.button href={ "/deliveries/cancel?" (query) } { "Cancel all…" }
+            a.button href=(view.address.at("/deliveries/cancel")) { "Cancel all…" }
         }
         @if can_retry && causes.chosen.is_none_or(|cause| cause.can_retry()) {
-            a.button href={ "/deliveries/retry?" (query) } {
+            a.button href=(view.address.at("/deliveries/retry")) {
                 (icon("retry")) "Retry all" @if takes_all && entries.items.len() > 1 { " " (count) } "…"
             }
         }
@@ -169,7 +168,6 @@ fn failed_head(view: &View<'_>, count: Count, entries: &Entries, causes: &Causes
 fn pending_head(view: &View<'_>, newest: &Undelivered) -> Head {
     let count = Count::of(&newest.untried);
     let has_backlog = view.scope(&view.filter).lagging().next().is_some();
-    let query = &view.query;
 
     let words = html! {
         @if view.has_search() { b { "Pending" } }
@@ -177,7 +175,7 @@ fn pending_head(view: &View<'_>, newest: &Undelivered) -> Head {
         @else { b { (count) " queued" } @if has_backlog { span.wide { " · and a backlog" } } }
     };
     let buttons = html! { @if can_act_on_all(view) && !count.is_zero() {
-        a.button href={ "/deliveries/cancel?" (query) } { "Cancel queued…" }
+        a.button href=(view.address.at("/deliveries/cancel")) { "Cancel queued…" }
     } };
 
     // The API and the other pages count these as pending.
@@ -220,12 +218,12 @@ async fn render(
     let resend_warning = selectable
         .iter()
         .find_map(|delivery| delivery.resend_warning());
-    let next = next_cursor.map(|cursor| view.path_with("cursor", Some(&cursor)));
+    let next = next_cursor.map(|cursor| view.path_with(Param::Cursor, Some(&cursor)));
 
     // With `autocomplete`, Back would restore the ticks by position, although the rows have moved.
     let listing = html! {
         form.listing.picking id="deliveries" autocomplete="off" method="post"
-            action={ "/deliveries/retry?" (view.query) }
+            action=(view.address.at("/deliveries/retry"))
         {
             (csrf(&context.caller))
             @if !items.is_empty() || next.is_some() { (head_line(view, &head, !selectable.is_empty())) }
@@ -256,7 +254,7 @@ async fn render(
 
 /// `counts.js` shows this link when the list changes while its rows must stay in place.
 fn refresh_link(view: &View<'_>) -> Markup {
-    let path = view.path_with("cursor", view.context.query.get("cursor"));
+    let path = view.path_with(Param::Cursor, view.requested.get(Param::Cursor));
     html! {
         a.button.primary.outdated id="live-more" href=(path) hidden {
             (icon("retry")) "This list has changed. Refresh it"
@@ -278,7 +276,7 @@ fn head_line(view: &View<'_>, head: &Head, has_selectable: bool) -> Markup {
         @if has_selectable {
             b.if-ticked data-ticked-count {}
             span.line.end.if-ticked {
-                button formaction={ "/deliveries/cancel?" (view.query) } { "Cancel selected" }
+                button formaction=(view.address.at("/deliveries/cancel")) { "Cancel selected" }
                 button id="retry-selected" {
                     (icon("retry")) @if view.tab == Tab::Failed { "Retry selected" } @else { "Send selected" }
                 }
@@ -312,20 +310,20 @@ fn row(
         .iter()
         .find(|one| Some(&one.id) == entry.delivery_id.as_ref());
 
-    let query = list_query(&context.query).with("recipient", Some(&subscription.id));
+    let address = view.requested.with(Param::Recipient, &subscription.id);
     let href = match delivery {
         Some(delivery) if !is_shown_by_event(delivery, titles) => {
-            with_query(&format!("/deliveries/{}", delivery.id), query)
+            address.at(&format!("/deliveries/{}", delivery.id))
         }
-        _ => event_path(&event.source, event.sequence, &query),
+        _ => event_path(&event.source, event.sequence, &address.query().to_string()),
     };
 
     let name = &subscription.settings.name;
     let label = format!("{}/{} for {name}", event.source, event.sequence);
     let title = titles.get(&event.source, event.sequence);
-    let is_recipient = context
-        .query
-        .get("recipient")
+    let is_recipient = view
+        .requested
+        .get(Param::Recipient)
         .is_none_or(|id| id == subscription.id.as_str());
 
     let row = Row {
@@ -365,7 +363,8 @@ pub(super) async fn own_row(
     let ids = ids_by_event(&db, &event.source, event.sequence).await?;
     let deliveries = by_ids(&db, &ids).await?;
 
-    let recipient = context.query.get("recipient");
+    let address = ListAddress::of(&context.query);
+    let recipient = address.get(Param::Recipient);
     let is_open = |delivery: &&Delivery| recipient == Some(delivery.subscription_id.as_str());
     let Some(delivery) = deliveries.iter().find(is_open) else {
         return Ok(html! {});

@@ -1,13 +1,12 @@
 //! What the list says when it has no rows, or fewer than the reader may expect.
 
 use super::query_bar::subscribe_link;
-use super::tab::Tab;
 use super::view::View;
 use crate::console::parts::guide::test_command;
 use crate::event_log::store::events::ListPosition;
 use crate::events::search::hints::encoding_advice;
 use crate::http::error::Error;
-use crate::ui::links::EVENT_FILTERS;
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::words::{prose, time_ago};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::Connection;
@@ -15,20 +14,20 @@ use maud::{Markup, html};
 
 /// Explains why the list is empty, and what to do next. `next` is the address of the next page.
 pub(super) fn message(view: &View<'_>, next: Option<&str>) -> Markup {
-    let query = &view.query;
+    let address = &view.address;
     let mut provider_heads = view
         .heads
         .iter()
         .filter(|head| head.source != SYSTEM_SOURCE);
-    let chosen_empty_source = provider_heads
-        .clone()
-        .find(|head| head.sequence == 0 && query.get("source") == Some(head.source.as_str()));
+    let chosen_empty_source = provider_heads.clone().find(|head| {
+        head.sequence == 0 && address.get(Param::Source) == Some(head.source.as_str())
+    });
     let example = chosen_empty_source
         .or(provider_heads.next())
         .map_or("SOURCE", |head| head.source.as_str());
 
-    let is_narrowed = |name: &&str| query.has(name) && !["push", "subscription"].contains(name);
-    let is_filtered = EVENT_FILTERS.iter().any(is_narrowed) && chosen_empty_source.is_none();
+    let other_filters = address.without(&[Param::Tab, Param::Subscription]);
+    let is_filtered = other_filters.is_filtered() && chosen_empty_source.is_none();
 
     html! { div.empty id="no-rows" {
         @if let Some(next) = next {
@@ -36,7 +35,7 @@ pub(super) fn message(view: &View<'_>, next: Option<&str>) -> Markup {
             p { "Older ones may. " a id="search-on" href=(next) { "Continue the search" } }
         } @else if is_filtered {
             h2 { "No events match" }
-            p { a href="/events" { "Clear filters" } }
+            p { a href=(ListAddress::PATH) { "Clear filters" } }
         } @else if view.tab == Tab::All {
             h2 { "No events yet" }
             @match &view.chosen {
@@ -103,7 +102,7 @@ pub(super) async fn search_advice(
         @for hint in &hints { p.note {
             (prose(&hint.message))
             @if let Some(search) = &hint.search {
-                " " a href=(view.path_with("q", Some(search))) { "Try this search" }
+                " " a href=(view.path_with(Param::Search, Some(search))) { "Try this search" }
             }
         } }
         @if is_empty && hints.is_empty() { (general_advice(view)) }

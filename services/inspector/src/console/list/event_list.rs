@@ -11,6 +11,7 @@ use crate::events::{self, EventFilter, EventPage};
 use crate::http::error::Error;
 use crate::http::{RequestContext, paging};
 use crate::ui::icons::{icon, styled_icon};
+use crate::ui::list_address::Param;
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_core::timing::day::Day;
@@ -26,7 +27,7 @@ pub(super) async fn page(
     open: Option<&ListPosition>,
 ) -> Result<ListPage, Error> {
     let context = view.context;
-    let mut below = parse_cursor_key(paging::cursor(context)?)?;
+    let mut below = parse_cursor_key(paging::decode(view.requested.get(Param::Cursor))?)?;
     let mut page = read(view, db, &below).await?;
 
     if let (Some(open), Some(end)) = (open, &page.next)
@@ -48,16 +49,16 @@ pub(super) async fn page(
     let next = page
         .next
         .as_ref()
-        .map(|end| view.path_with("cursor", Some(&paging::encode(&cursor_key(end)))));
+        .map(|end| view.path_with(Param::Cursor, Some(&paging::encode(&cursor_key(end)))));
     let is_first = below.is_none();
 
     let advice = empty::search_advice(view, db, page.rows.is_empty()).await?;
-    let query = view.query.to_string();
+    let query = view.address.query().to_string();
     let stream = live::Stream::new(view, is_first);
     // With `autocomplete`, Back would restore the ticks by position, although the rows have moved.
     let listing = html! { form.listing autocomplete="off" method="get" action="/events/replay" {
         @if let Some(chosen) = &view.chosen {
-            input type="hidden" name="recipient" value=(chosen.id);
+            input type="hidden" name=(Param::Recipient.name()) value=(chosen.id);
         }
         (head(view, positions.first().map(|event| event.at)))
         div.rows id="rows" {

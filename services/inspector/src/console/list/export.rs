@@ -6,6 +6,7 @@ use crate::event_log::store::events::{EventRow, show_on_day};
 use crate::events::{EventFilter, list};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
+use crate::ui::list_address::ListAddress;
 use bytes::Bytes;
 use futures_util::future::{ready, try_join_all};
 use futures_util::{TryStreamExt as _, stream};
@@ -29,7 +30,8 @@ type ResponsePart = Box<dyn Iterator<Item = Bytes> + Send>;
 /// An error in the middle closes the connection without the last chunk, so that the browser reports
 /// a failed download.
 pub async fn download(context: RequestContext) -> Result<Response, Error> {
-    let filter = parse_filter(&context, &context.query, PAGE_EVENTS)?;
+    let address = ListAddress::of(&context.query);
+    let filter = parse_filter(&context, &address, PAGE_EVENTS)?;
     // Once the download has begun, an unknown subscription could only break it off.
     let visible = context.caller.visible_sources();
     filter

@@ -2,32 +2,35 @@
 
 use crate::events::EventFilter;
 use crate::events::api::event_filter;
+use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::http::{Pairs, RequestContext};
 use crate::push::cause::Cause;
-use crate::ui::links::EVENT_FILTERS;
+use crate::ui::list_address::{ListAddress, Param, Tab};
 
 /// Reads the filter of the list. It leaves out the relay's own events, unless their source or a
 /// subscription is chosen.
 pub fn parse_filter(
     context: &RequestContext,
-    query: &Pairs,
+    address: &ListAddress,
     limit: usize,
 ) -> Result<EventFilter, Error> {
-    chosen_cause(query)?;
+    chosen_cause(address)?;
 
     Ok(EventFilter {
-        without_system: !query.has("subscription"),
+        without_system: !address.has(Param::Subscription),
         includes_skipped: true,
         limit,
-        ..event_filter(context, query.only(&EVENT_FILTERS).deserialize()?)?
+        ..event_filter(
+            context,
+            address.only(&Param::FILTERS).query().deserialize()?,
+        )?
     })
 }
 
 /// The cause that the list is limited to.
-pub(super) fn chosen_cause(query: &Pairs) -> Result<Option<Cause>, Error> {
-    let cause = query.value("cause")?;
-    let is_possible = query.has("subscription") && query.get("push") == Some("failed");
+pub(super) fn chosen_cause(address: &ListAddress) -> Result<Option<Cause>, Error> {
+    let cause = address.value(Param::Cause)?;
+    let is_possible = address.has(Param::Subscription) && address.tab() == Some(Tab::Failed);
     if cause.is_some() && !is_possible {
         return Err(Error::invalid(
             "cause: requires a subscription and the tab Failed",

@@ -1,7 +1,6 @@
 //! The bars above the list. A click on one chooses its period.
 
 use super::page::ListPage;
-use super::tab::Tab;
 use super::view::View;
 use crate::console::parts::chart::{event_period, visible_attempts};
 use crate::events::EventPage;
@@ -10,6 +9,7 @@ use crate::push::store::totals::{self, Subject};
 use crate::sources::api::sources::count_received;
 use crate::sources::series::TOTAL;
 use crate::sources::store::samples;
+use crate::ui::list_address::{Param, Tab};
 use crate::ui::period;
 use crate::ui::plot::Axis;
 use crate::ui::words::{grouped, time_ago, to_the_second};
@@ -257,7 +257,7 @@ impl Histogram {
             figcaption.legend { (self.legend(view)) }
             // The menu of periods does the same for those who use the keyboard.
             svg.plot height="58" aria-hidden="true" {
-                @if view.has_period() && !view.query.has("last") { (self.chosen_period(view)) }
+                @if view.has_period() && !view.address.has(Param::Last) { (self.chosen_period(view)) }
                 line.grid x2="100%" y1=(HEIGHT) y2=(HEIGHT) {}
                 @for bar in self.bars.iter().filter(|bar| bar.count + bar.failed > 0) {
                     (self.bar(view, bar, peak))
@@ -341,7 +341,7 @@ impl Histogram {
 
         let from = Timestamp(bar.events.start).to_string();
         let until = Timestamp(bar.events.end).to_string();
-        let href = view.path_with_period(&[("from", &from), ("until", &until)]);
+        let href = view.path_with_period(&[(Param::From, &from), (Param::Until, &until)]);
 
         html! { a.outside[!is_in_period(view, bar)] href=(href) tabindex="-1" {
             title {

@@ -9,7 +9,7 @@ use crate::event_log::titles::Titles;
 use crate::events::api::live::{MessageFormat, stream_events};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, prefix};
-use crate::ui::links::{EVENT_FILTERS, with_query};
+use crate::ui::list_address::{ListAddress, Param};
 use hooks_inspector_api::events::PushState;
 
 /// Where a page finds its new events. The stream has the same filter, except for the state of their
@@ -31,7 +31,7 @@ impl Stream {
             .map(|head| (head.source.as_str(), head.sequence));
 
         Self {
-            path: with_query("/events/live", view.query.without(&["push"])),
+            path: view.address.without(&[Param::Tab]).at("/events/live"),
             after: Position::from_heads(heads),
             inserts: is_first_page && view.filter.push.is_none() && view.chosen.is_none(),
         }
@@ -40,7 +40,8 @@ impl Stream {
 
 /// Streams new rows, or with `count`, empty messages. Those need no look at the event's body.
 pub async fn stream(context: RequestContext) -> Result<Response, Error> {
-    let mut filter = parse_filter(&context, &context.query, 0)?;
+    let address = ListAddress::of(&context.query);
+    let mut filter = parse_filter(&context, &address, 0)?;
     if filter.subscription.is_some() && filter.source.is_none() {
         let db = context.reader().await?;
         let visible = context.caller.visible_sources();
@@ -63,7 +64,7 @@ fn message(
     push: &PushState,
     titles: &Titles,
 ) -> String {
-    let query = context.query.only(&EVENT_FILTERS).to_string();
+    let query = ListAddress::filters_of(&context.query).query().to_string();
     let row = event_row(&context.state.schemes, event, push, titles, &query, false);
 
     let prefixed_row = prefix::in_html(&context.incoming.prefix, &row.into_string());

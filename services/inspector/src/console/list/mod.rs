@@ -1,7 +1,6 @@
 //! The workspace: the only list of events, with room for one event beside it.
 //!
-//! The parameter `push` names the tab. Failed and Pending list one row for each event and
-//! subscription, and the other tabs list events.
+//! Failed and Pending list one row for each event and subscription, and the other tabs list events.
 
 mod causes;
 mod count;
@@ -16,22 +15,22 @@ mod page;
 mod phrase;
 mod query_bar;
 pub mod rejected;
-mod tab;
 mod tabs;
 mod view;
 
 use self::count::Undelivered;
 use self::filter::parse_filter;
 use self::page::{ListPage, PAGE_ROWS};
-use self::tab::Tab;
 use self::view::View;
 use crate::event_log::store::events::ListPosition;
+use crate::events::EventFilter;
 use crate::http::error::Error;
-use crate::http::{Pairs, RequestContext, Response};
+use crate::http::{RequestContext, Response};
 use crate::sources::store::sources::heads;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::{full_page, notice};
-use crate::ui::links::{EVENT_FILTERS, event_path, parse_event_number};
+use crate::ui::links::{event_path, parse_event_number};
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::words::{grouped, prose};
 use maud::{Markup, html};
 
@@ -55,7 +54,8 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
 
 /// The page of the event that the search names.
 async fn named_event(context: &RequestContext) -> Result<Option<String>, Error> {
-    let text = context.query.get("q").unwrap_or_default();
+    let address = ListAddress::of(&context.query);
+    let text = address.get(Param::Search).unwrap_or_default();
     let Some((source, sequence)) = parse_event_number(text) else {
         return Ok(None);
     };
@@ -95,8 +95,11 @@ fn browser_has_list(context: &RequestContext) -> bool {
 
 /// A hidden list with the open row, from which the browser updates that row's result.
 async fn own_row(context: &RequestContext, event: &ListPosition) -> Result<Markup, Error> {
-    let filter = parse_filter(context, &context.query, 1).unwrap_or_default();
-    let tab = Tab::of(filter.push);
+    let address = ListAddress::of(&context.query);
+    let (tab, filter) = match (address.tab(), parse_filter(context, &address, 1)) {
+        (Some(tab), Ok(filter)) => (tab, filter),
+        _ => (Tab::All, EventFilter::default()),
+    };
 
     let row = if tab.lists_events() {
         event_list::own_row(context, &filter, event).await?
@@ -111,16 +114,16 @@ async fn bar_and_list(
     context: &RequestContext,
     open: Option<&ListPosition>,
 ) -> Result<Markup, Error> {
-    let query = context.query.only(&EVENT_FILTERS);
+    let address = ListAddress::filters_of(&context.query);
     // People act on these tabs, so they must not show an older state.
-    let db = if matches!(query.get("push"), Some("failed" | "pending")) {
+    let db = if address.lists_deliveries() {
         context.connection().await?
     } else {
         context.reader().await?
     };
 
-    if let Err(error) = parse_filter(context, &query, PAGE_ROWS) {
-        let view = View::read(context, &db, Pairs::default()).await?;
+    if let Err(error) = parse_filter(context, &address, PAGE_ROWS) {
+        let view = View::read(context, &db, ListAddress::default()).await?;
         return Ok(html! {
             (query_bar::for_invalid_filter(context))
             section.list id="list" aria-label="Events" {
@@ -130,7 +133,7 @@ async fn bar_and_list(
         });
     }
 
-    let view = View::read(context, &db, query).await?;
+    let view = View::read(context, &db, address).await?;
     let undelivered = Undelivered::read(&view, &db).await?;
     let causes = causes::Causes::read(&view, &db).await?;
     let page = match view.tab {

@@ -6,31 +6,37 @@
 use super::filter::parse_filter;
 use super::view::View;
 use crate::events;
+use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::http::{Pairs, RequestContext};
-use crate::ui::links::{EVENT_FILTERS, with_query};
+use crate::ui::links::with_query;
+use crate::ui::list_address::{ListAddress, Param};
 use hooks_filter::EventSearch;
 use maud::{Markup, html};
 
 /// The address of the search for the phrase, if only that one finds an event.
 pub(super) async fn better_search(context: &RequestContext) -> Result<Option<String>, Error> {
-    let query = &context.query;
-    if query.has("words") || query.has("cursor") || context.incoming.is_background() {
+    let address = ListAddress::of(&context.query);
+    if context.query.has("words") || address.has(Param::Cursor) || context.incoming.is_background()
+    {
         return Ok(None);
     }
-    let words = query.get("q").unwrap_or_default();
+    let words = address.get(Param::Search).unwrap_or_default();
     let Some(phrase) = as_phrase(words) else {
         return Ok(None);
     };
 
-    let phrase_query = Pairs::parse(&query.only(&EVENT_FILTERS).with("q", Some(&phrase)));
-    if finds_event(context, query).await? || !finds_event(context, &phrase_query).await? {
+    let quoted = address.only(&Param::FILTERS).with(Param::Search, &phrase);
+    if finds_event(context, &address).await? || !finds_event(context, &quoted).await? {
         return Ok(None);
     }
-    Ok(Some(with_query(
-        "/events",
-        phrase_query.with("words", Some(words)),
-    )))
+    Ok(Some(path_with_words(&quoted, words)))
+}
+
+fn path_with_words(address: &ListAddress, words: &str) -> String {
+    with_query(
+        ListAddress::PATH,
+        address.query().with("words", Some(words)),
+    )
 }
 
 fn as_phrase(words: &str) -> Option<String> {
@@ -38,8 +44,8 @@ fn as_phrase(words: &str) -> Option<String> {
 }
 
 /// Whether the first page has an event, in any tab. The list itself reports an invalid filter.
-async fn finds_event(context: &RequestContext, query: &Pairs) -> Result<bool, Error> {
-    let Ok(filter) = parse_filter(context, &query.without(&["push", "cause"]), 1) else {
+async fn finds_event(context: &RequestContext, address: &ListAddress) -> Result<bool, Error> {
+    let Ok(filter) = parse_filter(context, &address.without(&[Param::Tab, Param::Cause]), 1) else {
         return Ok(false);
     };
 
@@ -51,13 +57,15 @@ async fn finds_event(context: &RequestContext, query: &Pairs) -> Result<bool, Er
 /// Says that the list is not the result of what was typed.
 pub(super) fn notice(view: &View<'_>) -> Markup {
     let words = view.context.query.get("words").unwrap_or_default();
-    let Some(phrase) = as_phrase(words).filter(|phrase| view.query.get("q") == Some(phrase)) else {
+    let Some(phrase) =
+        as_phrase(words).filter(|phrase| view.address.get(Param::Search) == Some(phrase))
+    else {
         return html! {};
     };
-    let as_typed = Pairs::parse(&view.query.with("q", Some(words))).with("words", Some(words));
+    let as_typed = view.address.with(Param::Search, words);
 
     html! { p.note role="status" {
         "The separate words found nothing, so these are the results for " code { (phrase) } ". "
-        a href=(with_query("/events", as_typed)) { "Search for the words" }
+        a href=(path_with_words(&as_typed, words)) { "Search for the words" }
     } }
 }

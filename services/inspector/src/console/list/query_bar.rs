@@ -3,16 +3,15 @@
 use super::count::Undelivered;
 use super::filter::chosen_cause;
 use super::page::ListPage;
-use super::tab::Tab;
 use super::view::View;
 use crate::console::parts::source_tile::source_tile;
 use crate::events::search::{Search, completion};
+use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::http::{Pairs, RequestContext};
 use crate::sources::api::sources::count_received;
 use crate::ui::fields::{text, timestamp_field};
 use crate::ui::icons::{icon, styled_icon};
-use crate::ui::links::{EVENT_FILTERS, with_query};
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::words::{grouped, short_time};
 use hooks_core::db::Connection;
 use hooks_inspector_api::push::Subscription;
@@ -47,13 +46,13 @@ pub(super) async fn show(
     }
 
     let chips = html! {
-        (source_chip(view, "/events", &received))
+        (source_chip(view, ListAddress::PATH, &received))
         (type_chip(view, &common_types(view, db, page).await?))
         (subscription_chip(view, undelivered))
-        @if let Some(cause) = chosen_cause(&view.query)? {
+        @if let Some(cause) = chosen_cause(&view.address)? {
             div.chip.set {
                 p { span { "Cause" } " " (cause.label()) }
-                (remove_link("Cause", &view.path_with("cause", None)))
+                (remove_link("Cause", &view.path_with(Param::Cause, None)))
             }
         }
         (period_chip(view))
@@ -69,13 +68,13 @@ pub(super) async fn show(
         }
         (actions(view, page, "button large wide"))
     };
-    Ok(bar(&view.query, chips, buttons))
+    Ok(bar(&view.address, chips, buttons))
 }
 
 /// The bar above the rejected requests, which have only a source.
 pub(super) fn for_rejected(view: &View<'_>) -> Markup {
     bar(
-        &view.query,
+        &view.address,
         source_chip(view, "/rejected", &HashMap::new()),
         html! {},
     )
@@ -83,20 +82,21 @@ pub(super) fn for_rejected(view: &View<'_>) -> Markup {
 
 /// A bar that keeps what was typed, so that it can be corrected.
 pub(super) fn for_invalid_filter(context: &RequestContext) -> Markup {
-    let clear = html! { a.button.large href="/events" { "Clear filters" } };
-    bar(&context.query.only(&EVENT_FILTERS), html! {}, clear)
+    let clear = html! { a.button.large href=(ListAddress::PATH) { "Clear filters" } };
+    bar(&ListAddress::filters_of(&context.query), html! {}, clear)
 }
 
 /// `search.js` adds completions to the search box.
-fn bar(query: &Pairs, chips: Markup, buttons: Markup) -> Markup {
+fn bar(address: &ListAddress, chips: Markup, buttons: Markup) -> Markup {
     html! { div.query id="query" {
         div.search {
             (icon("search"))
-            form method="get" action="/events" role="search" {
-                input type="search" name="q" value=(query.get("q").unwrap_or_default())
+            form method="get" action=(ListAddress::PATH) role="search" {
+                input type="search" name=(Param::Search.name())
+                    value=(address.get(Param::Search).unwrap_or_default())
                     maxlength="1000" aria-label="Search events"
                     placeholder="Search by any value, or by a field such as data.object.currency=eur";
-                (hidden_fields(&query.without(&["q"])))
+                (hidden_fields(&address.without(&[Param::Search])))
             }
             div.chips { (chips) }
         }
@@ -107,7 +107,7 @@ fn bar(query: &Pairs, chips: Markup, buttons: Markup) -> Markup {
 /// The links that export or replay the listed events. They select events, so they cannot express a
 /// tab whose rows are deliveries.
 pub(super) fn actions(view: &View<'_>, page: &ListPage, class: &str) -> Markup {
-    let is_filtered = EVENT_FILTERS.iter().any(|name| view.query.has(name));
+    let is_filtered = view.address.is_filtered();
     let is_empty = page.times.is_empty() && page.is_whole_list();
 
     // Cancelled also lists what was skipped on purpose, which a replay of all would leave out.
@@ -123,11 +123,11 @@ pub(super) fn actions(view: &View<'_>, page: &ListPage, class: &str) -> Markup {
 
     html! { @if view.tab.lists_events() {
         @if is_filtered && !is_empty && !may_list_skipped {
-            a class=(class) href=(with_query("/events/replay", &view.query)) {
+            a class=(class) href=(view.address.at("/events/replay")) {
                 (icon("retry")) "Replay all…"
             }
         }
-        a class=(class) href=(with_query("/events/export", &view.query)) download
+        a class=(class) href=(view.address.at("/events/export")) download
             title="Download the events that match, as JSON lines"
         {
             (icon("download")) "Export"
@@ -137,9 +137,10 @@ pub(super) fn actions(view: &View<'_>, page: &ListPage, class: &str) -> Markup {
 
 /// Offers administrators to create a subscription whose filter is the current search.
 pub(super) fn subscribe_link(view: &View<'_>) -> Markup {
-    let text = view.query.get("q").unwrap_or_default();
+    let text = view.address.get(Param::Search).unwrap_or_default();
     let is_filter = Search::parse(text).is_ok_and(|search| search.is_filter());
-    let query = view.query.only(&["source"]).with("where", Some(text));
+    let source = view.address.only(&[Param::Source]);
+    let query = source.query().with("where", Some(text));
 
     html! { @if is_filter && view.context.caller.is_admin() {
         a.link href={ "/push/new?" (query) } { "Use as subscription filter" }
@@ -147,9 +148,11 @@ pub(super) fn subscribe_link(view: &View<'_>) -> Markup {
 }
 
 /// Fields with which a form keeps the other filters.
-fn hidden_fields(query: &Pairs) -> Markup {
-    html! { @for name in EVENT_FILTERS {
-        @if let Some(value) = query.get(name) { input type="hidden" name=(name) value=(value); }
+fn hidden_fields(address: &ListAddress) -> Markup {
+    html! { @for param in Param::FILTERS {
+        @if let Some(value) = address.get(param) {
+            input type="hidden" name=(param.name()) value=(value);
+        }
     } }
 }
 
@@ -178,8 +181,8 @@ fn choice(href: &str, is_chosen: bool, content: Markup) -> Markup {
 
 /// `received` has the sources' numbers of events in the chosen period, where they are known.
 fn source_chip(view: &View<'_>, path: &str, received: &HashMap<String, i64>) -> Markup {
-    let chosen = view.query.get("source");
-    let link = |source| with_query(path, view.query.with("source", source));
+    let chosen = view.address.get(Param::Source);
+    let link = |source| view.address.with_optional(Param::Source, source).at(path);
 
     let menu = html! { @for head in &view.heads {
         @let name = head.source.as_str();
@@ -224,20 +227,20 @@ async fn common_types(
 }
 
 fn type_chip(view: &View<'_>, types: &[String]) -> Markup {
-    let chosen = view.query.get("type");
+    let chosen = view.address.get(Param::Type);
 
     let menu = html! {
         @for name in types {
-            (choice(&view.path_with("type", Some(name)), chosen == Some(name), html! { span.cut { (name) } }))
+            (choice(&view.path_with(Param::Type, Some(name)), chosen == Some(name), html! { span.cut { (name) } }))
         }
         @if !types.is_empty() { hr; }
-        form method="get" action="/events" {
-            (hidden_fields(&view.query.without(&["type"])))
-            (text(view.context, "type", "Type or pattern", "invoice.*"))
+        form method="get" action=(ListAddress::PATH) {
+            (hidden_fields(&view.address.without(&[Param::Type])))
+            (text(view.context, Param::Type.name(), "Type or pattern", "invoice.*"))
             button { "Show" }
         }
     };
-    chip("Type", chosen, &view.path_with("type", None), menu)
+    chip("Type", chosen, &view.path_with(Param::Type, None), menu)
 }
 
 /// The choice among the subscriptions of the listed sources. It is left out if they have none.
@@ -265,8 +268,8 @@ fn subscription_chip(view: &View<'_>, undelivered: &Undelivered) -> Markup {
         ""
     };
 
-    let others = view.query.without(&["cause"]);
-    let link = |id| with_query("/events", others.with("subscription", id));
+    let others = view.address.without(&[Param::Cause]);
+    let link = |id| others.with_optional(Param::Subscription, id).path();
     let menu = html! {
         @for subscription in offered.iter().take(MAX_SUBSCRIPTIONS) {
             @let id = &subscription.id;
@@ -291,7 +294,7 @@ fn subscription_chip(view: &View<'_>, undelivered: &Undelivered) -> Markup {
 }
 
 fn period_chip(view: &View<'_>) -> Markup {
-    let last = view.query.get("last");
+    let last = view.address.get(Param::Last);
     let preset = PERIODS.iter().find(|(value, _)| last == Some(value));
     let value = match (preset, view.filter.from, view.filter.until) {
         (_, None, None) => None,
@@ -305,14 +308,14 @@ fn period_chip(view: &View<'_>) -> Markup {
 
     let menu = html! {
         @for (value, name) in PERIODS {
-            (choice(&view.path_with_period(&[("last", value)]), last == Some(value), html! { (name) }))
+            (choice(&view.path_with_period(&[(Param::Last, value)]), last == Some(value), html! { (name) }))
         }
         (choice(&view.path_with_period(&[]), !view.has_period(), html! { "All stored events" }))
         hr;
-        form method="get" action="/events" {
-            (hidden_fields(&view.query.without(&["last", "from", "until"])))
-            (timestamp_field(view.context, "from", "From"))
-            (timestamp_field(view.context, "until", "To"))
+        form method="get" action=(ListAddress::PATH) {
+            (hidden_fields(&view.address.without(&Param::PERIOD)))
+            (timestamp_field(view.context, Param::From.name(), "From"))
+            (timestamp_field(view.context, Param::Until.name(), "To"))
             button { "Show" }
         }
     };

@@ -9,14 +9,16 @@ use crate::sources::store;
 use crate::sources::store::rejected::MAX_STORED;
 use crate::ui::fields::paging as paging_links;
 use crate::ui::layout::full_page;
+use crate::ui::list_address::{ListAddress, Param};
 use maud::{Markup, html};
 
 /// The rejected requests of all sources or of one, grouped by cause. `?cause=` lists those of one
 /// cause.
 pub async fn list(context: RequestContext) -> Result<Response, Error> {
-    let source = context.query.text("source")?;
+    let address = ListAddress::of(&context.query);
+    let source = address.text(Param::Source)?;
     let source = source.as_deref();
-    let verdict = context.query.text("cause")?;
+    let verdict = address.text(Param::Cause)?;
     let before: Option<i64> = paging::cursor(&context)?;
 
     let db = context.connection().await?;
@@ -32,7 +34,7 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
             ids,
         )
     };
-    let view = View::read(&context, &db, context.query.only(&["source"])).await?;
+    let view = View::read(&context, &db, address.only(&[Param::Source])).await?;
     let tabs = tabs::for_rejected(&view, &db).await?;
     drop(db);
 

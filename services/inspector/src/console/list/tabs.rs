@@ -3,7 +3,6 @@
 use super::count::{Count, Undelivered};
 use super::histogram::Histogram;
 use super::page::ListPage;
-use super::tab::Tab;
 use super::view::View;
 use crate::events::undelivered::Entries;
 use crate::events::{self, EventFilter};
@@ -11,6 +10,7 @@ use crate::http::error::Error;
 use crate::sources::api::sources::count_received;
 use crate::sources::store::rejected;
 use crate::ui::links::with_query;
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use hooks_core::db::Connection;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
@@ -23,6 +23,15 @@ const MAX_COUNTED_MATCHES: usize = 300;
 /// The parameter that asks for the counts of a search. They take a search of their own, so the
 /// page's script loads them after the list.
 const COUNTS: &str = "counts";
+
+/// The tabs that are shown even while another one is chosen.
+const ALWAYS_SHOWN: [Tab; 5] = [
+    Tab::All,
+    Tab::Failed,
+    Tab::Pending,
+    Tab::Delivered,
+    Tab::Cancelled,
+];
 
 /// The counts that are cheap to read.
 #[derive(Debug, Default)]
@@ -75,7 +84,10 @@ pub(super) async fn summary(
     page: &ListPage,
 ) -> Result<Summary, Error> {
     let is_deferred = view.has_search() && !view.context.query.flag(COUNTS);
-    let counts_path = view.path_with(COUNTS, Some("1"));
+    let counts_path = with_query(
+        ListAddress::PATH,
+        view.address.query().with(COUNTS, Some("1")),
+    );
 
     let (mut counts, histogram) = if is_deferred {
         (Counts::default(), Histogram::placeholder(&counts_path))
@@ -106,7 +118,7 @@ pub(super) async fn summary(
 
     let total = counts
         .of(view.tab)
-        .filter(|_| !is_whole_list && !view.query.has("cause"));
+        .filter(|_| !is_whole_list && !view.address.has(Param::Cause));
     let markup = html! {
         div id="summary" data-deferred[is_deferred] data-search[view.has_search()] {
             (tabs(view, Some(view.tab), &counts))
@@ -129,16 +141,16 @@ pub(super) fn without_counts(view: &View<'_>) -> Markup {
 
 /// Renders the tabs. Without a `current` one, that of the rejected requests is.
 fn tabs(view: &View<'_>, current: Option<Tab>, counts: &Counts) -> Markup {
-    let extra = current.filter(|tab| !Tab::ALWAYS_SHOWN.contains(tab));
+    let extra = current.filter(|tab| !ALWAYS_SHOWN.contains(tab));
 
     html! { nav.tabs aria-label="State" {
-        @for tab in Tab::ALWAYS_SHOWN.into_iter().chain(extra) {
+        @for tab in ALWAYS_SHOWN.into_iter().chain(extra) {
             a href=(view.tab_path(tab)) aria-current=[(current == Some(tab)).then_some("page")] {
                 (tab.name()) (badge(counts.of(tab), tab == Tab::Failed))
             }
         }
         @if shows_rejected(view) {
-            a href=(with_query("/rejected", view.query.only(&["source"])))
+            a href=(view.address.only(&[Param::Source]).at("/rejected"))
                 aria-current=[current.is_none().then_some("page")]
                 title="Requests that were rejected in the last 24 hours"
             {

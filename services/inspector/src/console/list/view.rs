@@ -2,16 +2,15 @@
 
 use super::filter::parse_filter;
 use super::page::PAGE_ROWS;
-use super::tab::Tab;
 use crate::events::EventFilter;
 use crate::events::undelivered::Scope;
+use crate::http::RequestContext;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
-use crate::http::{Pairs, RequestContext};
 use crate::push::store::undelivered::with_replays_from;
 use crate::push::subscriptions;
 use crate::sources::store::sources::{Head, heads};
-use crate::ui::links::with_query;
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use hooks_core::db::Connection;
 use hooks_inspector_api::push::Subscription;
 
@@ -19,8 +18,10 @@ use hooks_inspector_api::push::Subscription;
 #[derive(Debug)]
 pub(super) struct View<'a> {
     pub context: &'a RequestContext,
-    /// The filters of the list.
-    pub query: Pairs,
+    /// The whole address of the request, with its page and its open row.
+    pub requested: ListAddress,
+    /// The address of the newest page, which has only the filters.
+    pub address: ListAddress,
     pub tab: Tab,
     /// The filters without the page.
     pub filter: EventFilter,
@@ -35,13 +36,13 @@ pub(super) struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    /// Reads what the filters in `query` refer to.
+    /// Reads what the filters in `address` refer to.
     pub async fn read(
         context: &'a RequestContext,
         db: &Connection,
-        query: Pairs,
+        address: ListAddress,
     ) -> Result<Self, Error> {
-        let filter = parse_filter(context, &query, PAGE_ROWS)?;
+        let filter = parse_filter(context, &address, PAGE_ROWS)?;
         let visible = context.caller.visible_sources();
         let mut heads = heads(db).await?;
         heads.retain(|head| visible.covers(&head.source));
@@ -53,9 +54,10 @@ impl<'a> View<'a> {
 
         Ok(Self {
             context,
-            tab: Tab::of(filter.push),
+            requested: ListAddress::of(&context.query),
+            tab: address.tab().unwrap_or(Tab::All),
             subscriptions: visible_subscriptions(db, &visible).await?,
-            query,
+            address,
             filter,
             visible,
             heads,
@@ -94,30 +96,31 @@ impl<'a> View<'a> {
     }
 
     pub fn is_first_page(&self) -> bool {
-        !self.context.query.has("cursor")
+        !self.requested.has(Param::Cursor)
     }
 
     /// The address of the newest page of the list.
     pub fn path(&self) -> String {
-        with_query("/events", &self.query)
+        self.address.path()
     }
 
     /// The address of a tab with the same filters.
     pub fn tab_path(&self, tab: Tab) -> String {
-        let (_, push) = tab.words();
-        with_query("/events", self.query.without(&["cause"]).with("push", push))
+        self.address.without(&[Param::Cause]).with_tab(tab).path()
     }
 
     /// The address of the list with one parameter changed.
-    pub fn path_with(&self, name: &str, value: Option<&str>) -> String {
-        with_query("/events", self.query.with(name, value))
+    pub fn path_with(&self, param: Param, value: Option<&str>) -> String {
+        self.address.with_optional(param, value).path()
     }
 
     /// The address of the list with another period, or with none.
-    pub fn path_with_period(&self, period: &[(&str, &str)]) -> String {
-        let others = self.query.without(&["last", "from", "until"]);
-        let query = Pairs::parse(&format!("{others}&{}", Pairs::from_slice(period)));
-        with_query("/events", query)
+    pub fn path_with_period(&self, period: &[(Param, &str)]) -> String {
+        let mut address = self.address.without(&Param::PERIOD);
+        for (param, value) in period {
+            address = address.with(*param, value);
+        }
+        address.path()
     }
 }
 

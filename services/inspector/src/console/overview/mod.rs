@@ -3,8 +3,7 @@
 pub mod first_visit;
 
 use crate::console::parts::chart::AttemptChart;
-use crate::console::parts::problem_view;
-use crate::console::parts::routes;
+use crate::console::parts::{problem_view, routes};
 use crate::console::subscriptions::alerts;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
@@ -14,6 +13,7 @@ use crate::sources;
 use crate::sources::api::sources::{count_received, visible};
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::{page, page_with};
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::period;
 use crate::ui::phrases::{counted, pending_since};
 use crate::ui::plot::{self, Span, Unit};
@@ -161,15 +161,16 @@ impl RelayStatus {
             .filter_map(|source| self.received.get(&source.name))
             .sum();
         let events = grouped(events) + if self.is_partial { "+" } else { "" };
+        let list = ListAddress::default().with(Param::Last, &format!("{hours}h"));
         let mut received = plot::lines(
             "Events received",
             &self.overview.ingest_rate,
             ("rejected", &self.overview.rejected_series),
             Unit::PerMinute,
             span,
-            "/events",
+            &ListAddress::default(),
         )
-        .with_headline("Events received", &format!("/events?last={hours}h"), events);
+        .with_headline("Events received", &list.path(), events);
 
         let rejections = self.overview.rejected.iter().flatten();
         let rejected: i64 = rejections.map(|recent| recent.requests).sum();
@@ -181,7 +182,7 @@ impl RelayStatus {
         let success_rate = percent(total.succeeded, total.count());
         let mut attempts = self.attempts.attempts().with_headline(
             "Successful attempts",
-            "/events?push=failed",
+            &ListAddress::of_tab(Tab::Failed).path(),
             success_rate,
         );
         if total.count() > 0 {

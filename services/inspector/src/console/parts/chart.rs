@@ -4,10 +4,10 @@ use crate::http::RequestContext;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::push::store::totals::{self, Subject, Total};
+use crate::ui::list_address::ListAddress;
 use crate::ui::phrases::counted;
 use crate::ui::plot::{self, Attempts, Axis, Bar, Plot};
 use crate::ui::words::percent;
-use hooks_core::Timestamp;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::overview::Period;
 use maud::{Markup, html};
@@ -30,7 +30,7 @@ impl AttemptChart {
     ) -> Result<Self, Error> {
         let visible = context.caller.visible_sources();
         let subject = visible_attempts(&visible);
-        Self::read(context, subject, period, axis, "/events?").await
+        Self::read(context, subject, period, axis, &ListAddress::default()).await
     }
 
     /// Reads the attempts of a subscription. Takes its own connection.
@@ -41,7 +41,7 @@ impl AttemptChart {
         period: Period,
         axis: Axis,
     ) -> Result<Self, Error> {
-        let list = format!("/events?subscription={id}&");
+        let list = ListAddress::of_subscription(id);
         let subject = Subject::Subscription { id, source };
         Self::read(context, subject, period, axis, &list).await
     }
@@ -51,7 +51,7 @@ impl AttemptChart {
         subject: Subject<'_>,
         period: Period,
         axis: Axis,
-        list: &str,
+        list: &ListAddress,
     ) -> Result<Self, Error> {
         let db = context.connection().await?;
         let totals = totals::read(&db, subject, axis.from..axis.to, axis.slot_length()).await?;
@@ -106,13 +106,8 @@ pub fn event_period(total: &Total) -> Range<OffsetDateTime> {
     total.first_received_at..total.last_received_at + Duration::MILLISECOND
 }
 
-/// Turns a total into a bar that leads to its events. `list` is an address that ends with `?` or
-/// `&`.
-fn bar(total: &Total, list: &str) -> Bar {
-    let period = event_period(total);
-    let from = Timestamp(period.start);
-    let until = Timestamp(period.end);
-
+/// Turns a total into a bar that leads to its events in `list`.
+fn bar(total: &Total, list: &ListAddress) -> Bar {
     Bar {
         starts_at: total.starts_at,
         attempts: Attempts {
@@ -121,6 +116,6 @@ fn bar(total: &Total, list: &str) -> Bar {
             unsent: total.unsent,
             seconds: total.seconds,
         },
-        link: format!("{list}from={from}&until={until}"),
+        link: list.path_during(&event_period(total)),
     }
 }

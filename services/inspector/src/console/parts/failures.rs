@@ -9,6 +9,7 @@ use crate::push::api::deliveries::details;
 use crate::push::cause::Cause;
 use crate::push::store::deliveries::{FailureRow, failures};
 use crate::ui::layout::finding;
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::words::{Tone, grouped, time_ago};
 use hooks_core::db::{Connection, unless_locked};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
@@ -186,7 +187,6 @@ impl CauseView<'_> {
     }
 
     fn line(&self, group: &CauseGroup<'_>) -> Markup {
-        let id = &self.subscription.id;
         let cause = group.cause;
         let total = grouped(group.failed + group.retrying);
         let more = if self.is_partial { "+" } else { "" };
@@ -196,8 +196,13 @@ impl CauseView<'_> {
             .iter()
             .find(|detail| detail.delivery.id == group.newest);
 
+        let list = ListAddress::of_subscription(&self.subscription.id);
+        let cause_name = cause.to_string();
+        let failed = list.with_tab(Tab::Failed).with(Param::Cause, &cause_name);
+        let retry_path = list.with(Param::Cause, &cause_name).at("/deliveries/retry");
+
         let words = html! {
-            a href=(format!("/events?subscription={id}&push=failed&cause={cause}")) { strong { (name) } }
+            a href=(failed.path()) { strong { (name) } }
             span.quiet {
                 @if group.retrying == 0 { " · failed" }
                 @else if group.failed == 0 { " · waiting for a retry" }
@@ -217,8 +222,7 @@ impl CauseView<'_> {
         let is_active = self.subscription.state == SubscriptionState::Active;
         let retry = html! {
             @if self.context.caller.is_operator() && is_active && cause.can_retry() {
-                a.button href=(format!("/deliveries/retry?subscription={id}&cause={cause}"))
-                    aria-label=(format!("Retry {name}")) { "Retry…" }
+                a.button href=(retry_path) aria-label=(format!("Retry {name}")) { "Retry…" }
             }
         };
 

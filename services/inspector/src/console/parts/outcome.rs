@@ -6,7 +6,8 @@ use crate::push::rights::may_change;
 use crate::ui::fields::button;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::csrf;
-use crate::ui::links::{event_path, list_query};
+use crate::ui::links::event_path;
+use crate::ui::list_address::ListAddress;
 use crate::ui::words::{Tone, prose, sign, time_ago, took};
 use hooks_core::event::delivery::{DeliveryState, FailureReason};
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, LastOutcome, Subscription};
@@ -345,7 +346,8 @@ pub fn resume_hint(context: &RequestContext) -> Markup {
 pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool) -> Markup {
     let delivery = &detail.delivery;
     let from_event = context.incoming.path.starts_with("/events/");
-    let query = list_query(&context.query).with("back", from_event.then_some("event"));
+    let list = ListAddress::of(&context.query);
+    let query = list.query().with("back", from_event.then_some("event"));
     let action = |name: &str| format!("/deliveries/{}/{name}?{query}", delivery.id);
 
     let has_actions = may_change(&context.caller, delivery)

@@ -5,6 +5,7 @@ use crate::http::{RequestContext, encode};
 use crate::ui::fields::button;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::finding;
+use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::phrases::counted;
 use crate::ui::words::{self, Tone, grouped, prose, time_ago};
 use hooks_inspector_api::problems::{
@@ -201,10 +202,8 @@ fn remedy(context: &RequestContext, problem: &Problem) -> Option<Markup> {
     let step = &problem.next_step;
     if problem.kind == ProblemKind::FailedDeliveries {
         let id = problem.subject.subscription_id.as_ref()?;
-        return Some(link(
-            &format!("/events?subscription={id}&push=failed"),
-            "Review",
-        ));
+        let list = ListAddress::of_subscription(id).with_tab(Tab::Failed);
+        return Some(link(&list.path(), "Review"));
     }
     if let Some(id) = &step.delivery_id {
         return Some(link(&format!("/deliveries/{id}"), "See why"));

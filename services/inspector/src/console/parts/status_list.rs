@@ -1,7 +1,6 @@
 //! One page of subscriptions with their badges, problems first.
 
-use super::outcome;
-use super::problem_view;
+use super::{outcome, problem_view};
 use crate::http::error::Error;
 use crate::http::{RequestContext, encode};
 use crate::problems::Problems;
@@ -10,6 +9,7 @@ use crate::push::api::subscriptions::url_for_caller;
 use crate::push::store::status::{self, ListedSubscription, Traffic};
 use crate::ui::fields::filter_text;
 use crate::ui::links::new_subscription_path;
+use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::phrases::pending_count;
 use crate::ui::plot::Axis;
 use crate::ui::words::{self, Tone, count, grouped, percent, time_ago};
@@ -243,14 +243,16 @@ impl StatusRow {
             Some(problem) => problem_view::badge(problem),
             None => problem_view::plain_badge(&self.subscription.settings.name, tone, label),
         };
-        let list = format!("/events?subscription={}", self.subscription.id);
+        let list = ListAddress::of_subscription(&self.subscription.id);
 
         html! { span.standing {
             (badge) " "
             @if self.failures > 0 {
-                a href={ (list) "&push=failed" } { (count(self.failures, MAX_COUNTED)) " failed" }
+                a href=(list.with_tab(Tab::Failed).path()) {
+                    (count(self.failures, MAX_COUNTED)) " failed"
+                }
             } @else if self.untried.events > 0 {
-                a href={ (list) "&push=pending" } {
+                a href=(list.with_tab(Tab::Pending).path()) {
                     (self.untried.as_pending(&grouped(self.untried.events)))
                 }
             }

@@ -12,7 +12,7 @@ use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, paging};
 use crate::push::api::subscriptions::visible;
 use crate::ui::layout::{csrf, detail};
-use crate::ui::links::EVENT_FILTERS;
+use crate::ui::list_address::{ListAddress, Param};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::{
     BulkReplay, BusySubscription, EventRange, ReplayTotals, ResultCounts,
@@ -26,7 +26,7 @@ use std::time::Instant;
 
 /// The request for a search, without its period. The plan turns that into a range.
 fn search_request(query: &Pairs) -> Result<BulkReplay, Error> {
-    let search: SearchQuery = query.only(&EVENT_FILTERS).deserialize()?;
+    let search: SearchQuery = ListAddress::filters_of(query).query().deserialize()?;
     Ok(BulkReplay {
         source: search.source.ok_or(Error::invalid("choose a source"))?,
         q: search.q,
@@ -38,7 +38,7 @@ fn search_request(query: &Pairs) -> Result<BulkReplay, Error> {
 }
 
 fn page(context: &RequestContext, content: Markup) -> Response {
-    detail(context, ("Events", "/events"), "Replay", content)
+    detail(context, ("Events", ListAddress::PATH), "Replay", content)
 }
 
 /// Shows the plan, or how far a replay has got.
@@ -48,7 +48,8 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         return progress_page(&context, &progress, &latest, None).await;
     }
 
-    let filter = parse_filter(&context, &context.query, 0)?;
+    let address = ListAddress::of(&context.query);
+    let filter = parse_filter(&context, &address, 0)?;
     let subscriptions = visible(&context, filter.source.as_deref()).await?;
 
     let chosen_id = filter.subscription.as_ref();
@@ -59,7 +60,12 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
             sources.insert(subscription.source.as_str());
         }
     }
-    let path_for = |source: &str| format!("{PATH}?{}", context.query.with("source", Some(source)));
+    let path_for = |source: &str| {
+        format!(
+            "{PATH}?{}",
+            context.query.with(Param::Source.name(), Some(source))
+        )
+    };
 
     let Some(first_source) = sources.first() else {
         return Err(Error::invalid(
@@ -90,9 +96,10 @@ struct Plan {
 
 /// Counts the events with dry runs, for at most [`SEARCH_TIME`].
 async fn make_plan(context: &RequestContext) -> Result<Plan, Error> {
+    let address = ListAddress::of(&context.query);
     let mut request = BulkReplay {
-        from: context.query.period_start()?.map(hooks_core::Timestamp),
-        until: context.query.timestamp("until")?.map(hooks_core::Timestamp),
+        from: address.period_start()?.map(hooks_core::Timestamp),
+        until: address.period_end()?.map(hooks_core::Timestamp),
         push: PushTargets::All,
         dry_run: true,
         ..search_request(&context.query)?
@@ -138,17 +145,18 @@ async fn plan_page(
         return Err(Error::invalid("no events match this search"));
     }
 
-    let query = context.query.only(&EVENT_FILTERS);
-    let is_selected = |id: &str| subscriptions.len() == 1 || query.get("subscription") == Some(id);
+    let address = ListAddress::filters_of(&context.query);
+    let is_selected =
+        |id: &str| subscriptions.len() == 1 || address.get(Param::Subscription) == Some(id);
     let has_filter = subscriptions
         .iter()
         .any(|subscription| subscription.settings.r#where.is_some());
-    let action = format!("{PATH}?{query}");
+    let action = address.at(PATH);
 
     let content = html! { form.card.narrow id="batches" method="post" action=(action) {
         dl.facts {
-            (range_fact(&query, range))
-            (search_facts(&query)?)
+            (range_fact(&address, range))
+            (search_facts(&address)?)
             @for subscription in subscriptions {
                 @let totals = totals.get(&subscription.id).copied().unwrap_or_default();
                 dt { (subscription.settings.name) }
@@ -183,8 +191,8 @@ async fn plan_page(
     Ok(page(context, content))
 }
 
-fn range_fact(query: &Pairs, range: EventRange) -> Markup {
-    let source = query.get("source").unwrap_or_default();
+fn range_fact(address: &ListAddress, range: EventRange) -> Markup {
+    let source = address.get(Param::Source).unwrap_or_default();
     html! { dt { "Range" } dd { (source) "/" (range.first) ".." (range.last) } }
 }
 
@@ -313,12 +321,14 @@ async fn progress_page(
     let recipients = recipient_facts(context, progress).await?;
 
     // The range in `progress` has replaced the period.
-    let query = context
-        .query
-        .only(&["source", "q", "type", "subscription", "push"]);
+    let address = ListAddress::filters_of(&context.query)
+        .without(&Param::PERIOD)
+        .without(&[Param::Cause]);
     let action = format!(
         "{PATH}?{}",
-        query.with("progress", Some(&paging::encode(progress)))
+        address
+            .query()
+            .with("progress", Some(&paging::encode(progress)))
     );
 
     let range = progress.range;
@@ -339,7 +349,7 @@ async fn progress_page(
             data-only-reads[is_running && !has_more]
             data-pending=[busy.map(BusySubscription::pending)]
         {
-            dl.facts { (range_fact(&query, range)) (search_facts(&query)?) (recipients) }
+            dl.facts { (range_fact(&address, range)) (search_facts(&address)?) (recipients) }
             (latest.show(progress.earlier))
             @if has_more {
                 progress value=(handled) max=(total) aria-label="Progress" {}
@@ -360,7 +370,7 @@ async fn progress_page(
                 div.buttons { button { "Update" } }
             } @else {
                 p role="status" { "Finished. Queued " (totals_text(&progress.totals)) }
-                div.buttons { a.button href={ "/events?" (query) } { "Show events" } }
+                div.buttons { a.button href=(address.path()) { "Show events" } }
             }
             @if let Some(busy) = busy { p {
                 "Waiting: " (busy) "." @if is_stopped { " Resume it, then continue." }

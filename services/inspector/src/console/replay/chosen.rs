@@ -1,6 +1,6 @@
 //! Sends stored events again: one from its page, or several from the list.
 
-use super::results::results_path;
+use super::results::{PATH, results_path};
 use super::targets::{TargetChoices, parse_targets, target_fields};
 use crate::console::list::filter::parse_filter;
 use crate::events::bulk_replay::replay_selection;
@@ -10,7 +10,8 @@ use crate::http::{Pairs, RequestContext, Response};
 use crate::push::api::subscriptions::visible;
 use crate::sources;
 use crate::ui::layout::{csrf, detail};
-use crate::ui::links::{EVENT_FILTERS, event_path, list_query};
+use crate::ui::links::{event_path, with_query};
+use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::phrases::counted;
 use crate::ui::words::date_time;
 use hooks_core::event::delivery::SubscriptionId;
@@ -49,7 +50,8 @@ pub async fn single(context: RequestContext) -> Result<Response, Error> {
         ));
     }
 
-    let query = list_query(&context.query).with("done", Some("replayed"));
+    let list = ListAddress::of(&context.query);
+    let query = list.query().with("done", Some("replayed"));
     Ok(Response::see_other(event_path(source, sequence, &query)))
 }
 
@@ -84,7 +86,8 @@ pub fn chosen_events(pairs: &Pairs) -> Result<Vec<(String, i64)>, Error> {
 /// The events that the list's search finds, oldest first. None if they are too many for one form,
 /// or if the search takes too long.
 async fn matching_events(context: &RequestContext) -> Result<Option<Vec<(String, i64)>>, Error> {
-    let mut filter = parse_filter(context, &context.query, SEARCH_PAGE_EVENTS)?;
+    let address = ListAddress::of(&context.query);
+    let mut filter = parse_filter(context, &address, SEARCH_PAGE_EVENTS)?;
     filter.includes_skipped = false;
     let db = context.reader().await?;
     let started_at = Instant::now();
@@ -120,8 +123,8 @@ fn replay_in_batches(context: &RequestContext) -> Result<Response, Error> {
         )));
     }
 
-    let query = context.query.only(&EVENT_FILTERS);
-    Ok(Response::see_other(format!("/events/replay-all?{query}")))
+    let address = ListAddress::filters_of(&context.query);
+    Ok(Response::see_other(address.at(PATH)))
 }
 
 /// Replays events to subscriptions, and returns the results for each source that has any.
@@ -182,15 +185,15 @@ async fn forecasts(
 /// Shows the plan for the chosen events or for a search, and asks who receives them. The form names
 /// each event, so those that arrive later are not sent.
 pub async fn plan(context: RequestContext) -> Result<Response, Error> {
-    let query = &context.query;
-    let is_search = !query.has("id") && EVENT_FILTERS.iter().any(|name| query.has(name));
+    let address = ListAddress::of(&context.query);
+    let is_search = !context.query.has("id") && address.is_filtered();
     let ids = if is_search {
         match matching_events(&context).await? {
             Some(ids) => ids,
             None => return replay_in_batches(&context),
         }
     } else {
-        chosen_events(query)?
+        chosen_events(&context.query)?
     };
     if ids.is_empty() {
         return Err(Error::invalid("no events match this search"));
@@ -217,7 +220,9 @@ pub async fn plan(context: RequestContext) -> Result<Response, Error> {
         HashMap::new()
     };
     // A list that is filtered by a subscription names it, also for selected rows.
-    let recipient = query.get("subscription").or(query.get("recipient"));
+    let recipient = address
+        .get(Param::Subscription)
+        .or(address.get(Param::Recipient));
     let preselected = subscriptions.iter().find(|subscription| {
         if let Some(id) = recipient {
             return subscription.id.as_str() == id;
@@ -242,23 +247,28 @@ pub async fn plan(context: RequestContext) -> Result<Response, Error> {
         details open[!is_search] {
             summary { (counted(ids.len() as i64, "event")) } p { (names.join(", ")) }
         }
-        (plan_facts(query, &subscriptions, &forecasts)?)
+        (plan_facts(&address, &subscriptions, &forecasts)?)
         (csrf(&context.caller))
         @for name in &names { input type="hidden" name="id" value=(name); }
         (target_fields(&context, choices))
-        div.buttons { button.primary { (title) } a.button href="/events" { "Cancel" } }
+        div.buttons { button.primary { (title) } a.button href=(ListAddress::PATH) { "Cancel" } }
     } };
-    Ok(detail(&context, ("Events", "/events"), &title, content))
+    Ok(detail(
+        &context,
+        ("Events", ListAddress::PATH),
+        &title,
+        content,
+    ))
 }
 
 /// Describes the search that selected the events.
-pub(super) fn search_facts(query: &Pairs) -> Result<Markup, Error> {
-    let from = query.period_start()?;
-    let until = query.timestamp("until")?;
+pub(super) fn search_facts(address: &ListAddress) -> Result<Markup, Error> {
+    let from = address.period_start()?;
+    let until = address.period_end()?;
 
     Ok(html! {
-        @if let Some(text) = query.get("q") { dt { "Search" } dd { code { (text) } } }
-        @if let Some(name) = query.get("type") { dt { "Type" } dd { code { (name) } } }
+        @if let Some(text) = address.get(Param::Search) { dt { "Search" } dd { code { (text) } } }
+        @if let Some(name) = address.get(Param::Type) { dt { "Type" } dd { code { (name) } } }
         @if let Some(at) = from { dt { "Received since" } dd { (date_time(at)) } }
         @if let Some(at) = until { dt { "Received before" } dd { (date_time(at)) } }
     })
@@ -266,12 +276,12 @@ pub(super) fn search_facts(query: &Pairs) -> Result<Markup, Error> {
 
 /// Shows the search, and what each subscription would get.
 fn plan_facts(
-    query: &Pairs,
+    address: &ListAddress,
     subscriptions: &[Subscription],
     forecasts: &HashMap<SubscriptionId, ReplayTotals>,
 ) -> Result<Markup, Error> {
     Ok(html! { dl.facts {
-        (search_facts(query)?)
+        (search_facts(address)?)
         @for subscription in subscriptions {
             @if let Some(totals) = forecasts.get(&subscription.id) {
                 dt { (subscription.settings.name) }
@@ -303,7 +313,7 @@ pub async fn many(context: RequestContext) -> Result<Response, Error> {
     if targets.listeners {
         let sent = replay_to_listeners(&context, &ids, &targets).await?;
         let notice = notice(ids.len(), sent, 0);
-        return Ok(Response::see_other(format!("/events?{notice}")));
+        return Ok(Response::see_other(with_query(ListAddress::PATH, notice)));
     }
 
     let results = match ids.as_slice() {
@@ -331,7 +341,7 @@ pub async fn many(context: RequestContext) -> Result<Response, Error> {
     {
         return Ok(Response::see_other(format!("{path}&{notice}")));
     }
-    Ok(Response::see_other(format!("/events?{notice}")))
+    Ok(Response::see_other(with_query(ListAddress::PATH, notice)))
 }
 
 /// The query that makes the next page say what became of the `selected` events.

@@ -2,7 +2,8 @@
 
 use crate::events::bulk_replay::results;
 use crate::http::error::Error;
-use crate::http::{RequestContext, encode, paging};
+use crate::http::{RequestContext, paging};
+use crate::ui::list_address::ListAddress;
 use crate::ui::words::{Tone, sign};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::{
@@ -73,10 +74,8 @@ pub fn results_path(
         has_stopped: false,
     };
     let progress = paging::encode(&progress);
-    Some(format!(
-        "{PATH}?source={}&progress={progress}",
-        encode(source)
-    ))
+    let path = ListAddress::of_source(source).at(PATH);
+    Some(format!("{path}&progress={progress}"))
 }
 
 /// The events that one batch has queued for a subscription, in a form that keeps an address short.

@@ -10,6 +10,7 @@ use crate::problems::Problems;
 use crate::sources::api::sources::{visible, visible_listeners};
 use crate::ui::layout::page_with;
 use crate::ui::links::SOURCES;
+use crate::ui::list_address::ListAddress;
 use crate::ui::phrases::counted;
 use crate::ui::words::{Tone, grouped, status, time_ago};
 use hooks_inspector_api::overview::Rejections;
@@ -78,7 +79,7 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
 
 fn rejected_count(rejected: &[Rejections], source: &str) -> Markup {
     html! { @match rejected.iter().find(|recent| recent.source == source) {
-        Some(recent) => a href=(format!("/rejected?source={}", encode(source))) {
+        Some(recent) => a href=(ListAddress::of_source(source).at("/rejected")) {
             (status(Tone::Warning, grouped(recent.requests)))
             @if let Some(note) = recent.note() { " " small { (note) } }
         },

@@ -10,6 +10,7 @@ use crate::sources::store::rejected::{Cause, RequestContent};
 use crate::ui::body;
 use crate::ui::fields::copyable;
 use crate::ui::layout::{detail, finding, sentence};
+use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::phrases::counted;
 use crate::ui::words::{Tone, date_and_age, prose, sentence_case, size, time_ago};
 use hooks_core::config::Source;
@@ -80,7 +81,7 @@ pub(super) async fn rejected_today(context: &RequestContext) -> Result<Vec<Rejec
 /// A table of the requests with one verdict, below its name.
 pub fn request_table(source: Option<&str>, verdict: &str, requests: &[RejectedRequest]) -> Markup {
     let all_causes = match source {
-        Some(source) => format!("/rejected?source={}", encode(source)),
+        Some(source) => ListAddress::of_source(source).at("/rejected"),
         None => "/rejected".to_owned(),
     };
 
@@ -117,11 +118,9 @@ fn verdict_name(verdict: &str) -> String {
 
 /// The path of the list of the requests that have the source and the verdict of this one.
 fn cause_path(rejection: &RejectedRequest) -> String {
-    format!(
-        "/rejected?source={}&cause={}",
-        encode(&rejection.source),
-        encode(&rejection.verdict)
-    )
+    ListAddress::of_source(&rejection.source)
+        .with(Param::Cause, &rejection.verdict)
+        .at("/rejected")
 }
 
 fn rejection_path(rejection: &RejectedRequest) -> String {

@@ -6,6 +6,7 @@ use crate::sources::managed::{SecretUse, secret_use};
 use crate::ui::fields::{Field, check};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::csrf;
+use crate::ui::list_address::ListAddress;
 use crate::ui::words::prose;
 use hooks_inspector_api::sources::{NewSourceSecret, Source, SourceStatus};
 use hooks_verify::{Preset, SecretOrigin};
@@ -87,7 +88,8 @@ pub fn form(
 /// default.
 fn overlap_choice(source: &Source, errors: &FormErrors) -> Markup {
     let has_worked = source.last_provider_sequence.is_some();
-    let cancel_path = format!("/deliveries/cancel?source={}&undelivered=1", source.name);
+    let cancel_path =
+        ListAddress::of_source(&source.name).at("/deliveries/cancel") + "&undelivered=1";
 
     let choices = html! {
         @let hint = "No event is lost while you switch.";

@@ -17,6 +17,7 @@ use crate::ui::fields::{button, copyable};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{detail_with, finding};
 use crate::ui::links::SOURCES;
+use crate::ui::list_address::ListAddress;
 use crate::ui::period;
 use crate::ui::phrases::counted;
 use crate::ui::plot::{self, Unit};
@@ -66,7 +67,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     };
     drop(db);
 
-    let events = format!("/events?source={}", encode(&name));
+    let events = ListAddress::of_source(&name);
     let here = format!("/sources/{}", encode(&name));
     let content = html! {
         (findings(&context, &detail.source, &problems, handshake_until))
@@ -95,7 +96,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     };
 
     let actions = html! {
-        a.button href=(events) { "View events" }
+        a.button href=(events.path()) { "View events" }
         @if context.caller.is_admin() && setup::has_guide(&detail.source) {
             a.button href=(format!("{here}/setup")) { "Setup guide" }
         }

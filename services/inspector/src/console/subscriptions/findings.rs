@@ -2,10 +2,11 @@
 
 use crate::events::search::search_for;
 use crate::http::error::Error;
-use crate::http::{Pairs, RequestContext, Response};
+use crate::http::{RequestContext, Response};
 use crate::push::api::subscriptions::find;
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::detail;
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::words::prose;
 use hooks_inspector_api::push::{Finding, Subscription};
 use maud::{Markup, html};
@@ -32,12 +33,10 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
 }
 
 fn render(subscription: &Subscription, finding: &Finding) -> Markup {
-    let failures = Pairs::from_slice(&[
-        ("subscription", subscription.id.as_str()),
-        ("push", "failed"),
-        ("cause", &finding.cause),
-    ]);
-    let query = failures.with("q", finding.search.as_deref());
+    let list = ListAddress::of_subscription(&subscription.id)
+        .with_tab(Tab::Failed)
+        .with(Param::Cause, &finding.cause)
+        .with_optional(Param::Search, finding.search.as_deref());
     let link_text = if finding.search.is_some() {
         "Show these events"
     } else {
@@ -57,7 +56,7 @@ fn render(subscription: &Subscription, finding: &Finding) -> Markup {
             p { strong { (prose(&finding.message)) } }
             div {
                 p { (prose(&finding.comparison)) }
-                a.link href={ "/events?" (query) } { (link_text) (styled_icon("arrow", "small")) }
+                a.link href=(list.path()) { (link_text) (styled_icon("arrow", "small")) }
             }
         }
     }

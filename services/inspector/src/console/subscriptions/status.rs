@@ -10,9 +10,9 @@ use crate::push;
 use crate::push::explain::next_try;
 use crate::push::store::status::Activity;
 use crate::ui::layout::finding;
+use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::phrases::{pending, pending_count};
 use crate::ui::words::{Tone, count, duration, prose};
-use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_push_api::SubscriptionState;
@@ -64,9 +64,11 @@ impl StatusPanel {
         })
     }
 
-    /// The path of the list of its deliveries in this state.
-    pub fn deliveries(&self, state: DeliveryState) -> String {
-        format!("/events?subscription={}&push={state}", self.subscription.id)
+    /// The path of the list of its deliveries in this tab.
+    fn deliveries(&self, tab: Tab) -> String {
+        ListAddress::of_subscription(&self.subscription.id)
+            .with_tab(tab)
+            .path()
     }
 
     /// Renders its problems, those of the relay, and what it is doing.
@@ -124,7 +126,7 @@ impl StatusPanel {
         let is_idle = !has_due && activity.in_flight == 0 && !activity.waits_for_period;
         let last_try_failed = subscription.failing_since.is_some();
         let is_waiting = is_active && subscription.open > 0 && (last_try_failed || is_idle);
-        let retry = format!("/deliveries/retry?subscription={}", subscription.id);
+        let retry = ListAddress::of_subscription(&subscription.id).at("/deliveries/retry");
         let button = html! { @if is_waiting && context.caller.is_operator() {
             a.button.primary[last_try_failed] href=(retry) { "Send backlog now" }
         } };
@@ -147,13 +149,13 @@ impl StatusPanel {
         html! {
             ul.findings { (self.summary(context)) }
             div.stats {
-                a.stat href=(self.deliveries(DeliveryState::Pending)) {
+                a.stat href=(self.deliveries(Tab::Pending)) {
                     b { (pending_count(&untried)) } span { "Pending" }
                     @if let Some(note) = untried.note() { small { (note) } }
                     @else if retrying > 0 { small { "not tried yet" } }
                 }
                 a class=(if failures > 0 { "stat bad" } else { "stat" })
-                    href=(self.deliveries(DeliveryState::Failed))
+                    href=(self.deliveries(Tab::Failed))
                 {
                     b { (count(failures, MAX_COUNTED)) } span { "Failed" }
                     @if retrying > 0 { small { (count(retrying, MAX_COUNTED)) " still retrying" } }

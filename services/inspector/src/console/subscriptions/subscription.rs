@@ -15,6 +15,7 @@ use crate::sources::series::{self, Aggregate};
 use crate::ui::fields::{button, copyable, filter_text};
 use crate::ui::layout::{crumb, full_page, head, notice, sentence, tabs};
 use crate::ui::links::SUBSCRIPTIONS;
+use crate::ui::list_address::ListAddress;
 use crate::ui::period;
 use crate::ui::phrases::{counted, state_cause};
 use crate::ui::plot::{self, Unit};
@@ -40,7 +41,7 @@ pub(super) enum Tab {
 pub(super) fn header(context: &RequestContext, subscription: &Subscription, tab: Tab) -> Markup {
     let exists = subscription.state != SubscriptionState::Deleted;
     let overview = format!("/push/{}", subscription.id);
-    let events = format!("/events?subscription={}", subscription.id);
+    let events = ListAddress::of_subscription(&subscription.id).path();
     let settings = format!("{overview}/settings");
     let mut links = vec![
         (overview.as_str(), "Overview", tab == Tab::Overview),
@@ -97,7 +98,7 @@ async fn overview(context: &RequestContext, subscription: &Subscription) -> Resu
 
     let status = StatusPanel::load(context, subscription).await?;
     let notes = notes(context, subscription);
-    let list = format!("/events?subscription={id}");
+    let list = ListAddress::of_subscription(id);
     let attempts = AttemptChart::of_subscription(
         context,
         &subscription.id,

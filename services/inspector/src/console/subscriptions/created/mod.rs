@@ -16,6 +16,7 @@ use crate::push::filter::{DEFAULT_EVENTS, Trial, try_filter};
 use crate::push::ordering::PREVIEW_TIME;
 use crate::ui::icons::icon;
 use crate::ui::layout::{csrf, saved_warnings};
+use crate::ui::list_address::ListAddress;
 use crate::ui::phrases::counted;
 use crate::ui::task::{TaskPage, command, heading, section};
 use crate::ui::words::{prose, without_scheme};
@@ -73,6 +74,7 @@ async fn page(
         " events from " b { (subscription.source) } " now go to "
         b { (without_scheme(&listed_url(subscription))) } "."
     };
+    let list = ListAddress::of_subscription(&subscription.id);
     let work = html! {
         (heading("Subscription created", lead))
         (saved_warnings(&warnings))
@@ -82,7 +84,7 @@ async fn page(
         @else if !sends_stored_events { (no_test(context, subscription, form)) }
         (verification.optional_secret(secret))
         div.buttons {
-            a.button.primary.large id="watch" href={ "/events?subscription=" (subscription.id) } {
+            a.button.primary.large id="watch" href=(list.path()) {
                 "Watch events arrive"
             }
             a.button.plain.large href={ "/push/" (subscription.id) "/settings" } { "Edit settings" }

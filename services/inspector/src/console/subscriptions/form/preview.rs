@@ -2,14 +2,15 @@
 
 use super::entered::Entered;
 use crate::console::parts::preview_row::preview_row;
+use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::http::{Pairs, RequestContext};
 use crate::push::api::subscriptions::not_renewable;
 use crate::push::filter::{DEFAULT_EVENTS, Trial, try_filter};
 use crate::push::ordering::{KeyFindings, PREVIEW_TIME, try_keys};
 use crate::ui::fields::filter_text;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::sentence;
+use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::phrases::counted;
 use crate::ui::task::section;
 use crate::ui::words::{grouped, prose};
@@ -106,7 +107,7 @@ impl Preview {
             .as_ref()
             .map(filter_text)
             .unwrap_or_default();
-        let query = Pairs::from_slice(&[("source", entered.source), ("q", &search)]);
+        let list = ListAddress::of_source(entered.source).with(Param::Search, &search);
         let has_conditions = !entered.filter().conditions.is_empty();
 
         html! {
@@ -143,7 +144,7 @@ impl Preview {
                     @else { "Nothing is sent until you create it." }
                 }
                 @if preview.matching > 0 {
-                    a.link.end href={ "/events?" (query) } target="_blank" {
+                    a.link.end href=(list.path()) target="_blank" {
                         "See all" (styled_icon("right", "small"))
                     }
                 }
