@@ -2,7 +2,7 @@
 
 use super::detail_data::{EventData, MAX_BODY_BYTES};
 use super::event_tab::Tab;
-use super::pane::Pane;
+use super::pane::{Pane, Surroundings};
 use super::payload::Payload;
 use super::timeline::{Timeline, recording_offer};
 use super::{laptop, payload, replay_menu, result};
@@ -43,6 +43,8 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         payload = Some(Payload::read(&context, &data).await?);
     }
 
+    let around = Surroundings::read(&context, ListPosition::of_event(event)).await?;
+
     let content = html! {
         section id="result" data-fresh=(data.refresh_seconds()) aria-label="Result" {
             (result::show(&context, &data))
@@ -60,7 +62,6 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     };
 
     let pane = Pane {
-        event: ListPosition::of_event(event),
         buttons: html! {
             (laptop::button(&context, &data, &here)) (replay_menu::show(&context, &data, &here))
         },
@@ -69,7 +70,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         title: title.name,
         content,
     };
-    pane.page(&context).await
+    Ok(pane.page(&context, around))
 }
 
 fn tabs(context: &RequestContext, data: &EventData, current: Tab) -> Markup {

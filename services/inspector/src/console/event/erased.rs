@@ -1,6 +1,6 @@
 //! The page of an erased event: what remains of it, and who had received it.
 
-use super::pane::Pane;
+use super::pane::{Pane, Surroundings};
 use super::timeline::Timeline;
 use crate::console::deliveries::delivery;
 use crate::console::parts::outcome::{Card, buttons, card};
@@ -27,6 +27,8 @@ pub async fn show(
         let ids = ids_by_event(&db, source, sequence).await?;
         details(context, &db, &ids).await?
     };
+
+    let around = Surroundings::read(context, ListPosition::of_event(&event)).await?;
 
     let notice = Card::new(
         Tone::Idle,
@@ -55,12 +57,11 @@ pub async fn show(
     };
 
     let pane = Pane {
-        event: ListPosition::of_event(&event),
         title: event_name(event.event_type.as_deref(), &event.method),
         buttons: html! {},
         menu: html! {},
         facts: html! { li { (source) "/" (sequence) } li { (recent_time(event.received_at)) } },
         content,
     };
-    pane.page(context).await
+    Ok(pane.page(context, around))
 }

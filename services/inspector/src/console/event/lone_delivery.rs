@@ -1,6 +1,6 @@
 //! The page of a delivery that its event cannot show. Other deliveries lead to their event.
 
-use super::pane::Pane;
+use super::pane::{Pane, Surroundings};
 use super::timeline::Timeline;
 use crate::console::deliveries::delivery::{facts, is_shown_by_event, titles};
 use crate::console::parts::outcome;
@@ -28,12 +28,13 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         return Ok(Response::see_other(path));
     }
 
+    let around = Surroundings::read(&context, ListPosition::of_delivery(delivery)).await?;
+
     let refresh_seconds = if delivery.state.is_final() { 15 } else { 2 };
     let card = outcome::card(&detail).with_buttons(outcome::buttons(&context, &detail, true));
     let timeline = Timeline::of_deliveries(delivery.received_at.0, std::slice::from_ref(&detail));
 
     let pane = Pane {
-        event: ListPosition::of_delivery(delivery),
         title: format!("{event} → {}", delivery.subscription_name),
         buttons: html! {},
         menu: html! {},
@@ -54,5 +55,5 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
             }
         },
     };
-    pane.page(&context).await
+    Ok(pane.page(&context, around))
 }

@@ -2,7 +2,7 @@
 //! page again.
 
 use crate::console::list::filter::parse_filter;
-use crate::console::list::{self, OpenEvent};
+use crate::console::list::workspace::{OpenEvent, Workspace};
 use crate::console::parts::source_tile::source_tile;
 use crate::event_log::store::events::{EventRow, ListPosition};
 use crate::events::{newer, older};
@@ -14,10 +14,27 @@ use crate::ui::links::event_path;
 use crate::ui::list_address::{ListAddress, Param};
 use maud::{Markup, html};
 
+/// What a page shows around an event: the list, and the way to its neighbours there.
+pub struct Surroundings<'a> {
+    event: ListPosition,
+    neighbours: Neighbours,
+    workspace: Workspace<'a>,
+}
+
+impl<'a> Surroundings<'a> {
+    /// Takes its own connections.
+    pub async fn read(context: &'a RequestContext, event: ListPosition) -> Result<Self, Error> {
+        Ok(Self {
+            neighbours: Neighbours::read(context, &event).await?,
+            workspace: Workspace::read(context, Some(&event)).await?,
+            event,
+        })
+    }
+}
+
 /// An event, what remains of one, or a delivery without its event.
 #[derive(Debug)]
 pub struct Pane {
-    pub event: ListPosition,
     pub title: String,
     /// The buttons beside the title.
     pub buttons: Markup,
@@ -29,12 +46,12 @@ pub struct Pane {
 }
 
 impl Pane {
-    /// Renders the workspace with this pane. Takes its own connections.
-    pub async fn page(self, context: &RequestContext) -> Result<Response, Error> {
+    /// Renders the workspace with this pane.
+    pub fn page(self, context: &RequestContext, around: Surroundings<'_>) -> Response {
         let list = ListAddress::of(&context.query)
             .without(&[Param::Recipient])
             .path();
-        let menu = html! { (neighbours(context, &self.event).await?) (self.menu) };
+        let menu = html! { (around.neighbours.links(context)) (self.menu) };
 
         let pane = html! { article.event id="event" aria-labelledby="event-title" {
             header {
@@ -42,7 +59,7 @@ impl Pane {
                     a.button.plain.square.back href=(list) aria-label="Back to the list" {
                         (icon("left"))
                     }
-                    span.line.wide { (source_tile(&context.state.schemes, &self.event.source)) }
+                    span.line.wide { (source_tile(&context.state.schemes, &around.event.source)) }
                     h2.cut id="event-title" title=(self.title) { (self.title) }
                 }
                 div.actions {
@@ -64,39 +81,51 @@ impl Pane {
         } };
 
         let open = OpenEvent {
-            position: self.event,
+            position: around.event,
             title: self.title,
             pane,
         };
-        list::page(context, Some(open)).await
+        around.workspace.page(Some(open))
     }
 }
 
-/// Links to the events before and after this one in the list that led here, if its rows are events.
-async fn neighbours(context: &RequestContext, position: &ListPosition) -> Result<Markup, Error> {
-    let address = ListAddress::of(&context.query);
-    if address.lists_deliveries() || context.incoming.is_background() {
-        return Ok(html! {});
+/// The events before and after one in the list that led to it, if its rows are events.
+#[derive(Default)]
+struct Neighbours {
+    newer: Option<EventRow>,
+    older: Option<EventRow>,
+}
+
+impl Neighbours {
+    async fn read(context: &RequestContext, position: &ListPosition) -> Result<Self, Error> {
+        let address = ListAddress::of(&context.query);
+        if address.lists_deliveries() || context.incoming.is_background() {
+            return Ok(Self::default());
+        }
+
+        // Without a valid filter, the neighbours are those of the whole list.
+        let filter = parse_filter(context, &address, 1).unwrap_or_default();
+        let db = context.reader().await?;
+        let visible = context.caller.visible_sources();
+        Ok(Self {
+            newer: newer(&db, &visible, &filter, position).await?,
+            older: older(&db, &visible, &filter, position).await?,
+        })
     }
 
-    // Without a valid filter, the neighbours are those of the whole list.
-    let filter = parse_filter(context, &address, 1).unwrap_or_default();
-    let db = context.reader().await?;
-    let visible = context.caller.visible_sources();
-    let newer_event = newer(&db, &visible, &filter, position).await?;
-    let older_event = older(&db, &visible, &filter, position).await?;
-
-    let query = context
-        .query
-        .only(&[&Param::FILTERS.map(Param::name)[..], &["tab", "view"]].concat())
-        .to_string();
-    let path = |event: &EventRow| event_path(&event.source, event.sequence, &query);
-    Ok(html! {
-        @if let Some(event) = &newer_event {
-            a href=(path(event)) data-key="k" { (icon("left")) "Newer event" }
+    fn links(&self, context: &RequestContext) -> Markup {
+        let query = context
+            .query
+            .only(&[&Param::FILTERS.map(Param::name)[..], &["tab", "view"]].concat())
+            .to_string();
+        let path = |event: &EventRow| event_path(&event.source, event.sequence, &query);
+        html! {
+            @if let Some(event) = &self.newer {
+                a href=(path(event)) data-key="k" { (icon("left")) "Newer event" }
+            }
+            @if let Some(event) = &self.older {
+                a href=(path(event)) data-key="j" { (icon("right")) "Older event" }
+            }
         }
-        @if let Some(event) = &older_event {
-            a href=(path(event)) data-key="j" { (icon("right")) "Older event" }
-        }
-    })
+    }
 }

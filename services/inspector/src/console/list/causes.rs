@@ -5,7 +5,7 @@ use super::filter::chosen_cause;
 use super::view::View;
 use crate::console::parts::failures::{findings_link, limit_note};
 use crate::console::parts::outcome::{last_error, preview};
-use crate::events::undelivered::Entry;
+use crate::events::undelivered::{Entries, Entry};
 use crate::http::error::Error;
 use crate::push::api::deliveries::details;
 use crate::push::cause::Cause;
@@ -34,10 +34,18 @@ pub(super) struct Causes {
     /// Whether there may be more failures than were read.
     is_partial: bool,
     pub chosen: Option<Cause>,
+    /// The listed deliveries of each cause, the most frequent cause first.
+    groups: Vec<(Cause, Vec<DeliveryId>)>,
+    /// The newest delivery of each of the first groups.
+    examples: Vec<DeliveryDetail>,
 }
 
 impl Causes {
-    pub async fn read(view: &View<'_>, db: &Connection) -> Result<Self, Error> {
+    pub async fn read(
+        view: &View<'_>,
+        db: &Connection,
+        undelivered: &Undelivered,
+    ) -> Result<Self, Error> {
         let (Tab::Failed, Some(subscription)) = (view.tab, &view.chosen) else {
             return Ok(Self::default());
         };
@@ -47,35 +55,25 @@ impl Causes {
             .rows
             .into_iter()
             .filter_map(|row| Some((row.id, row.cause?)));
-        Ok(Self {
+        let mut causes = Self {
             by_delivery: with_cause.collect(),
             is_partial: failures.is_partial,
             chosen: chosen_cause(&view.address)?,
-        })
-    }
+            ..Self::default()
+        };
+        causes.groups = causes.group(&undelivered.failed);
 
-    fn of(&self, entry: &Entry) -> Option<Cause> {
-        self.by_delivery.get(entry.delivery_id.as_ref()?).copied()
-    }
-
-    pub fn is_chosen(&self, entry: &Entry) -> bool {
-        self.of(entry) == self.chosen
-    }
-
-    /// Renders one line for each cause, the most frequent first. A search has no lines, because it
-    /// reads only as many events as its page needs.
-    pub async fn card(
-        &self,
-        view: &View<'_>,
-        db: &Connection,
-        undelivered: &Undelivered,
-    ) -> Result<Markup, Error> {
-        if view.tab == Tab::Failed && view.chosen.is_none() && !view.has_search() {
-            return Ok(failing_subscriptions(view, undelivered));
+        if !causes.groups.is_empty() && !view.has_search() {
+            let first_groups = causes.groups.iter().take(MAX_EXAMPLES);
+            let newest_ids: Vec<_> = first_groups.map(|(_, ids)| ids[0].clone()).collect();
+            causes.examples = details(view.context, db, &newest_ids).await?;
         }
+        Ok(causes)
+    }
 
+    fn group(&self, failed: &Entries) -> Vec<(Cause, Vec<DeliveryId>)> {
         let mut by_cause: BTreeMap<Cause, Vec<DeliveryId>> = BTreeMap::new();
-        for entry in &undelivered.failed.items {
+        for entry in &failed.items {
             if let Some(cause) = self.of(entry) {
                 by_cause
                     .entry(cause)
@@ -83,38 +81,56 @@ impl Causes {
                     .extend(entry.delivery_id.clone());
             }
         }
-        let Some(subscription) = view.chosen.as_ref().filter(|_| !by_cause.is_empty()) else {
-            return Ok(html! {});
+
+        let mut groups = Vec::from_iter(by_cause);
+        groups.sort_by_key(|(_, ids)| Reverse(ids.len()));
+        groups
+    }
+
+    fn of(&self, entry: &Entry) -> Option<Cause> {
+        self.by_delivery.get(entry.delivery_id.as_ref()?).copied()
+    }
+
+    /// The entries that have the chosen cause, or all if none is chosen.
+    pub fn narrow(&self, entries: &Entries) -> Entries {
+        let mut entries = entries.clone();
+        if self.chosen.is_some() {
+            entries.items.retain(|entry| self.of(entry) == self.chosen);
+        }
+        entries
+    }
+
+    /// Renders one line for each cause, the most frequent first. A search has no lines, because it
+    /// reads only as many events as its page needs.
+    pub fn card(&self, view: &View<'_>, undelivered: &Undelivered) -> Markup {
+        if view.tab == Tab::Failed && view.chosen.is_none() && !view.has_search() {
+            return failing_subscriptions(view, undelivered);
+        }
+
+        let Some(subscription) = view.chosen.as_ref().filter(|_| !self.groups.is_empty()) else {
+            return html! {};
         };
 
         let findings = findings_link(&subscription.id);
         if view.has_search() {
             // The link of a finding leads here.
-            return Ok(html! {
+            return html! {
                 @if let Some(cause) = self.chosen { div.why.card data-finding-of=(cause) {} }
                 (findings)
-            });
+            };
         }
 
-        let mut groups = Vec::from_iter(by_cause);
-        groups.sort_by_key(|(_, ids)| Reverse(ids.len()));
-        let newest_ids: Vec<_> = groups
-            .iter()
-            .take(MAX_EXAMPLES)
-            .map(|(_, ids)| ids[0].clone())
-            .collect();
-        let examples = details(view.context, db, &newest_ids).await?;
-
-        Ok(
-            html! { section.why.card id="causes" aria-label="Why they fail" {
-                ul { @for (cause, ids) in &groups {
-                    @let example = examples.iter().find(|detail| detail.delivery.id == ids[0]);
+        html! {
+            section.why.card id="causes" aria-label="Why they fail" {
+                ul { @for (cause, ids) in &self.groups {
+                    @let example = self.examples.iter().find(|detail| detail.delivery.id == ids[0]);
                     li data-finding-of=(cause) {}
                     (self.line(view, *cause, ids.len(), example))
                 } }
                 @if self.is_partial { div.advice { (limit_note()) } }
-            } (findings) },
-        )
+            }
+            (findings)
+        }
     }
 
     fn line(

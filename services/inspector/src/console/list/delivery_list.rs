@@ -32,13 +32,21 @@ use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 use time::OffsetDateTime;
 
+/// One page of deliveries.
+pub(super) struct DeliveryList {
+    pub page: ListPage,
+    entries: Entries,
+    /// The deliveries of the entries. Events of a backlog have none yet.
+    deliveries: Vec<Delivery>,
+}
+
+/// Reads the requested page of the tab Failed.
 pub(super) async fn failed(
     view: &View<'_>,
     db: &Connection,
     newest: &Undelivered,
     causes: &Causes,
-    open: Option<&ListPosition>,
-) -> Result<ListPage, Error> {
+) -> Result<DeliveryList, Error> {
     let cursor = FailedCursor::parse(view.requested.get(Param::Cursor))?;
     let (mut entries, mut next_part) = if cursor.part == Part::default() {
         (newest.failed.clone(), newest.next_part.clone())
@@ -46,10 +54,8 @@ pub(super) async fn failed(
         view.scope(&view.filter).failed(db, &cursor.part).await?
     };
 
-    let mut counted = newest.failed.clone();
     if causes.chosen.is_some() {
-        counted.items.retain(|entry| causes.is_chosen(entry));
-        entries = counted.clone();
+        entries = causes.narrow(&newest.failed);
         // Only the first part has its causes read.
         next_part = None;
     }
@@ -66,24 +72,15 @@ pub(super) async fn failed(
         }),
         None => next_part.map(|part| FailedCursor { part, below: None }),
     };
-    let head = failed_head(view, newest.count_failed(&counted), &counted, causes);
-    render(
-        view,
-        db,
-        &entries,
-        next.map(|next| next.encode()),
-        head,
-        open,
-    )
-    .await
+    read_rows(view, db, entries, next.map(|next| next.encode())).await
 }
 
+/// Reads the requested page of the tab Pending.
 pub(super) async fn pending(
     view: &View<'_>,
     db: &Connection,
     newest: &Undelivered,
-    open: Option<&ListPosition>,
-) -> Result<ListPage, Error> {
+) -> Result<DeliveryList, Error> {
     let below = parse_cursor_key(paging::decode(view.requested.get(Param::Cursor))?)?;
     let filter = EventFilter {
         below,
@@ -106,7 +103,39 @@ pub(super) async fn pending(
         .end
         .as_ref()
         .map(|end| paging::encode(&cursor_key(end)));
-    render(view, db, &entries, next, pending_head(view, newest), open).await
+    read_rows(view, db, entries, next).await
+}
+
+/// Reads what the rows of these entries show.
+async fn read_rows(
+    view: &View<'_>,
+    db: &Connection,
+    entries: Entries,
+    next_cursor: Option<String>,
+) -> Result<DeliveryList, Error> {
+    let items = &entries.items;
+    let ids: Vec<_> = items
+        .iter()
+        .filter_map(|entry| entry.delivery_id.clone())
+        .collect();
+    let deliveries = by_ids(db, &ids).await?;
+
+    let mut events: Vec<_> = items.iter().map(|entry| entry.event.clone()).collect();
+    events.dedup();
+    let titles = Titles::read(db, &view.context.state.schemes, &events).await?;
+
+    let page = ListPage {
+        titles,
+        times: items.iter().map(|entry| entry.event.at).collect(),
+        is_first: view.is_first_page(),
+        next: next_cursor.map(|cursor| view.path_with(Param::Cursor, Some(&cursor))),
+        hints: empty::hints(view, db, items.is_empty()).await?,
+    };
+    Ok(DeliveryList {
+        page,
+        entries,
+        deliveries,
+    })
 }
 
 /// What the line above the rows says while none is ticked, and its buttons for all of them.
@@ -122,7 +151,9 @@ fn can_act_on_all(view: &View<'_>) -> bool {
     view.context.caller.is_operator() && !view.has_search()
 }
 
-fn failed_head(view: &View<'_>, count: Count, entries: &Entries, causes: &Causes) -> Head {
+fn failed_head(view: &View<'_>, newest: &Undelivered, causes: &Causes) -> Head {
+    let entries = causes.narrow(&newest.failed);
+    let count = newest.count_failed(&entries);
     let retrying = entries
         .items
         .iter()
@@ -191,25 +222,25 @@ fn pending_head(view: &View<'_>, newest: &Undelivered) -> Head {
     }
 }
 
-async fn render(
+/// Renders the form with the rows.
+pub(super) fn render(
     view: &View<'_>,
-    db: &Connection,
-    entries: &Entries,
-    next_cursor: Option<String>,
-    head: Head,
+    list: &DeliveryList,
+    newest: &Undelivered,
+    causes: &Causes,
     open: Option<&ListPosition>,
-) -> Result<ListPage, Error> {
-    let context = view.context;
+) -> Markup {
+    let DeliveryList {
+        page,
+        entries,
+        deliveries,
+    } = list;
     let items = &entries.items;
-    let ids: Vec<_> = items
-        .iter()
-        .filter_map(|entry| entry.delivery_id.clone())
-        .collect();
-    let deliveries = by_ids(db, &ids).await?;
-
-    let mut events: Vec<_> = items.iter().map(|entry| entry.event.clone()).collect();
-    events.dedup();
-    let titles = Titles::read(db, &context.state.schemes, &events).await?;
+    let next = page.next.as_deref();
+    let head = match view.tab {
+        Tab::Failed => failed_head(view, newest, causes),
+        _ => pending_head(view, newest),
+    };
 
     let selectable: Vec<_> = deliveries
         .iter()
@@ -218,22 +249,21 @@ async fn render(
     let resend_warning = selectable
         .iter()
         .find_map(|delivery| delivery.resend_warning());
-    let next = next_cursor.map(|cursor| view.path_with(Param::Cursor, Some(&cursor)));
 
     // With `autocomplete`, Back would restore the ticks by position, although the rows have moved.
-    let listing = html! {
+    html! {
         form.listing.picking id="deliveries" autocomplete="off" method="post"
             action=(view.address.at("/deliveries/retry"))
         {
-            (csrf(&context.caller))
+            (csrf(&view.context.caller))
             @if !items.is_empty() || next.is_some() { (head_line(view, &head, !selectable.is_empty())) }
             div.rows id="rows" {
                 @if let Some(warning) = resend_warning { p.note.wait { (warning) } }
-                ol { @for entry in items { (row(view, entry, &deliveries, &titles, open)) } }
-                @if items.is_empty() { (empty::message(view, next.as_deref())) }
+                ol { @for entry in items { (row(view, entry, deliveries, &page.titles, open)) } }
+                @if items.is_empty() { (empty::message(view, next)) }
                 @if items.len() < PAGE_ROWS { (empty::searched_back_to(entries.end.as_ref())) }
                 (head.remark)
-                @if items.is_empty() { (empty::search_advice(view, db, true).await?) }
+                @if items.is_empty() { (empty::search_advice(view, page)) }
                 @else { p.hint.advice {
                     "To export or replay events, see "
                     a.link href=(view.tab_path(Tab::Undelivered)) { "all undelivered events" } "."
@@ -241,15 +271,7 @@ async fn render(
                 (refresh_link(view))
             }
         }
-    };
-
-    Ok(ListPage {
-        listing,
-        titles,
-        times: items.iter().map(|entry| entry.event.at).collect(),
-        is_first: view.is_first_page(),
-        next,
-    })
+    }
 }
 
 /// `counts.js` shows this link when the list changes while its rows must stay in place.
@@ -353,37 +375,55 @@ fn delivery_row_id(event: &ListPosition, subscription: &Subscription) -> String 
     format!("{}-{}", row_id(event), subscription.id)
 }
 
-/// The row of the open delivery, with nothing but its result. An event of the backlog has none.
-pub(super) async fn own_row(
-    context: &RequestContext,
+/// The row of the open delivery, with nothing but its result.
+pub(super) struct OwnRow {
     tab: Tab,
-    event: &ListPosition,
-) -> Result<Markup, Error> {
-    let db = context.connection().await?;
-    let ids = ids_by_event(&db, &event.source, event.sequence).await?;
-    let deliveries = by_ids(&db, &ids).await?;
+    subscription: Subscription,
+    delivery: Delivery,
+}
 
-    let address = ListAddress::of(&context.query);
-    let recipient = address.get(Param::Recipient);
-    let is_open = |delivery: &&Delivery| recipient == Some(delivery.subscription_id.as_str());
-    let Some(delivery) = deliveries.iter().find(is_open) else {
-        return Ok(html! {});
-    };
-    let subscription = subscriptions::show(&db, &delivery.subscription_id).await?;
+impl OwnRow {
+    /// An event of the backlog has no row. Takes its own connection.
+    pub async fn read(
+        context: &RequestContext,
+        tab: Tab,
+        event: &ListPosition,
+    ) -> Result<Option<Self>, Error> {
+        let db = context.connection().await?;
+        let ids = ids_by_event(&db, &event.source, event.sequence).await?;
+        let deliveries = by_ids(&db, &ids).await?;
 
-    let row = Row {
-        id: delivery_row_id(event, &subscription),
-        event,
-        tick: None,
-        href: String::new(),
-        tooltip: String::new(),
-        is_open: false,
-        name: String::new(),
-        facts: &[],
-        recipient: None,
-        result: result(tab, &subscription, Some(delivery)),
-    };
-    Ok(row.render(&context.state.schemes))
+        let address = ListAddress::of(&context.query);
+        let recipient = address.get(Param::Recipient);
+        let is_open = |delivery: &Delivery| recipient == Some(delivery.subscription_id.as_str());
+        let Some(delivery) = deliveries.into_iter().find(is_open) else {
+            return Ok(None);
+        };
+        let subscription = subscriptions::show(&db, &delivery.subscription_id).await?;
+
+        Ok(Some(Self {
+            tab,
+            subscription,
+            delivery,
+        }))
+    }
+
+    pub fn render(&self, context: &RequestContext) -> Markup {
+        let event = &ListPosition::of_delivery(&self.delivery);
+        let row = Row {
+            id: delivery_row_id(event, &self.subscription),
+            event,
+            tick: None,
+            href: String::new(),
+            tooltip: String::new(),
+            is_open: false,
+            name: String::new(),
+            facts: &[],
+            recipient: None,
+            result: result(self.tab, &self.subscription, Some(&self.delivery)),
+        };
+        row.render(&context.state.schemes)
+    }
 }
 
 /// The whole tab has one colour, so its rows say their state in plain words.

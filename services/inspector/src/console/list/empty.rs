@@ -1,5 +1,6 @@
 //! What the list says when it has no rows, or fewer than the reader may expect.
 
+use super::page::ListPage;
 use super::query_bar::subscribe_link;
 use super::view::View;
 use crate::console::parts::guide::test_command;
@@ -8,6 +9,7 @@ use crate::events::search::hints::encoding_advice;
 use crate::http::error::Error;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::words::{prose, time_ago};
+use hooks_core::api::SearchHint;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::Connection;
 use maud::{Markup, html};
@@ -80,39 +82,46 @@ pub(super) fn searched_back_to(end: Option<&ListPosition>) -> Markup {
     html! { @if let Some(end) = end { p.hint.advice { "Searched back to " (time_ago(end.at)) "." } } }
 }
 
-/// Says why a search has found nothing, or less than the user may expect.
-pub(super) async fn search_advice(
+/// Reads why a search has found nothing, if its page `is_empty`.
+pub(super) async fn hints(
     view: &View<'_>,
     db: &Connection,
     is_empty: bool,
-) -> Result<Markup, Error> {
+) -> Result<Vec<SearchHint>, Error> {
     let search = view.filter.search.query();
-    if search.is_empty() {
-        return Ok(html! {});
+    if search.is_empty() || !is_empty {
+        return Ok(Vec::new());
     }
 
-    let mut hints = Vec::new();
-    if is_empty {
-        hints = view.filter.hints(db, &view.visible).await?;
-    }
+    let mut hints = view.filter.hints(db, &view.visible).await?;
     // The workspace has tried the phrase already.
     hints.retain(|hint| hint.search.is_none() || hint.search != search.as_phrase());
+    Ok(hints)
+}
 
-    Ok(html! {
-        @for hint in &hints { p.note {
+/// Says why a search has found nothing, or less than the user may expect.
+pub(super) fn search_advice(view: &View<'_>, page: &ListPage) -> Markup {
+    let search = view.filter.search.query();
+    if search.is_empty() {
+        return html! {};
+    }
+    let is_empty = page.times.is_empty();
+
+    html! {
+        @for hint in &page.hints { p.note {
             (prose(&hint.message))
             @if let Some(search) = &hint.search {
                 " " a href=(view.path_with(Param::Search, Some(search))) { "Try this search" }
             }
         } }
-        @if is_empty && hints.is_empty() { (general_advice(view)) }
+        @if is_empty && page.hints.is_empty() { (general_advice(view)) }
         @if !is_empty && !search.values().is_empty() { p.hint.advice {
             "Search and export find whole values only. For all of a person's data, an \
              administrator runs "
             code { "hooksctl events export --containing TEXT" } "."
         } }
         p.hint.advice { (subscribe_link(view)) }
-    })
+    }
 }
 
 fn general_advice(view: &View<'_>) -> Markup {

@@ -4,7 +4,7 @@ use super::page::{ListPage, PAGE_ROWS};
 use super::view::View;
 use super::{empty, live};
 use crate::console::parts::rows::event_row;
-use crate::event_log::store::events::{self as store, ListPosition, SequenceRange};
+use crate::event_log::store::events::{self as store, EventRow, ListPosition, SequenceRange};
 use crate::event_log::titles::Titles;
 use crate::events::api::{cursor_key, parse_cursor_key};
 use crate::events::{self, EventFilter, EventPage};
@@ -15,74 +15,87 @@ use crate::ui::list_address::Param;
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_core::timing::day::Day;
+use hooks_inspector_api::events::PushState;
 use maud::{Markup, html};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-/// Reads and renders the requested page. Beside an event that is older than the newest page, that
-/// is the page which begins with the event.
-pub(super) async fn page(
+/// One page of events.
+pub(super) struct EventList {
+    pub page: ListPage,
+    events: EventPage,
+}
+
+/// Reads the requested page. Beside an event that is older than the newest page, that is the page
+/// which begins with the event.
+pub(super) async fn read(
     view: &View<'_>,
     db: &Connection,
     open: Option<&ListPosition>,
-) -> Result<ListPage, Error> {
+) -> Result<EventList, Error> {
     let context = view.context;
     let mut below = parse_cursor_key(paging::decode(view.requested.get(Param::Cursor))?)?;
-    let mut page = read(view, db, &below).await?;
+    let mut events = read_below(view, db, &below).await?;
 
-    if let (Some(open), Some(end)) = (open, &page.next)
+    if let (Some(open), Some(end)) = (open, &events.next)
         && end.is_before(open)
     {
         below = Some(ListPosition {
             sequence: open.sequence + 1,
             ..open.clone()
         });
-        page = read(view, db, &below).await?;
+        events = read_below(view, db, &below).await?;
     }
 
-    let positions: Vec<_> = page
+    let positions: Vec<_> = events
         .rows
         .iter()
         .map(|(event, _)| event.position())
         .collect();
     let titles = Titles::read(db, &context.state.schemes, &positions).await?;
-    let next = page
+    let next = events
         .next
         .as_ref()
         .map(|end| view.path_with(Param::Cursor, Some(&paging::encode(&cursor_key(end)))));
-    let is_first = below.is_none();
 
-    let advice = empty::search_advice(view, db, page.rows.is_empty()).await?;
+    let page = ListPage {
+        titles,
+        times: positions.iter().map(|event| event.at).collect(),
+        is_first: below.is_none(),
+        next,
+        hints: empty::hints(view, db, positions.is_empty()).await?,
+    };
+    Ok(EventList { page, events })
+}
+
+/// Renders the form with the rows.
+pub(super) fn render(view: &View<'_>, list: &EventList, open: Option<&ListPosition>) -> Markup {
+    let EventList { page, events } = list;
+    let context = view.context;
     let query = view.address.query().to_string();
-    let stream = live::Stream::new(view, is_first);
+    let stream = live::Stream::new(view, page.is_first);
+
     // With `autocomplete`, Back would restore the ticks by position, although the rows have moved.
-    let listing = html! { form.listing autocomplete="off" method="get" action="/events/replay" {
+    html! { form.listing autocomplete="off" method="get" action="/events/replay" {
         @if let Some(chosen) = &view.chosen {
             input type="hidden" name=(Param::Recipient.name()) value=(chosen.id);
         }
-        (head(view, positions.first().map(|event| event.at)))
+        (head(view, page.times.first().copied()))
         div.rows id="rows" {
             ol data-live=(stream.path) data-live-after=(stream.after) data-live-inserts[stream.inserts] {
-                @for ((event, push), position) in page.rows.iter().zip(&positions) {
-                    (event_row(&context.state.schemes, event, push, &titles, &query, open == Some(position)))
+                @for (event, push) in &events.rows {
+                    @let is_open = open == Some(&event.position());
+                    (event_row(&context.state.schemes, event, push, &page.titles, &query, is_open))
                 }
             }
-            @if page.rows.is_empty() { (empty::message(view, next.as_deref())) }
-            @if page.rows.len() < PAGE_ROWS { (empty::searched_back_to(page.next.as_ref())) }
-            (advice)
+            @if events.rows.is_empty() { (empty::message(view, page.next.as_deref())) }
+            @if events.rows.len() < PAGE_ROWS { (empty::searched_back_to(events.next.as_ref())) }
+            (empty::search_advice(view, page))
         }
-    } };
-
-    Ok(ListPage {
-        listing,
-        titles,
-        times: positions.iter().map(|event| event.at).collect(),
-        is_first,
-        next,
-    })
+    } }
 }
 
-async fn read(
+async fn read_below(
     view: &View<'_>,
     db: &Connection,
     below: &Option<ListPosition>,
@@ -124,23 +137,35 @@ pub(super) fn select_all(class: &str) -> Markup {
 }
 
 /// The row of the open event, without its title.
-pub(super) async fn own_row(
-    context: &RequestContext,
-    filter: &EventFilter,
-    at: &ListPosition,
-) -> Result<Markup, Error> {
-    let db = context.connection().await?;
-    let range = SequenceRange {
-        source: at.source.clone(),
-        after: at.sequence - 1,
-        last: at.sequence,
-    };
-    let rows = store::list(&db, Day::containing(at.at), &[range], 1).await?;
+pub(super) struct OwnRow {
+    event: EventRow,
+    push: PushState,
+}
 
-    let states = store::push_states(&db, &rows, filter.subscription.as_ref()).await?;
-    let push = states.into_values().next().unwrap_or_default();
+impl OwnRow {
+    /// Takes its own connection.
+    pub async fn read(
+        context: &RequestContext,
+        filter: &EventFilter,
+        at: &ListPosition,
+    ) -> Result<Option<Self>, Error> {
+        let db = context.connection().await?;
+        let range = SequenceRange {
+            source: at.source.clone(),
+            after: at.sequence - 1,
+            last: at.sequence,
+        };
+        let rows = store::list(&db, Day::containing(at.at), &[range], 1).await?;
 
-    Ok(html! { @for event in &rows {
-        (event_row(&context.state.schemes, event, &push, &Titles::default(), "", false))
-    } })
+        let states = store::push_states(&db, &rows, filter.subscription.as_ref()).await?;
+        let push = states.into_values().next().unwrap_or_default();
+
+        Ok(rows.into_iter().next().map(|event| Self { event, push }))
+    }
+
+    pub fn render(&self, context: &RequestContext) -> Markup {
+        let schemes = &context.state.schemes;
+        let titles = Titles::default();
+        event_row(schemes, &self.event, &self.push, &titles, "", false)
+    }
 }

@@ -1,7 +1,7 @@
 //! What the pages of all tabs have in common.
 
 use crate::event_log::titles::Titles;
-use maud::Markup;
+use hooks_core::api::SearchHint;
 use time::OffsetDateTime;
 
 /// How many rows a page of the list has.
@@ -9,14 +9,14 @@ pub(super) const PAGE_ROWS: usize = 50;
 
 /// One page of a tab.
 pub(super) struct ListPage {
-    /// The form with the rows.
-    pub listing: Markup,
     pub titles: Titles,
     /// When the event of each row was received.
     pub times: Vec<OffsetDateTime>,
     pub is_first: bool,
     /// The address of the next page.
     pub next: Option<String>,
+    /// Why the search has found nothing.
+    pub hints: Vec<SearchHint>,
 }
 
 impl ListPage {

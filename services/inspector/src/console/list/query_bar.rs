@@ -1,13 +1,13 @@
 //! The bar above the list: the search, the filters as chips, and what acts on all that they match.
 
 use super::count::Undelivered;
-use super::filter::chosen_cause;
 use super::page::ListPage;
 use super::view::View;
 use crate::console::parts::source_tile::source_tile;
 use crate::events::search::{Search, completion};
 use crate::http::RequestContext;
 use crate::http::error::Error;
+use crate::push::cause::Cause;
 use crate::sources::api::sources::count_received;
 use crate::ui::fields::{text, timestamp_field};
 use crate::ui::icons::{icon, styled_icon};
@@ -32,24 +32,40 @@ const PERIODS: [(&str, &str); 4] = [
     ("7d", "Last 7 days"),
 ];
 
-pub(super) async fn show(
-    view: &View<'_>,
-    db: &Connection,
-    undelivered: &Undelivered,
-    page: &ListPage,
-) -> Result<Markup, Error> {
-    let mut received = HashMap::new();
-    if let (Some(from), None) = (view.filter.from, view.filter.until) {
-        let (counts, undercounted) = count_received(db, &view.heads, from).await?;
-        received = counts;
-        received.retain(|source, _| !undercounted.contains(source));
-    }
+/// What the menus of the filters offer.
+pub(super) struct Menus {
+    /// The sources' numbers of events in the chosen period, where they are known.
+    received: HashMap<String, i64>,
+    types: Vec<String>,
+}
 
+impl Menus {
+    pub async fn read(view: &View<'_>, db: &Connection, page: &ListPage) -> Result<Self, Error> {
+        let mut received = HashMap::new();
+        if let (Some(from), None) = (view.filter.from, view.filter.until) {
+            let (counts, undercounted) = count_received(db, &view.heads, from).await?;
+            received = counts;
+            received.retain(|source, _| !undercounted.contains(source));
+        }
+
+        let types = common_types(view, db, page).await?;
+        Ok(Self { received, types })
+    }
+}
+
+/// The bar above events or deliveries. `cause` is the one that the list is limited to.
+pub(super) fn show(
+    view: &View<'_>,
+    menus: &Menus,
+    undelivered: &Undelivered,
+    cause: Option<Cause>,
+    page: &ListPage,
+) -> Markup {
     let chips = html! {
-        (source_chip(view, ListAddress::PATH, &received))
-        (type_chip(view, &common_types(view, db, page).await?))
+        (source_chip(view, ListAddress::PATH, &menus.received))
+        (type_chip(view, &menus.types))
         (subscription_chip(view, undelivered))
-        @if let Some(cause) = chosen_cause(&view.address)? {
+        @if let Some(cause) = cause {
             div.chip.set {
                 p { span { "Cause" } " " (cause.label()) }
                 (remove_link("Cause", &view.path_with(Param::Cause, None)))
@@ -68,7 +84,7 @@ pub(super) async fn show(
         }
         (actions(view, page, "button large wide"))
     };
-    Ok(bar(&view.address, chips, buttons))
+    bar(&view.address, chips, buttons)
 }
 
 /// The bar above the rejected requests, which have only a source.
@@ -179,7 +195,6 @@ fn choice(href: &str, is_chosen: bool, content: Markup) -> Markup {
     html! { a href=(href) aria-current=[is_chosen.then_some("true")] { (content) } }
 }
 
-/// `received` has the sources' numbers of events in the chosen period, where they are known.
 fn source_chip(view: &View<'_>, path: &str, received: &HashMap<String, i64>) -> Markup {
     let chosen = view.address.get(Param::Source);
     let link = |source| view.address.with_optional(Param::Source, source).at(path);

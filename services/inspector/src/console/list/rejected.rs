@@ -1,16 +1,26 @@
 //! The tab Rejected. Only administrators see it, because a rejected request can contain anything.
 
+use super::count::Undelivered;
+use super::tabs::Counts;
 use super::view::View;
 use super::{query_bar, tabs};
 use crate::console::sources::rejected::{SourceColumn, cause_table, request_table};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, paging};
 use crate::sources::store;
-use crate::sources::store::rejected::MAX_STORED;
+use crate::sources::store::rejected::{Cause, MAX_STORED};
 use crate::ui::fields::paging as paging_links;
 use crate::ui::layout::full_page;
 use crate::ui::list_address::{ListAddress, Param};
-use maud::{Markup, html};
+use hooks_inspector_api::sources::RejectedRequest;
+use maud::html;
+
+/// The rows of one page.
+enum Rows<'a> {
+    Causes(Vec<Cause>),
+    /// A verdict, and the requests that have it.
+    Requests(&'a str, Vec<RejectedRequest>),
+}
 
 /// The rejected requests of all sources or of one, grouped by cause. `?cause=` lists those of one
 /// cause.
@@ -22,20 +32,18 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
     let before: Option<i64> = paging::cursor(&context)?;
 
     let db = context.connection().await?;
-    let (table, ids): (Markup, Vec<i64>) = if let Some(verdict) = &verdict {
+    let (rows, ids): (Rows<'_>, Vec<i64>) = if let Some(verdict) = &verdict {
         let requests = store::rejected::list(&db, source, Some(verdict), before).await?;
         let ids = requests.iter().map(|request| request.id).collect();
-        (request_table(source, verdict, &requests), ids)
+        (Rows::Requests(verdict, requests), ids)
     } else {
         let causes = store::rejected::causes(&db, source, before).await?;
         let ids = causes.iter().map(|cause| cause.newest.id).collect();
-        (
-            cause_table(&context, source, &causes, SourceColumn::Shown),
-            ids,
-        )
+        (Rows::Causes(causes), ids)
     };
     let view = View::read(&context, &db, address.only(&[Param::Source])).await?;
-    let tabs = tabs::for_rejected(&view, &db).await?;
+    let undelivered = Undelivered::read(&view, &db).await?;
+    let counts = Counts::read(&view, &db, &undelivered).await?;
     drop(db);
 
     let is_full_page = ids.len() as i64 == MAX_STORED;
@@ -45,11 +53,15 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
         _ => None,
     };
 
+    let table = match &rows {
+        Rows::Causes(causes) => cause_table(&context, source, causes, SourceColumn::Shown),
+        Rows::Requests(verdict, requests) => request_table(source, verdict, requests),
+    };
     let main = html! { main.workspace.alone id="main" {
         h1.sr { "Rejected requests" }
         (query_bar::for_rejected(&view))
         section.list aria-label="Rejected requests" {
-            (tabs)
+            (tabs::for_rejected(&view, &counts))
             div.rows {
                 (table)
                 @if !ids.is_empty() {

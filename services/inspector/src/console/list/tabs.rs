@@ -35,7 +35,7 @@ const ALWAYS_SHOWN: [Tab; 5] = [
 
 /// The counts that are cheap to read.
 #[derive(Debug, Default)]
-struct Counts {
+pub(super) struct Counts {
     all: Option<Count>,
     failed: Option<Count>,
     pending: Option<Count>,
@@ -55,7 +55,7 @@ impl Counts {
     }
 
     /// Reads all counts of a view without a search, except that of Delivered.
-    async fn read(
+    pub async fn read(
         view: &View<'_>,
         db: &Connection,
         undelivered: &Undelivered,
@@ -72,67 +72,79 @@ impl Counts {
 
 /// The tabs and the histogram.
 pub(super) struct Summary {
-    pub markup: Markup,
+    counts: Counts,
+    /// None while the matches of a search have not been counted.
+    histogram: Option<Histogram>,
     /// How many rows the current tab has, if that is known and they need several pages.
     pub total: Option<Count>,
 }
 
-pub(super) async fn summary(
-    view: &View<'_>,
-    db: &Connection,
-    undelivered: &Undelivered,
-    page: &ListPage,
-) -> Result<Summary, Error> {
-    let is_deferred = view.has_search() && !view.context.query.flag(COUNTS);
-    let counts_path = with_query(
-        ListAddress::PATH,
-        view.address.query().with(COUNTS, Some("1")),
-    );
+impl Summary {
+    pub async fn read(
+        view: &View<'_>,
+        db: &Connection,
+        undelivered: &Undelivered,
+        page: &ListPage,
+    ) -> Result<Self, Error> {
+        let is_deferred = view.has_search() && !view.context.query.flag(COUNTS);
 
-    let (mut counts, histogram) = if is_deferred {
-        (Counts::default(), Histogram::placeholder(&counts_path))
-    } else if view.has_search() {
-        count_matches(view, db, undelivered).await?
-    } else {
-        let histogram = Histogram::read(view, db, page).await?;
-        let delivered = histogram.delivered_in_period(view).map(Count::exactly);
-        let counts = Counts::read(view, db, undelivered).await?;
-        (
-            Counts {
-                delivered,
-                ..counts
-            },
-            histogram.render(view),
-        )
-    };
+        let (mut counts, histogram) = if is_deferred {
+            (Counts::default(), None)
+        } else if view.has_search() {
+            let (counts, histogram) = count_matches(view, db, undelivered).await?;
+            (counts, Some(histogram))
+        } else {
+            let histogram = Histogram::read(view, db, page).await?;
+            let delivered = histogram.delivered_in_period(view).map(Count::exactly);
+            let counts = Counts::read(view, db, undelivered).await?;
+            (
+                Counts {
+                    delivered,
+                    ..counts
+                },
+                Some(histogram),
+            )
+        };
 
-    // A list that fits on one page needs no estimate.
-    let rows = Count::exactly(page.times.len() as i64);
-    let is_whole_list = page.is_whole_list();
-    if is_whole_list && view.tab == Tab::All {
-        counts.all = Some(rows);
-    }
-    if is_whole_list && view.tab == Tab::Delivered && counts.delivered.is_some() {
-        counts.delivered = Some(rows);
-    }
-
-    let total = counts
-        .of(view.tab)
-        .filter(|_| !is_whole_list && !view.address.has(Param::Cause));
-    let markup = html! {
-        div id="summary" data-deferred[is_deferred] data-search[view.has_search()] {
-            (tabs(view, Some(view.tab), &counts))
-            (histogram)
+        // A list that fits on one page needs no estimate.
+        let rows = Count::exactly(page.times.len() as i64);
+        let is_whole_list = page.is_whole_list();
+        if is_whole_list && view.tab == Tab::All {
+            counts.all = Some(rows);
         }
-    };
-    Ok(Summary { markup, total })
+        if is_whole_list && view.tab == Tab::Delivered && counts.delivered.is_some() {
+            counts.delivered = Some(rows);
+        }
+
+        let total = counts
+            .of(view.tab)
+            .filter(|_| !is_whole_list && !view.address.has(Param::Cause));
+        Ok(Self {
+            counts,
+            histogram,
+            total,
+        })
+    }
+
+    pub fn render(&self, view: &View<'_>) -> Markup {
+        let counts_query = view.address.query().with(COUNTS, Some("1"));
+        let counts_path = with_query(ListAddress::PATH, counts_query);
+
+        html! {
+            div id="summary" data-deferred[self.histogram.is_none()] data-search[view.has_search()] {
+                (tabs(view, Some(view.tab), &self.counts))
+                @match &self.histogram {
+                    Some(histogram) => (histogram.render(view)),
+                    None => (Histogram::placeholder(&counts_path)),
+                }
+            }
+        }
+    }
 }
 
 /// The tabs above the rejected requests.
-pub(super) async fn for_rejected(view: &View<'_>, db: &Connection) -> Result<Markup, Error> {
-    let undelivered = Undelivered::read(view, db).await?;
-    let counts = Counts::read(view, db, &undelivered).await?;
-    Ok(tabs(view, None, &counts))
+pub(super) fn for_rejected(view: &View<'_>, counts: &Counts) -> Markup {
+    tabs(view, None, counts)
 }
 
 pub(super) fn without_counts(view: &View<'_>) -> Markup {
@@ -237,7 +249,7 @@ async fn count_matches(
     view: &View<'_>,
     db: &Connection,
     undelivered: &Undelivered,
-) -> Result<(Counts, Markup), Error> {
+) -> Result<(Counts, Histogram), Error> {
     let filter = EventFilter {
         push: None,
         without_push_states: true,
@@ -254,5 +266,5 @@ async fn count_matches(
         pending: Some(count_pending(view, db, &untried).await?),
         ..Counts::default()
     };
-    Ok((counts, Histogram::of_matches(view, &matches).render(view)))
+    Ok((counts, Histogram::of_matches(view, &matches)))
 }

@@ -1,0 +1,254 @@
+//! Reads all parts of the list, and puts them together.
+
+use super::causes::Causes;
+use super::count::{Count, Undelivered};
+use super::delivery_list::{self, DeliveryList};
+use super::event_list::{self, EventList};
+use super::filter::parse_filter;
+use super::page::{ListPage, PAGE_ROWS};
+use super::phrase;
+use super::query_bar::{self, Menus};
+use super::tabs::{self, Summary};
+use super::view::View;
+use crate::event_log::store::events::ListPosition;
+use crate::events::EventFilter;
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response};
+use crate::ui::icons::styled_icon;
+use crate::ui::layout::{full_page, notice};
+use crate::ui::list_address::{ListAddress, Tab};
+use crate::ui::words::{grouped, prose};
+use hooks_core::db::Connection;
+use maud::{Markup, html};
+
+/// The event that is open beside the list.
+#[derive(Debug)]
+pub struct OpenEvent {
+    pub position: ListPosition,
+    pub title: String,
+    pub pane: Markup,
+}
+
+/// Everything that the page shows, except for the open event.
+pub struct Workspace<'a> {
+    context: &'a RequestContext,
+    content: Content<'a>,
+}
+
+enum Content<'a> {
+    List(Box<List<'a>>),
+    /// The view without any filter, and what is wrong with the requested ones.
+    InvalidFilter(Box<View<'a>>, Error),
+    /// Only the open row, from which a browser that has the list updates that row's result.
+    OwnRow(Option<OwnRow>),
+}
+
+enum OwnRow {
+    Event(Box<event_list::OwnRow>),
+    Delivery(Box<delivery_list::OwnRow>),
+}
+
+impl<'a> Workspace<'a> {
+    /// Reads the list, alone or beside the event at `open`. Takes its own connection.
+    pub async fn read(
+        context: &'a RequestContext,
+        open: Option<&ListPosition>,
+    ) -> Result<Self, Error> {
+        let content = match open {
+            Some(open) if browser_has_list(context) => {
+                Content::OwnRow(read_own_row(context, open).await?)
+            }
+            _ => read_list(context, open).await?,
+        };
+        Ok(Self { context, content })
+    }
+
+    /// Renders the workspace, with or without an event.
+    pub fn page(&self, open: Option<OpenEvent>) -> Response {
+        let context = self.context;
+        let list = match &self.content {
+            Content::List(list) => list.render(open.as_ref().map(|open| &open.position)),
+            Content::InvalidFilter(view, error) => invalid_filter(view, error),
+            Content::OwnRow(row) => hidden_list(context, row.as_ref()),
+        };
+
+        let title = match &open {
+            Some(open) => format!("{} · Events", open.title),
+            None => "Events".to_owned(),
+        };
+        let main = html! { main.workspace.alone[open.is_none()] id="main" {
+            h1.sr { "Events" }
+            (list)
+            @if let Some(open) = &open { (open.pane) }
+        } };
+        full_page(context, &title, main)
+    }
+}
+
+/// Whether the browser shows the list already. `workspace.js` then sends the header.
+fn browser_has_list(context: &RequestContext) -> bool {
+    context.incoming.is_background() || context.incoming.header("x-hooks-without-list").is_some()
+}
+
+async fn read_own_row(
+    context: &RequestContext,
+    event: &ListPosition,
+) -> Result<Option<OwnRow>, Error> {
+    let address = ListAddress::of(&context.query);
+    let (tab, filter) = match (address.tab(), parse_filter(context, &address, 1)) {
+        (Some(tab), Ok(filter)) => (tab, filter),
+        _ => (Tab::All, EventFilter::default()),
+    };
+
+    if tab.lists_events() {
+        let row = event_list::OwnRow::read(context, &filter, event).await?;
+        Ok(row.map(Box::new).map(OwnRow::Event))
+    } else {
+        let row = delivery_list::OwnRow::read(context, tab, event).await?;
+        Ok(row.map(Box::new).map(OwnRow::Delivery))
+    }
+}
+
+async fn read_list<'a>(
+    context: &'a RequestContext,
+    open: Option<&ListPosition>,
+) -> Result<Content<'a>, Error> {
+    let address = ListAddress::filters_of(&context.query);
+    // People act on these tabs, so they must not show an older state.
+    let db = if address.lists_deliveries() {
+        context.connection().await?
+    } else {
+        context.reader().await?
+    };
+
+    if let Err(error) = parse_filter(context, &address, PAGE_ROWS) {
+        let view = View::read(context, &db, ListAddress::default()).await?;
+        return Ok(Content::InvalidFilter(Box::new(view), error));
+    }
+
+    let view = View::read(context, &db, address).await?;
+    let list = List::read(view, &db, open).await?;
+    Ok(Content::List(Box::new(list)))
+}
+
+fn hidden_list(context: &RequestContext, row: Option<&OwnRow>) -> Markup {
+    html! { ol id="own-row" hidden { @match row {
+        Some(OwnRow::Event(row)) => (row.render(context)),
+        Some(OwnRow::Delivery(row)) => (row.render(context)),
+        None => {},
+    } } }
+}
+
+fn invalid_filter(view: &View<'_>, error: &Error) -> Markup {
+    html! {
+        (query_bar::for_invalid_filter(view.context))
+        section.list id="list" aria-label="Events" {
+            (tabs::without_counts(view))
+            p.note.bad role="alert" { (prose(&error.to_string())) }
+        }
+    }
+}
+
+/// A page of rows, with the search and the tabs above them.
+struct List<'a> {
+    view: View<'a>,
+    undelivered: Undelivered,
+    causes: Causes,
+    rows: Rows,
+    summary: Summary,
+    menus: Menus,
+}
+
+enum Rows {
+    Events(EventList),
+    Deliveries(DeliveryList),
+}
+
+impl Rows {
+    fn page(&self) -> &ListPage {
+        match self {
+            Self::Events(list) => &list.page,
+            Self::Deliveries(list) => &list.page,
+        }
+    }
+}
+
+impl<'a> List<'a> {
+    async fn read(
+        view: View<'a>,
+        db: &Connection,
+        open: Option<&ListPosition>,
+    ) -> Result<Self, Error> {
+        let undelivered = Undelivered::read(&view, db).await?;
+        let causes = Causes::read(&view, db, &undelivered).await?;
+        let rows = match view.tab {
+            Tab::Failed => {
+                Rows::Deliveries(delivery_list::failed(&view, db, &undelivered, &causes).await?)
+            }
+            Tab::Pending => {
+                Rows::Deliveries(delivery_list::pending(&view, db, &undelivered).await?)
+            }
+            _ => Rows::Events(event_list::read(&view, db, open).await?),
+        };
+
+        let summary = Summary::read(&view, db, &undelivered, rows.page()).await?;
+        let menus = Menus::read(&view, db, rows.page()).await?;
+        Ok(Self {
+            view,
+            undelivered,
+            causes,
+            rows,
+            summary,
+            menus,
+        })
+    }
+
+    fn render(&self, open: Option<&ListPosition>) -> Markup {
+        let view = &self.view;
+        let page = self.rows.page();
+        let rows = match &self.rows {
+            Rows::Events(list) => event_list::render(view, list, open),
+            Rows::Deliveries(list) => {
+                delivery_list::render(view, list, &self.undelivered, &self.causes, open)
+            }
+        };
+
+        html! {
+            (query_bar::show(view, &self.menus, &self.undelivered, self.causes.chosen, page))
+            section.list id="list" aria-label="Events" {
+                @if open.is_none() { (notice(view.context)) }
+                (phrase::notice(view))
+                (self.summary.render(view))
+                (self.causes.card(view, &self.undelivered))
+                (rows)
+                (foot(view, page, self.summary.total))
+            }
+        }
+    }
+}
+
+fn foot(view: &View<'_>, page: &ListPage, total: Option<Count>) -> Markup {
+    let shown = grouped(page.times.len() as i64);
+
+    html! { div.foot {
+        span.keys data-script hidden { kbd { "J" } kbd { "K" } "Move" }
+        span.keys data-script hidden { kbd { "X" } "Select" }
+        @if view.tab == Tab::Failed && view.context.caller.is_operator() {
+            span.keys data-script hidden { kbd { "T" } "Retry" }
+        } @else {
+            button.keys type="button" data-shortcuts data-script hidden { kbd { "?" } "All keys" }
+        }
+        (query_bar::actions(view, page, "link only-narrow"))
+
+        span.end.num {
+            @if let Some(total) = total && !page.times.is_empty() { (shown) " of " (total) }
+        }
+        @if !page.is_first { a.link href=(view.path()) { "Newest" } }
+        @if let Some(next) = &page.next {
+            a.link id="older" href=(next) rel="next" { "Older" (styled_icon("right", "small")) }
+        } @else if page.is_first && view.tab == Tab::All {
+            // `older-link.js` shows it once new events have pushed rows off this page.
+            a.link id="older" href=(view.path()) hidden { "Older" (styled_icon("right", "small")) }
+        }
+    } }
+}
