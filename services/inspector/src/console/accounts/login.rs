@@ -362,7 +362,15 @@ pub async fn device(context: RequestContext) -> Result<Response, Error> {
 
     let content = match device::require_pending(find_pairing(&context, &code).await?) {
         Ok(pairing) => {
-            pairing_form(&context, &code, &pairing, &pairing.requested_scopes, None).await?
+            let asks_for_password = !uses_single_sign_on(&context).await?;
+            pairing_form(
+                &context,
+                &code,
+                &pairing,
+                &pairing.requested_scopes,
+                asks_for_password,
+                None,
+            )?
         }
         Err(error) => code_form(&code, Some(&error)),
     };
@@ -395,16 +403,22 @@ fn code_form(code: &str, error: Option<&Error>) -> Markup {
     errors.above(form)
 }
 
-async fn pairing_form(
+/// Whether the caller signs in through a provider, and so has no password to confirm.
+async fn uses_single_sign_on(context: &RequestContext) -> Result<bool, Error> {
+    let user = context.user()?;
+    let issuer = store::oidc::issuer(&*context.connection().await?, user.id).await?;
+    Ok(issuer.is_some())
+}
+
+fn pairing_form(
     context: &RequestContext,
     code: &str,
     pairing: &store::pairings::Pairing,
     granted_scopes: &[String],
+    asks_for_password: bool,
     error: Option<&Error>,
 ) -> Result<Markup, Error> {
     let user = context.user()?;
-    let issuer = store::oidc::issuer(&*context.connection().await?, user.id).await?;
-    let uses_single_sign_on = issuer.is_some();
     let may_grant = |scope: &str| may_grant_scope(user, scope);
     let errors = &FormErrors::new(error);
 
@@ -430,7 +444,7 @@ async fn pairing_form(
                     (check("checkbox", "granted_scopes", scope, scope, "", is_granted))
                 }
             }))
-            @if !uses_single_sign_on {
+            @if asks_for_password {
                 (Field::new("password", "Your password")
                     .kind("password")
                     .autocomplete("current-password")
@@ -474,7 +488,15 @@ pub async fn decide_device(context: RequestContext) -> Result<Response, Error> {
     let pairing = device::require_pending(find_pairing(&context, &code).await?);
     let content = match pairing {
         Ok(pairing) => {
-            pairing_form(&context, &code, &pairing, &granted_scopes, Some(&error)).await?
+            let asks_for_password = !uses_single_sign_on(&context).await?;
+            pairing_form(
+                &context,
+                &code,
+                &pairing,
+                &granted_scopes,
+                asks_for_password,
+                Some(&error),
+            )?
         }
         Err(_) => code_form(&code, Some(&error)),
     };

@@ -27,6 +27,11 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
     let db = context.connection().await?;
     let users = store::users::list(&db, None, "", MAX_ROWS).await?;
     let open_invites = store::invites::list(&db, Some(false), None, MAX_ROWS).await?;
+    let creator = context.query.get("tokens_of");
+    let created_tokens = match creator.and_then(|id| id.parse().ok()) {
+        Some(user) => store::tokens::created_by(&db, user).await?,
+        None => Vec::new(),
+    };
     drop(db);
 
     let active_users = users.iter().filter(|user| user.deactivated_at.is_none());
@@ -38,7 +43,7 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
 
     let content = html! {
         (credential_in_body(&exposed_sources))
-        (unowned_tokens(&context).await?)
+        (unowned_tokens(&created_tokens))
         @for user in &users { (card(&context, user, None, &FormErrors::default())) }
         @if !open_invites.is_empty() {
             h2 { "Open invites" }
@@ -309,24 +314,18 @@ fn after_change(done: &str, user: uuid::Uuid, unowned: &[Token]) -> Response {
 }
 
 /// The tokens without an owner that the user in `tokens_of` created.
-async fn unowned_tokens(context: &RequestContext) -> Result<Markup, Error> {
-    let user = context.query.get("tokens_of");
-    let Some(user) = user.and_then(|id| id.parse().ok()) else {
-        return Ok(html! {});
-    };
-
-    let tokens = store::tokens::created_by(&*context.connection().await?, user).await?;
-    Ok(html! { @if !tokens.is_empty() {
+fn unowned_tokens(tokens: &[Token]) -> Markup {
+    html! { @if !tokens.is_empty() {
         h2 { "Tokens that this user created" }
         p {
             "They have no owner, so they keep their rights. " a href="/tokens" { "Revoke those" }
             " that the user may still know."
         }
-        ul { @for token in &tokens { li {
+        ul { @for token in tokens { li {
             strong { (token.name) } " · " (token.kind) " · " (token.scopes.join(", ")) " · "
             code { (token.id) }
         } } }
-    } })
+    } }
 }
 
 pub async fn reactivate(context: RequestContext) -> Result<Response, Error> {

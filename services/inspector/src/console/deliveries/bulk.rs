@@ -128,6 +128,7 @@ pub async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
     let filter = parse_filter(&context.query)?;
     let plan = run_retry(&context, &filter, BulkMode::DryRun).await?;
     let inactive = inactive_subscriptions(&context, &filter).await?;
+    let name = subscription_name(&context, &filter).await?;
 
     let state = match plan.pending {
         _ if filter.retrying == Some(true) => "failed",
@@ -163,7 +164,21 @@ pub async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
         oldest: plan.oldest.map(|at| at.0),
         newest: plan.newest.map(|at| at.0),
     };
-    preview.page(&context, &filter).await
+    Ok(preview.page(&context, &filter, name))
+}
+
+/// The name of the subscription that the filter is limited to.
+async fn subscription_name(
+    context: &RequestContext,
+    filter: &BulkFilter,
+) -> Result<Option<String>, Error> {
+    let Some(id) = &filter.subscription else {
+        return Ok(None);
+    };
+
+    let all = visible(context, None).await?;
+    let chosen = all.into_iter().find(|one| one.id == *id);
+    Ok(chosen.map(|one| one.settings.name))
 }
 
 /// The names of the chosen subscriptions whose open deliveries a retry cannot send.
@@ -283,6 +298,8 @@ fn has_any(subscription: &Subscription, state: DeliveryState) -> bool {
 pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
     let filter = parse_filter(&context.query)?;
     let states = states_to_cancel(&filter)?;
+    let name = subscription_name(&context, &filter).await?;
+
     let mut preview = BulkPreview {
         action: BulkAction::Cancel,
         state: if let [state] = states[..] {
@@ -299,7 +316,7 @@ pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
     if context.query.flag(UNDELIVERED) {
         preview.state = "failed or pending";
         preview.count = cancel_undelivered(&context, &filter, BulkMode::DryRun).await?;
-        return preview.page(&context, &filter).await;
+        return Ok(preview.page(&context, &filter, name));
     }
 
     let subscriptions = affected_subscriptions(&context, &filter).await?;
@@ -320,7 +337,7 @@ pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
     }
     drop(db);
 
-    preview.page(&context, &filter).await
+    Ok(preview.page(&context, &filter, name))
 }
 
 /// Cancels all deliveries that match the form's filter, or the selected ones.
@@ -468,16 +485,13 @@ struct BulkPreview {
 }
 
 impl BulkPreview {
-    async fn page(&self, context: &RequestContext, filter: &BulkFilter) -> Result<Response, Error> {
-        let name = match &filter.subscription {
-            Some(id) => visible(context, None)
-                .await?
-                .into_iter()
-                .find(|subscription| subscription.id == *id)
-                .map(|subscription| subscription.settings.name),
-            None => None,
-        };
-
+    /// `name` is that of the chosen subscription.
+    fn page(
+        &self,
+        context: &RequestContext,
+        filter: &BulkFilter,
+        name: Option<String>,
+    ) -> Response {
         let noun = quantity::noun(self.count, "delivery");
         let number = count(self.count, BulkCancel::MAX_EXACT_COUNT);
         let total = format!("{number} {} {noun}", self.state);
@@ -534,7 +548,7 @@ impl BulkPreview {
         };
 
         let title = format!("{verb} deliveries");
-        Ok(detail(context, ("Events", &list), &title, content))
+        detail(context, ("Events", &list), &title, content)
     }
 }
 

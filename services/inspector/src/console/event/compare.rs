@@ -215,7 +215,12 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         None => previous(&context, &event).await?,
     };
     let result = match &other {
-        Some(other) => differences(&context, &event, body_bytes, other).await?,
+        Some(other) => {
+            let (mut old, old_bytes) =
+                find_one(&context, &other.source, other.sequence, MAX_BODY_BYTES).await?;
+            context.state.schemes.mask_body(&mut old);
+            differences(&context, &event, body_bytes, &old, old_bytes)
+        }
         None => html! { p { "There is no earlier event of this type." } },
     };
 
@@ -235,33 +240,30 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(detail(&context, (&label(&event), &here), &name, content))
 }
 
-/// Reads the other event, and shows how the payloads and the headers differ.
-async fn differences(
+/// Shows how the payloads and the headers differ.
+fn differences(
     context: &RequestContext,
     event: &Event,
     body_bytes: i64,
-    other: &EventKey,
-) -> Result<Markup, Error> {
-    let (mut old, old_bytes) =
-        find_one(context, &other.source, other.sequence, MAX_BODY_BYTES).await?;
-    context.state.schemes.mask_body(&mut old);
-
-    let payloads = compare_payloads(payload(&old, old_bytes), payload(event, body_bytes));
-    let headers = compare(headers(context, &old), headers(context, event));
+    old: &Event,
+    old_bytes: i64,
+) -> Markup {
+    let payloads = compare_payloads(payload(old, old_bytes), payload(event, body_bytes));
+    let headers = compare(headers(context, old), headers(context, event));
     let different_fields = payloads.different.len() + headers.different.len();
     let same_fields = payloads.same.len() + headers.same.len();
 
-    Ok(html! {
+    html! {
         p.about {
             (label(event)) " compared with "
-            a href=(event_path(&other.source, other.sequence, "")) { (label(&old)) }
-            " (" (time_apart(event, &old)) "): "
+            a href=(event_path(&old.source, old.sequence, "")) { (label(old)) }
+            " (" (time_apart(event, old)) "): "
             strong { (counted(different_fields as i64, "difference")) } ", "
             (counted(same_fields as i64, "field")) " the same"
         }
         h2 { "Payload" } (table(&payloads))
         h2 { "Headers" } (table(&headers))
-    })
+    }
 }
 
 fn label(event: &Event) -> String {

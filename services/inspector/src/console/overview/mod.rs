@@ -3,7 +3,8 @@
 pub mod first_visit;
 
 use crate::console::parts::chart::AttemptChart;
-use crate::console::parts::{problem_view, routes};
+use crate::console::parts::problem_view;
+use crate::console::parts::routes::Routes;
 use crate::console::subscriptions::alerts;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
@@ -57,12 +58,11 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     }
 
     let problems = Problems::read(&context, &sources, Some(&ProblemQuery::default())).await?;
-    let mut last_step = None;
-    if let Some(visit) = FirstVisit::read(&context, &sources).await? {
-        match visit.provider() {
-            Some(provider) => last_step = Some(visit.last_step(provider)),
-            None => return visit.page(&problems).await,
-        }
+    let visit = FirstVisit::read(&context, &sources).await?;
+    if let Some(visit) = &visit
+        && visit.provider().is_none()
+    {
+        return visit.page(&problems).await;
     }
 
     let period = period::chosen(&context, Period::Hour);
@@ -75,7 +75,10 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     drop(db);
 
     let attempts = AttemptChart::of_caller(&context, period, span.axis).await?;
-    let routes = routes::show(&context, &sources, &problems, &received, period, span).await?;
+    let routes = Routes::read(&context, &sources, &problems, period, span).await?;
+
+    let last_step = visit.and_then(|visit| Some(visit.last_step(visit.provider()?)));
+    let routes = routes.render(&context, &problems, &received);
     let alerts = alerts::offer(&context, &sources);
 
     // The relay's own events are not what users look for here.

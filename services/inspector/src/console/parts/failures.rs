@@ -28,51 +28,14 @@ const MAX_SAMPLED: usize = 50;
 const MAX_TYPES: usize = 5;
 
 /// The deliveries that have failed, or wait for a retry, for the same reason.
-struct CauseGroup<'a> {
+struct CauseGroup {
     cause: Cause,
     /// The delivery of the newest event.
     newest: DeliveryId,
     /// Its newest deliveries, whose event types are shown.
-    sample: Vec<&'a FailureRow>,
+    sample: Vec<FailureRow>,
     failed: i64,
     retrying: i64,
-}
-
-/// Renders the failures of a subscription, or nothing if it has none. Takes its own connection.
-pub async fn section(
-    context: &RequestContext,
-    subscription: &Subscription,
-) -> Result<Markup, Error> {
-    let db = context.connection().await?;
-    let failures = failures(&db, &subscription.id).await?;
-    let all = groups(&failures.rows, &subscription.source);
-    if all.is_empty() {
-        return Ok(html! {});
-    }
-
-    let (open, folded) = all.split_at(all.len().min(MAX_OPEN));
-    let ids: Vec<DeliveryId> = open.iter().map(|group| group.newest.clone()).collect();
-    let examples = details(context, &db, &ids).await?;
-    let view = CauseView {
-        context,
-        subscription,
-        examples,
-        event_types: event_types(&db, &all).await?,
-        is_partial: failures.is_partial,
-    };
-
-    Ok(html! {
-        h2 { "Failures by cause" }
-        (view.list(open))
-        @if !folded.is_empty() {
-            details { summary { (folded.len()) " more" } (view.list(folded)) }
-        }
-        (findings_link(&subscription.id))
-        @if failures.is_partial { (limit_note()) }
-        @if all.iter().any(|group| matches!(group.cause, Cause::Status(_))) {
-            (outcome::offer_to_record(context, subscription))
-        }
-    })
 }
 
 /// The link to the findings. `findings.js` follows it by itself, and fills the elements that have
@@ -94,8 +57,8 @@ pub fn limit_note() -> Markup {
 }
 
 /// Groups deliveries by their cause, the largest group first.
-fn groups<'a>(rows: &'a [FailureRow], source: &str) -> Vec<CauseGroup<'a>> {
-    let mut groups: BTreeMap<Cause, CauseGroup<'_>> = BTreeMap::new();
+fn groups(rows: Vec<FailureRow>, source: &str) -> Vec<CauseGroup> {
+    let mut groups: BTreeMap<Cause, CauseGroup> = BTreeMap::new();
     for row in rows {
         let Some(cause) = row.cause else { continue };
         let group = groups.entry(cause).or_insert_with(|| CauseGroup {
@@ -106,17 +69,17 @@ fn groups<'a>(rows: &'a [FailureRow], source: &str) -> Vec<CauseGroup<'a>> {
             retrying: 0,
         });
 
-        // The caller may not be allowed to see an event that was replayed from another source.
-        if group.sample.len() < MAX_SAMPLED && row.source == source {
-            group.sample.push(row);
-        }
         match row.state {
             DeliveryState::Failed => group.failed += 1,
             _ => group.retrying += 1,
         }
+        // The caller may not be allowed to see an event that was replayed from another source.
+        if group.sample.len() < MAX_SAMPLED && row.source == source {
+            group.sample.push(row);
+        }
     }
 
-    let mut groups: Vec<CauseGroup<'_>> = groups.into_values().collect();
+    let mut groups: Vec<CauseGroup> = groups.into_values().collect();
     groups.sort_by_key(|group| Reverse(group.failed + group.retrying));
     groups
 }
@@ -124,7 +87,7 @@ fn groups<'a>(rows: &'a [FailureRow], source: &str) -> Vec<CauseGroup<'a>> {
 /// Reads the types of the sampled events, by sequence.
 async fn event_types(
     db: &Connection,
-    groups: &[CauseGroup<'_>],
+    groups: &[CauseGroup],
 ) -> Result<HashMap<i64, String>, Error> {
     let mut by_day: BTreeMap<Day, Vec<SummaryRequest<'_>>> = BTreeMap::new();
     for row in groups.iter().flat_map(|group| &group.sample) {
@@ -148,10 +111,11 @@ async fn event_types(
     Ok(types)
 }
 
-/// Renders groups of failures.
-struct CauseView<'a> {
+/// The failures of a subscription.
+pub struct FailureGroups<'a> {
     context: &'a RequestContext,
     subscription: &'a Subscription,
+    groups: Vec<CauseGroup>,
     /// The newest delivery of each group that is not folded.
     examples: Vec<DeliveryDetail>,
     /// The types of the sampled events, by sequence.
@@ -160,13 +124,55 @@ struct CauseView<'a> {
     is_partial: bool,
 }
 
-impl CauseView<'_> {
-    fn list(&self, groups: &[CauseGroup<'_>]) -> Markup {
+impl<'a> FailureGroups<'a> {
+    /// Reads the failures, if there are any. Takes its own connection.
+    pub async fn read(
+        context: &'a RequestContext,
+        subscription: &'a Subscription,
+    ) -> Result<Option<Self>, Error> {
+        let db = context.connection().await?;
+        let failures = failures(&db, &subscription.id).await?;
+        let groups = groups(failures.rows, &subscription.source);
+        if groups.is_empty() {
+            return Ok(None);
+        }
+
+        let open = groups.iter().take(MAX_OPEN);
+        let ids: Vec<DeliveryId> = open.map(|group| group.newest.clone()).collect();
+        Ok(Some(Self {
+            context,
+            subscription,
+            examples: details(context, &db, &ids).await?,
+            event_types: event_types(&db, &groups).await?,
+            groups,
+            is_partial: failures.is_partial,
+        }))
+    }
+
+    /// Renders the groups below their heading.
+    pub fn section(&self) -> Markup {
+        let (open, folded) = self.groups.split_at(self.groups.len().min(MAX_OPEN));
+
+        html! {
+            h2 { "Failures by cause" }
+            (self.list(open))
+            @if !folded.is_empty() {
+                details { summary { (folded.len()) " more" } (self.list(folded)) }
+            }
+            (findings_link(&self.subscription.id))
+            @if self.is_partial { (limit_note()) }
+            @if self.groups.iter().any(|group| matches!(group.cause, Cause::Status(_))) {
+                (outcome::offer_to_record(self.context, self.subscription))
+            }
+        }
+    }
+
+    fn list(&self, groups: &[CauseGroup]) -> Markup {
         html! { ul.findings.causes { @for group in groups { (self.line(group)) } } }
     }
 
     /// Names the event types of a group, the most frequent first.
-    fn types(&self, group: &CauseGroup<'_>) -> Markup {
+    fn types(&self, group: &CauseGroup) -> Markup {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for row in &group.sample {
             if let Some(name) = self.event_types.get(&row.sequence) {
@@ -186,7 +192,7 @@ impl CauseView<'_> {
         } } }
     }
 
-    fn line(&self, group: &CauseGroup<'_>) -> Markup {
+    fn line(&self, group: &CauseGroup) -> Markup {
         let cause = group.cause;
         let total = grouped(group.failed + group.retrying);
         let more = if self.is_partial { "+" } else { "" };

@@ -18,8 +18,8 @@ use crate::ui::phrases::counted;
 use crate::ui::plot::{Span, spark_line};
 use crate::ui::words::{Tone, duration, grouped, time_ago, without_scheme};
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_inspector_api::overview::Period;
-use hooks_inspector_api::sources::{Source, SourceStatus};
+use hooks_inspector_api::overview::{Period, Point};
+use hooks_inspector_api::sources::{Listener, Source, SourceStatus};
 use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -58,60 +58,122 @@ fn choose<'a>(sources: &'a [Source], problems: &Problems) -> Vec<&'a Source> {
     chosen
 }
 
-/// Renders the sources, each with its subscriptions and listeners.
-///
-/// `received` has the number of events of each source in the period.
-pub async fn show(
-    context: &RequestContext,
-    sources: &[Source],
-    problems: &Problems,
-    received: &HashMap<String, i64>,
-    period: Period,
-    span: Span,
-) -> Result<Markup, Error> {
-    let all = choose(sources, problems);
-    let top_sources = &all[..all.len().min(MAX_SOURCES)];
-    let spark_span = Span::fitted(period::length(period), Some(span.from), SPARK_POINTS);
+/// The first few sources, each with its subscriptions and listeners.
+pub struct Routes<'a> {
+    routes: Vec<Route<'a>>,
+    /// How many sources there are, including those that are not shown.
+    source_count: usize,
+    spark_span: Span,
+}
 
-    let mut routes = Vec::new();
-    for source in top_sources {
-        let db = context.connection().await?;
-        let rate = series::rate(&db, "sequence", &[&source.name], spark_span).await?;
-        drop(db);
+struct Route<'a> {
+    source: &'a Source,
+    rate: Vec<Point>,
+    subscriptions: Vec<(StatusRow, AttemptChart)>,
+    forwards: Vec<Listener>,
+}
 
-        let count = received.get(&source.name).copied().unwrap_or(0);
-        let origin = origin(
-            context,
-            source,
-            problems,
-            spark_line(&rate, spark_span),
-            count,
-        );
-        let targets = targets(context, source, problems, period, span).await?;
-        routes.push(html! { div.route {
-            (origin)
-            (wires(&targets))
-            ul { @for target in &targets { li { (target.row) } } }
-        } });
+impl<'a> Routes<'a> {
+    /// Takes its own connections.
+    pub async fn read(
+        context: &RequestContext,
+        sources: &'a [Source],
+        problems: &Problems,
+        period: Period,
+        span: Span,
+    ) -> Result<Self, Error> {
+        let all = choose(sources, problems);
+        let spark_span = Span::fitted(period::length(period), Some(span.from), SPARK_POINTS);
+
+        let mut routes = Vec::new();
+        for &source in all.iter().take(MAX_SOURCES) {
+            let db = context.connection().await?;
+            let rate = series::rate(&db, "sequence", &[&source.name], spark_span).await?;
+            drop(db);
+
+            routes.push(Route {
+                source,
+                rate,
+                subscriptions: read_subscriptions(context, source, problems, period, span).await?,
+                forwards: read_forwards(context, source).await?,
+            });
+        }
+        Ok(Self {
+            routes,
+            source_count: all.len(),
+            spark_span,
+        })
     }
 
-    Ok(html! {
-        div.head {
-            h2 { "Routes" }
-            @if context.caller.is_admin() { div.buttons {
-                a.button.plain href="/sources?new" { (icon("plus")) span.sr { "New " } "Source" }
-                a.button.plain href="/push/new" { (icon("plus")) span.sr { "New " } "Subscription" }
-            } }
+    /// `received` has the number of events of each source in the period.
+    pub fn render(
+        &self,
+        context: &RequestContext,
+        problems: &Problems,
+        received: &HashMap<String, i64>,
+    ) -> Markup {
+        html! {
+            div.head {
+                h2 { "Routes" }
+                @if context.caller.is_admin() { div.buttons {
+                    a.button.plain href="/sources?new" { (icon("plus")) span.sr { "New " } "Source" }
+                    a.button.plain href="/push/new" { (icon("plus")) span.sr { "New " } "Subscription" }
+                } }
+            }
+            section.routes.card aria-label="Routes" {
+                (column_names())
+                @for route in &self.routes { div.route {
+                    @let spark = spark_line(&route.rate, self.spark_span);
+                    @let count = received.get(&route.source.name).copied().unwrap_or(0);
+                    @let targets = targets(context, route);
+                    (origin(context, route.source, problems, spark, count))
+                    (wires(&targets))
+                    ul { @for target in &targets { li { (target.row) } } }
+                } }
+                @if self.source_count > self.routes.len() { p.foot {
+                    "Showing " (self.routes.len()) " of " (grouped(self.source_count as i64)) " sources. "
+                    a.link.end href="/sources" { "All sources" }
+                } }
+            }
         }
-        section.routes.card aria-label="Routes" {
-            (column_names())
-            @for route in routes { (route) }
-            @if all.len() > top_sources.len() { p.foot {
-                "Showing " (top_sources.len()) " of " (grouped(all.len() as i64)) " sources. "
-                a.link.end href="/sources" { "All sources" }
-            } }
-        }
-    })
+    }
+}
+
+/// The first few subscriptions of a source, with their attempts.
+async fn read_subscriptions(
+    context: &RequestContext,
+    source: &Source,
+    problems: &Problems,
+    period: Period,
+    span: Span,
+) -> Result<Vec<(StatusRow, AttemptChart)>, Error> {
+    if source.push_subscriptions == 0 {
+        return Ok(Vec::new());
+    }
+
+    let name = &source.name;
+    let list = StatusList::load(context, problems, Some(name), 0..MAX_SUBSCRIPTIONS).await?;
+
+    let mut subscriptions = Vec::new();
+    for row in list.rows {
+        let id = &row.subscription.id;
+        let chart = AttemptChart::of_subscription(context, id, name, period, span.axis).await?;
+        subscriptions.push((row, chart));
+    }
+    Ok(subscriptions)
+}
+
+/// The first few `forward`s of a source, the caller's own first.
+async fn read_forwards(context: &RequestContext, source: &Source) -> Result<Vec<Listener>, Error> {
+    if source.listeners == 0 {
+        return Ok(Vec::new());
+    }
+
+    let mut forwards = visible_listeners(context, Some(&source.name)).await?;
+    forwards.retain(|listener| listener.forward_target.is_some());
+    forwards.sort_by_key(|listener| !laptops::is_own_forward(context, listener));
+    forwards.truncate(MAX_FORWARDS);
+    Ok(forwards)
 }
 
 fn column_names() -> Markup {
@@ -155,23 +217,13 @@ struct Target {
     row: Markup,
 }
 
-async fn targets(
-    context: &RequestContext,
-    source: &Source,
-    problems: &Problems,
-    period: Period,
-    span: Span,
-) -> Result<Vec<Target>, Error> {
+fn targets(context: &RequestContext, route: &Route<'_>) -> Vec<Target> {
+    let source = route.source;
     let name = &source.name;
 
     let mut targets = Vec::new();
-    if source.push_subscriptions > 0 {
-        let list = StatusList::load(context, problems, Some(name), 0..MAX_SUBSCRIPTIONS).await?;
-        for row in &list.rows {
-            let id = &row.subscription.id;
-            let chart = AttemptChart::of_subscription(context, id, name, period, span.axis).await?;
-            targets.push(subscription(context, row, &chart));
-        }
+    for (row, chart) in &route.subscriptions {
+        targets.push(subscription(context, row, chart));
     }
 
     let unlisted = source.push_subscriptions - targets.len() as i64;
@@ -184,12 +236,12 @@ async fn targets(
         });
     }
     if source.listeners > 0 {
-        targets.extend(listeners(context, source).await?);
+        targets.extend(listeners(context, source, &route.forwards));
     }
     if targets.is_empty() {
         targets.push(nowhere(context, source));
     }
-    Ok(targets)
+    targets
 }
 
 fn subscription(context: &RequestContext, row: &StatusRow, chart: &AttemptChart) -> Target {
@@ -227,15 +279,10 @@ fn subscription(context: &RequestContext, row: &StatusRow, chart: &AttemptChart)
     }
 }
 
-/// A route for each of the first few `forward`s, the caller's own first, and one for all others.
-async fn listeners(context: &RequestContext, source: &Source) -> Result<Vec<Target>, Error> {
-    let mut forwards = visible_listeners(context, Some(&source.name)).await?;
-    forwards.retain(|listener| listener.forward_target.is_some());
-    forwards.sort_by_key(|listener| !laptops::is_own_forward(context, listener));
-    forwards.truncate(MAX_FORWARDS);
-
+/// A route for each of these `forward`s, and one for all other listeners.
+fn listeners(context: &RequestContext, source: &Source, forwards: &[Listener]) -> Vec<Target> {
     let mut targets = Vec::new();
-    for listener in &forwards {
+    for listener in forwards {
         let is_own = laptops::is_own_forward(context, listener);
         let token_name = listener.token_name.as_deref().unwrap_or_default();
         let name = laptops::name(is_own, listener.owner_email.as_deref(), token_name);
@@ -252,7 +299,7 @@ async fn listeners(context: &RequestContext, source: &Source) -> Result<Vec<Targ
         };
         targets.push(connected(&counted(others, noun), "Reading the stream"));
     }
-    Ok(targets)
+    targets
 }
 
 fn connected(name: &str, details: &str) -> Target {

@@ -290,8 +290,11 @@ async fn queue_batch(
     progress_page(context, &progress, &latest, batch.waiting_for).await
 }
 
-/// Names the subscriptions that get the events, and says which of them send nothing now.
-async fn recipient_facts(context: &RequestContext, progress: &Progress) -> Result<Markup, Error> {
+/// The subscriptions that get the events.
+async fn recipients(
+    context: &RequestContext,
+    progress: &Progress,
+) -> Result<Vec<Subscription>, Error> {
     let source = search_request(&context.query)?.source;
     let mut subscriptions = visible(context, Some(&source)).await?;
     if let PushTargets::Only(ids) = &progress.push {
@@ -302,14 +305,19 @@ async fn recipient_facts(context: &RequestContext, progress: &Progress) -> Resul
         }
     }
 
-    Ok(html! { @for subscription in &subscriptions {
+    Ok(subscriptions)
+}
+
+/// Names the subscriptions that get the events, and says which of them send nothing now.
+fn recipient_facts(subscriptions: &[Subscription], progress: &Progress) -> Markup {
+    html! { @for subscription in subscriptions {
         dt { "To" }
         dd {
             a href={ "/push/" (subscription.id) } target="_blank" { (subscription.settings.name) }
             @if progress.ignore_filter { ", ignoring its filter" }
             @if subscription.state != SubscriptionState::Active { ", when it is resumed" }
         }
-    } })
+    } }
 }
 
 async fn progress_page(
@@ -318,7 +326,7 @@ async fn progress_page(
     latest: &Latest,
     busy: Option<BusySubscription>,
 ) -> Result<Response, Error> {
-    let recipients = recipient_facts(context, progress).await?;
+    let recipients = recipients(context, progress).await?;
 
     // The range in `progress` has replaced the period.
     let address = ListAddress::filters_of(&context.query)
@@ -349,7 +357,11 @@ async fn progress_page(
             data-only-reads[is_running && !has_more]
             data-pending=[busy.map(BusySubscription::pending)]
         {
-            dl.facts { (range_fact(&address, range)) (search_facts(&address)?) (recipients) }
+            dl.facts {
+                (range_fact(&address, range))
+                (search_facts(&address)?)
+                (recipient_facts(&recipients, progress))
+            }
             (latest.show(progress.earlier))
             @if has_more {
                 progress value=(handled) max=(total) aria-label="Progress" {}

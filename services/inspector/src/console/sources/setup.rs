@@ -125,15 +125,15 @@ pub async fn after_change(
         )));
     }
 
-    let messages = html! {
-        (saved_warnings(&warnings))
-        @if !applied { p.note.wait { "Saved. Not every service uses the change yet." } }
-    };
-
     // An error must not hide a generated secret. The page loads its result again by itself.
     let page = SetupPage::load(context, &source, baseline)
         .await
         .unwrap_or_else(|_| SetupPage::new(context, &source, baseline));
+
+    let messages = html! {
+        (saved_warnings(&warnings))
+        @if !applied { p.note.wait { "Saved. Not every service uses the change yet." } }
+    };
     Ok(page.render(messages, secret.as_deref(), None))
 }
 

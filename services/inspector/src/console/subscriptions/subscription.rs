@@ -4,7 +4,8 @@ use super::status::StatusPanel;
 use super::{destination, retry_schedule};
 use crate::console::deliveries::delivery;
 use crate::console::parts::chart::AttemptChart;
-use crate::console::parts::{failures, outcome};
+use crate::console::parts::failures::FailureGroups;
+use crate::console::parts::outcome;
 use crate::event_log::titles::Titles;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
@@ -69,16 +70,7 @@ pub(super) fn title(subscription: &Subscription) -> String {
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
-    let content = overview(&context, &subscription).await?;
-
-    let main = html! { main.page id="main" {
-        (header(&context, &subscription, Tab::Overview)) (content)
-    } };
-    Ok(full_page(&context, &title(&subscription), main))
-}
-
-async fn overview(context: &RequestContext, subscription: &Subscription) -> Result<Markup, Error> {
-    let period = period::chosen(context, Period::Day);
+    let period = period::chosen(&context, Period::Day);
     let db = context.connection().await?;
     let id: &str = &subscription.id;
 
@@ -92,28 +84,28 @@ async fn overview(context: &RequestContext, subscription: &Subscription) -> Resu
         ..DeliveryFilter::default()
     };
     let newest = store::deliveries::page(&db, &of_subscription).await?.rows;
-    let titles = delivery::titles(context, &db, &newest).await?;
-    let blocked = ordering::blocked_keys(&db, &context.state.schemes, subscription).await?;
+    let titles = delivery::titles(&context, &db, &newest).await?;
+    let blocked = ordering::blocked_keys(&db, &context.state.schemes, &subscription).await?;
     drop(db);
 
-    let status = StatusPanel::load(context, subscription).await?;
-    let notes = notes(context, subscription);
+    let status = StatusPanel::load(&context, &subscription).await?;
+    let notes = notes(&context, &subscription);
     let list = ListAddress::of_subscription(id);
     let attempts = AttemptChart::of_subscription(
-        context,
+        &context,
         &subscription.id,
         &subscription.source,
         period,
         span.axis,
     )
     .await?;
-    let failures = failures::section(context, subscription).await?;
+    let failures = FailureGroups::read(&context, &subscription).await?;
 
-    Ok(html! {
+    let content = html! {
         section id="status" data-fresh="5" {
-            (status.tiles(context, &attempts))
-            (failures)
-            (blocked_keys(subscription, &blocked))
+            (status.tiles(&context, &attempts))
+            @if let Some(failures) = &failures { (failures.section()) }
+            (blocked_keys(&subscription, &blocked))
             (recent_deliveries(&newest, &titles))
         }
 
@@ -127,8 +119,13 @@ async fn overview(context: &RequestContext, subscription: &Subscription) -> Resu
             (plot::lines("Longest wait", &waiting, ("", &[]), Unit::Seconds, span, &list))
         }
 
-        (facts(context, subscription, &notes))
-    })
+        (facts(&context, &subscription, &notes))
+    };
+
+    let main = html! { main.page id="main" {
+        (header(&context, &subscription, Tab::Overview)) (content)
+    } };
+    Ok(full_page(&context, &title(&subscription), main))
 }
 
 fn blocked_keys(subscription: &Subscription, keys: &[BlockedKey]) -> Markup {

@@ -22,7 +22,7 @@ use crate::ui::task::{TaskPage, command, heading, section};
 use crate::ui::words::{prose, without_scheme};
 use hooks_core::Secret;
 use hooks_filter::Filter;
-use hooks_inspector_api::push::Subscription;
+use hooks_inspector_api::push::{ScriptResult, Subscription};
 use hooks_inspector_api::shell::{can_quote, quoted};
 use maud::{Markup, html};
 use serde_json::json;
@@ -35,8 +35,8 @@ const MAX_PICKS: usize = 3;
 /// An event that can be delivered as a test.
 struct Pick {
     row: PreviewRow,
-    /// The request that the handler would get.
-    request: Markup,
+    /// The request that the handler would get, unless the event is too large.
+    request: Option<ScriptResult>,
 }
 
 pub async fn create(context: RequestContext) -> Result<Response, Error> {
@@ -97,7 +97,9 @@ async fn page(
             code { "X-Hooks-…" } " headers."
         } } }
     } @else {
-        div.requests { @for pick in picks { (pick.request) } }
+        div.requests { @for pick in picks {
+            (request::card(context, subscription, pick.request.as_ref(), secret))
+        } }
     } };
     let effect = html! {
         (section("What your handler receives", requests))
@@ -131,7 +133,7 @@ async fn find_picks(
     let mut picks = Vec::new();
     let build_all = async {
         for row in different_rows(&trial.rows) {
-            let request = request::card(context, subscription, row.event.sequence, secret).await;
+            let request = request::build(context, subscription, row.event.sequence, secret).await;
             if let Ok(request) = request {
                 picks.push(Pick { row, request });
             }

@@ -22,23 +22,36 @@ const MAX_BODY_BYTES: i64 = 1 << 20;
 /// The length of a SHA-1 in hex. A scheme's shorter headers are ids, types and times.
 const MIN_SIGNATURE_LENGTH: usize = 40;
 
-/// Renders the request for the event with this sequence.
-pub async fn card(
+/// Builds the request for the event with this sequence, unless its body is too large.
+pub async fn build(
     context: &RequestContext,
     subscription: &Subscription,
     sequence: i64,
     secret: &Secret,
-) -> Result<Markup, Error> {
+) -> Result<Option<ScriptResult>, Error> {
     let _turn = body_memory::turn().await;
     let db = context.connection().await?;
     let stored = events::show(&db, &subscription.source, sequence, MAX_BODY_BYTES).await?;
     let (event, stored_bytes) = stored.ok_or(Error::NotFound("event"))?;
     drop(db);
     if stored_bytes > MAX_BODY_BYTES {
-        return Ok(without_request("This event is too large to show"));
+        return Ok(None);
     }
 
     let result = replayed_request(context, subscription, &event, secret).await?;
+    Ok(Some(result))
+}
+
+/// Renders what [`build`] has returned.
+pub fn card(
+    context: &RequestContext,
+    subscription: &Subscription,
+    result: Option<&ScriptResult>,
+    secret: &Secret,
+) -> Markup {
+    let Some(result) = result else {
+        return without_request("This event is too large to show");
+    };
     let (method, url, headers, body, body_bytes) = match result {
         ScriptResult::Send {
             method,
@@ -47,25 +60,25 @@ pub async fn card(
             body,
             body_bytes,
         } => (method, url, headers, body, body_bytes),
-        ScriptResult::Cancel => return Ok(without_request("Your script cancels this event")),
-        ScriptResult::Error { message } => return Ok(without_request(&message)),
+        ScriptResult::Cancel => return without_request("Your script cancels this event"),
+        ScriptResult::Error { message } => return without_request(message),
     };
 
     let url = if subscription.settings.may_be_chat(&subscription.source) {
         listed_url(subscription)
     } else {
-        shown_url(&url)
+        shown_url(url)
     };
     let tree = read_json(body.as_bytes()).and_then(|json| tree::show(json.root()));
 
-    Ok(html! { div.card {
+    html! { div.card {
         header.line { span.count { (method) } " " code.cut { (url) } }
-        div.request { (header_lines(context, subscription, &headers, secret)) }
+        div.request { (header_lines(context, subscription, headers, secret)) }
         div.json tabindex="0" role="group" aria-label="Body" { @match tree {
             Some(tree) => (tree),
-            None => pre { (body) @if body.len() < body_bytes { "…" } },
+            None => pre { (body) @if body.len() < *body_bytes { "…" } },
         } }
-    } })
+    } }
 }
 
 fn without_request(reason: &str) -> Markup {
