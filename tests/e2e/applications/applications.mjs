@@ -6,8 +6,9 @@ import { cpSync, mkdirSync, symlinkSync } from "node:fs";
 import { createServer } from "node:net";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { lines, path, read, until, write } from "../kit/relay.mjs";
+import { lines, path, read, write } from "../kit/relay.mjs";
 import { start } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { SECRET } from "./providers.mjs";
 
 /** `generate` writes a project with the default settings. Our files are copied over it before `migrate` runs. */

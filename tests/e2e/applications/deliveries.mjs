@@ -1,6 +1,7 @@
 // Every way in which an event reaches a handler.
 import assert from "node:assert/strict";
-import { hooksctl, until } from "../kit/relay.mjs";
+import { hooksctl } from "../kit/relay.mjs";
+import { until } from "../kit/until.mjs";
 import { application } from "./applications.mjs";
 import { HANDLERS } from "./handlers.mjs";
 import { postEvent } from "./providers.mjs";

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { deliveries, folder, hooksctl, program, until, urls, write } from "../kit/relay.mjs";
+import { deliveries, folder, hooksctl, program, urls, write } from "../kit/relay.mjs";
+import { until } from "../kit/until.mjs";
 import { postEvent, SECRET } from "./providers.mjs";
 
 export const SECRET_FILE = write("provider-secret", SECRET);

@@ -3,8 +3,9 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { cpSync, readFileSync } from "node:fs";
 import { request } from "node:https";
-import { path, read, run, until, write } from "../kit/relay.mjs";
+import { path, read, run, write } from "../kit/relay.mjs";
 import { freePort, start } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { shipped } from "./common.mjs";
 
 const HOST = "hooks.example.com";

@@ -1,6 +1,7 @@
 import { createHmac, randomUUID } from "node:crypto";
 import { fileURLToPath } from "node:url";
-import { run, until, urls } from "../kit/relay.mjs";
+import { run, urls } from "../kit/relay.mjs";
+import { until } from "../kit/until.mjs";
 
 export const shipped = (name) => fileURLToPath(new URL(`../../../deploy/${name}`, import.meta.url));
 

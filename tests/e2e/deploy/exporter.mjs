@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
-import { path, sql, until, urls } from "../kit/relay.mjs";
+import { path, sql, urls } from "../kit/relay.mjs";
 import { freePort, start } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { databaseUrl, shipped } from "./common.mjs";
 
 export async function exporterProvidesTheMetricsOfTheRules() {

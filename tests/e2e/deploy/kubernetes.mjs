@@ -1,6 +1,7 @@
 // Follows the guide to Kubernetes with a real API server and ingress controller. Only ../pods has a node.
 import assert from "node:assert/strict";
-import { run, until, urls } from "../kit/relay.mjs";
+import { run, urls } from "../kit/relay.mjs";
+import { until } from "../kit/until.mjs";
 import {
   certificate,
   create,

@@ -5,8 +5,9 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { children, lines, path, post, program, run, sql, until, write } from "../kit/relay.mjs";
+import { children, lines, path, post, program, run, sql, write } from "../kit/relay.mjs";
 import { receiver } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import {
   CONNECTIONS,
   connectionLimits,

@@ -7,11 +7,11 @@ import {
   send,
   sendMany,
   subscribe,
-  until,
   untilUnsendable,
   workerPid,
   write,
 } from "../kit/relay.mjs";
+import { until } from "../kit/until.mjs";
 import { CLIENT_SECRET, PROXY_ADDRESS } from "./servers.mjs";
 
 export const identity = (name) => [

@@ -11,13 +11,13 @@ import {
   sendMany,
   sql,
   subscribe,
-  until,
   untilUnsendable,
   workerPid,
   write,
 } from "../kit/relay.mjs";
 import { receiver } from "../kit/servers.mjs";
 import { Webhook } from "standardwebhooks";
+import { until } from "../kit/until.mjs";
 
 const documented = (name) => [
   "--transform",

@@ -1,18 +1,9 @@
 // Searches everything that the relay stores or shows for the secrets of this run.
 import assert from "node:assert/strict";
-import {
-  deliveries,
-  hooksctl,
-  lines,
-  read,
-  run,
-  send,
-  subscribe,
-  until,
-  urls,
-} from "../kit/relay.mjs";
+import { deliveries, hooksctl, lines, read, run, send, subscribe, urls } from "../kit/relay.mjs";
 import { contains, hex, pages } from "../kit/search.mjs";
 import { receiver } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { identity } from "./credentials.mjs";
 import { script } from "./scripts.mjs";
 import { CLIENT_SECRET } from "./servers.mjs";

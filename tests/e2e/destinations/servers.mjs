@@ -3,8 +3,9 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { hostname } from "node:os";
 import { fileURLToPath } from "node:url";
-import { lines, read, run, until, write } from "../kit/relay.mjs";
+import { lines, read, run, write } from "../kit/relay.mjs";
 import { freePort, receiver, start, startNginx } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 
 /** The source address of tinyproxy's connections, by which nginx's log identifies them. */
 export const PROXY_ADDRESS = "127.0.0.77";

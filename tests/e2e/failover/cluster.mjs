@@ -3,8 +3,9 @@ import { execFile, execFileSync, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { chownSync, mkdirSync, rmSync } from "node:fs";
 import { promisify } from "node:util";
-import { lines, path, until, write } from "../kit/relay.mjs";
+import { lines, path, write } from "../kit/relay.mjs";
 import { freePort, start } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 
 const BINDIR = process.env.HOOKS_PG_BINDIR;
 /** Patroni 3.2 accepts no shorter `ttl`. It also makes an outage last longer than `ingest.commit_deadline`. */

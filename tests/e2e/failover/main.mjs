@@ -1,8 +1,8 @@
 // Causes two outages under traffic, prints their figures, and then reports every failed check.
 import { existsSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
-import { lines, path, read, until } from "../kit/relay.mjs";
+import { lines, path, read } from "../kit/relay.mjs";
 import { receiver } from "../kit/servers.mjs";
+import { Timeout, until } from "../kit/until.mjs";
 import { startCluster } from "./cluster.mjs";
 import { SOURCE, startRelay } from "./services.mjs";
 import { isAccepted, startTraffic } from "./traffic.mjs";
@@ -22,10 +22,13 @@ function check(condition, failure) {
 
 /** Like `until`, but returns false on timeout, so that the test goes on to its other checks. */
 async function eventually(probe) {
-  for (const end = Date.now() + PATIENCE; Date.now() < end; await sleep(250)) {
-    if (await probe()) return true;
+  try {
+    await until("a check", probe, { patience: PATIENCE, pause: 250 });
+    return true;
+  } catch (error) {
+    if (error instanceof Timeout) return false;
+    throw error;
   }
-  return false;
 }
 
 /** Such as `202: 7, timeout: 3`. */

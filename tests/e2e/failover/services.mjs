@@ -4,8 +4,9 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
-import { program, until, write } from "../kit/relay.mjs";
+import { program, write } from "../kit/relay.mjs";
 import { freePort, start } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { password } from "./cluster.mjs";
 
 export const SOURCE = "github";

@@ -7,7 +7,8 @@ import { buffer } from "node:stream/consumers";
 import Stripe from "stripe";
 import { findings } from "../browser/appearance.mjs";
 import * as browser from "../browser/browser.mjs";
-import { hooksctl, program, run, until, urls } from "../kit/relay.mjs";
+import { hooksctl, program, run, urls } from "../kit/relay.mjs";
+import { until } from "../kit/until.mjs";
 
 const { go, press, see } = browser;
 const SECRET = ["whsec", "firstVisitSecretOfStripe0123456789"].join("_");

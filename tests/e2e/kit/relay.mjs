@@ -6,14 +6,12 @@ import { createHmac, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { until } from "./until.mjs";
 
 export const [program, folder] = process.argv.slice(2);
 /** Events per subscription in the large scenarios. */
 export const EVENTS = Number(process.env.HOOKS_TEST_EVENTS ?? 100);
-/** Milliseconds. Only a failing run waits this long. */
-const PATIENCE = 120_000;
 
 export const path = (name) => `${folder}/${name}`;
 export const read = (name) => readFileSync(path(name), "utf8");
@@ -43,15 +41,6 @@ export async function deliveries(name, ...flags) {
   return lines(
     await hooksctl("deliveries", "list", "--subscription", name, "--json", ...flags),
   ).map((line) => JSON.parse(line));
-}
-
-/** Waits until `probe` returns a truthy value, and returns that. */
-export async function until(what, probe, { patience = PATIENCE, pause = 100 } = {}) {
-  for (const end = Date.now() + patience; Date.now() < end; await sleep(pause)) {
-    const value = await probe();
-    if (value) return value;
-  }
-  assert.fail(`timed out waiting for ${what}`);
 }
 
 /** Waits until `count` deliveries of a subscription could not be sent, and returns the reasons. */

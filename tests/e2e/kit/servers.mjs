@@ -5,7 +5,8 @@ import { openSync } from "node:fs";
 import { createServer } from "node:http";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
-import { path, read, until, write } from "./relay.mjs";
+import { path, read, write } from "./relay.mjs";
+import { until } from "./until.mjs";
 
 const started = [];
 process.on("exit", () => started.forEach((child) => child.kill("SIGKILL")));

@@ -5,7 +5,8 @@ import { once } from "node:events";
 import { existsSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname } from "node:path";
-import { program, until } from "../kit/relay.mjs";
+import { program } from "../kit/relay.mjs";
+import { until } from "../kit/until.mjs";
 import { connectRaw, content } from "./agent.mjs";
 
 /** Calls `work` while `dev` runs in a folder. */

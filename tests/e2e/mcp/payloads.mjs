@@ -2,18 +2,9 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
-import {
-  deliveries,
-  folder,
-  lines,
-  post,
-  read,
-  send,
-  subscribe,
-  until,
-  urls,
-} from "../kit/relay.mjs";
+import { deliveries, folder, lines, post, read, send, subscribe, urls } from "../kit/relay.mjs";
 import { receiver } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { connect, connectRaw, content } from "./agent.mjs";
 import { untilRejected } from "./tools.mjs";
 

@@ -4,8 +4,9 @@ import { createHmac } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { Client as FormerClient } from "@modelcontextprotocol/sdk/client/index.js";
 import { StdioClientTransport as FormerTransport } from "@modelcontextprotocol/sdk/client/stdio.js";
-import { deliveries, hooksctl, post, run, send, subscribe, until, urls } from "../kit/relay.mjs";
+import { deliveries, hooksctl, post, run, send, subscribe, urls } from "../kit/relay.mjs";
 import { receiver } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { command, connect, content, identity } from "./agent.mjs";
 
 async function callAll(client, calls) {

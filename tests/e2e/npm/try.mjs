@@ -8,13 +8,11 @@ import { once } from "node:events";
 import * as fs from "node:fs";
 import { createServer } from "node:http";
 import { join, resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../kit/until.mjs";
 
 const [packages, project] = process.argv.slice(2).map((folder) => resolve(folder));
 const LAUNCHER = join(project, "node_modules/.bin/hooksctl");
 const PROGRAMS = join(project, `node_modules/@hooksctl/${process.platform}-${process.arch}`);
-/** Milliseconds. Only a failing run waits this long. */
-const PATIENCE = 120_000;
 
 const options = {
   cwd: project,
@@ -22,12 +20,6 @@ const options = {
   env: { ...process.env, npm_config_offline: "true", npm_config_cache: join(project, ".cache") },
 };
 const run = (program, args, more) => spawnSync(program, args, { ...options, ...more });
-
-async function until(what, probe) {
-  for (const end = Date.now() + PATIENCE; !probe(); await sleep(20)) {
-    assert(Date.now() < end, `timed out waiting for ${what}`);
-  }
-}
 
 const groups = [];
 function signalGroup(id, signal) {

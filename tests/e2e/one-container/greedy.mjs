@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import http from "node:http";
-import { PATIENCE_MS, publicUrl, until } from "./platform.mjs";
+import { PATIENCE_MS } from "../kit/until.mjs";
+import { publicUrl, untilWorks } from "./platform.mjs";
 import { send } from "./traffic.mjs";
 
 const EVENT_STREAM = "text/event-stream";
@@ -29,7 +30,7 @@ const statuses = (responses) => new Set(responses.map((response) => response.sta
 
 /** Waits until a response has this many bytes. It retries, because a flood can keep the database connections busy. */
 function read(url, token, bytes) {
-  return until(url, async () => {
+  return untilWorks(url, async () => {
     const response = await get(url, token);
     let received = 0;
     for await (const chunk of response) {
@@ -76,7 +77,7 @@ export async function stallStreamsAndDownloads(relay, last) {
   assert.equal((await get(smallBody, tokens.greedy)).resume().statusCode, 200);
   await read(largeBody, tokens.other, large);
   await read(stream, tokens.other, 8 * 740_000);
-  await until("the warning", async () =>
+  await untilWorks("the warning", async () =>
     (await relay.log()).includes("limit of memory for streams"),
   );
 

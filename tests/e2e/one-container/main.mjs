@@ -17,10 +17,10 @@ import {
   signUp,
 } from "../browser/browser.mjs";
 import { step } from "../kit/step.mjs";
+import { PATIENCE_MS } from "../kit/until.mjs";
 import { floodWithStreams, stallStreamsAndDownloads, tokens } from "./greedy.mjs";
 import {
   Container,
-  PATIENCE_MS,
   PORT,
   containers,
   database,
@@ -28,7 +28,7 @@ import {
   publicUrl,
   sql,
   startDatabase,
-  until,
+  untilWorks,
   variables,
 } from "./platform.mjs";
 import { application, arrival, github, pauseApplication, send, stall } from "./traffic.mjs";
@@ -74,7 +74,9 @@ async function startsWithThreeVariables() {
   relay = await Container.start({}, ["--publish", `127.0.0.1:${PUBLIC_PORT}:${PORT}`]);
 
   await relay.shell("[ $UID != 0 ] && /usr/share/hooks/healthcheck");
-  await until("maintenance", () => sql("select completed_at from hooks_relay.last_maintenance"));
+  await untilWorks("maintenance", () =>
+    sql("select completed_at from hooks_relay.last_maintenance"),
+  );
   console.log(`        ${await relay.memory()}, ${await connections()} connections`);
 }
 
@@ -116,21 +118,23 @@ async function browserSeesFirstDelivery() {
   await see(page, "Subscription created");
 
   await deliver();
-  await until("the attempt's result", () => sql("select 1 from hooks_relay.attempts"));
+  await untilWorks("the attempt's result", () => sql("select 1 from hooks_relay.attempts"));
   await go(page, "/events/github/1");
   await see(page, /Delivered/);
 }
 
 async function hooksctlWorksThroughThePort() {
   const login = hooksctl("login", publicUrl, "--admin");
-  await page.goto(await until("the link of login", () => login.output.match(/Open (\S+)\n/)[1]));
+  await page.goto(
+    await untilWorks("the link of login", () => login.output.match(/Open (\S+)\n/)[1]),
+  );
   await page.getByLabel(/password/i).fill(password);
   await press(page, "Allow");
   assert.equal(await login.exitCode, 0, login.output);
   await close();
 
   const forward = hooksctl("forward", "github", "--after", "0", "--to", `${application}/forwarded`);
-  await until("forward", () => forward.output.includes("github/1"));
+  await untilWorks("forward", () => forward.output.includes("github/1"));
   await arrival((await send(publicUrl)).id, "/forwarded");
 
   // `forward` keeps its stream open, which must not prevent the container from stopping later.
@@ -169,10 +173,10 @@ async function loweredBodyLimitIsReported() {
     query: "?key=hidden-key",
   });
   assert.equal(tooLarge.status, 413);
-  await until("the rejected request", () =>
+  await untilWorks("the rejected request", () =>
     sql("select 1 from hooks_relay.rejected_requests where verdict = 'too_large'"),
   );
-  await until("the log of nginx", async () =>
+  await untilWorks("the log of nginx", async () =>
     (await relay.log()).includes('"status":413,"route":"/ingest/github"'),
   );
   assert.doesNotMatch(await relay.log(), /hidden-key/);
@@ -210,11 +214,11 @@ async function crashedServiceRestartsAlone() {
   for (const name of ["ingest", "nginx"]) {
     const before = await relay.processes();
     await relay.shell(`kill -KILL ${before[name]}`);
-    await until(
+    await untilWorks(
       `a new ${name}`,
       async () => !["-1", before[name]].includes((await relay.processes())[name]),
     );
-    await until("an accepted webhook", async () => (await send(relay.url)).status === 200);
+    await untilWorks("an accepted webhook", async () => (await send(relay.url)).status === 200);
     assert.deepEqual({ ...(await relay.processes()), [name]: before[name] }, before);
   }
 }
@@ -274,7 +278,7 @@ async function hostileInputFitsTheMemory() {
     assert.equal(status, 200);
     await arrival(id);
   }
-  await until("the health check", relay.isHealthy);
+  await untilWorks("the health check", relay.isHealthy);
   await deliver();
   assert.deepEqual(await relay.processes(), before);
 
@@ -328,7 +332,7 @@ async function otherRolesWorkOrAreExplained() {
   for (const role of ["creator", "postgres"]) {
     await sql(`create database of_${role} owner ${role}`);
     const container = await Container.start({ DATABASE_URL: url(role), HOOKS_ROLE_PREFIX: role });
-    await until("maintenance", () =>
+    await untilWorks("maintenance", () =>
       sql(`\\connect of_${role}`, "select completed_at from hooks_relay.last_maintenance"),
     );
     await container.stop();
@@ -349,7 +353,7 @@ async function inspectorRunsAlone() {
     ["--only-inspector"],
   );
 
-  await until("the inspector", async () => (await hooksctl("push", "list").exitCode) === 0);
+  await untilWorks("the inspector", async () => (await hooksctl("push", "list").exitCode) === 0);
   const programs = await docker("top", container.name, "-o", "pid,comm");
   assert.deepEqual(programs.match(/hooks-\S+|nginx/g), ["hooks-inspector"]);
 
@@ -366,7 +370,7 @@ async function largerContainerAcceptsLargerBodies() {
 
   const body = randomBytes(25 * MIB);
   assert.ok((await deliver({ body })).body.equals(body));
-  await until("the new limit", () =>
+  await untilWorks("the new limit", () =>
     sql(`select 1 from hooks_relay.sources where name = 'github' and body_limit = ${25 * MIB}`),
   );
 }

@@ -2,12 +2,11 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { until } from "../kit/until.mjs";
 
 const { IMAGE, NETWORK, PUBLIC_PORT } = process.env;
 export const PORT = 10000;
-export const PATIENCE_MS = 120_000;
 export const database = `${NETWORK}-database`;
 export const publicUrl = `http://127.0.0.1:${PUBLIC_PORT}`;
 export const variables = {
@@ -26,21 +25,8 @@ export async function docker(...args) {
   return (stdout + stderr).trim();
 }
 
-/** Waits until the probe returns something, and returns that. An error counts as "not yet". */
-export async function until(what, probe) {
-  const deadline = Date.now() + PATIENCE_MS;
-  let cause;
-  while (Date.now() < deadline) {
-    try {
-      const result = await probe();
-      if (result) return result;
-    } catch (error) {
-      cause = error;
-    }
-    await sleep(200);
-  }
-  throw new Error(`timed out waiting for ${what}`, { cause });
-}
+/** Waits for something in a container, where commands and requests fail until it has started. */
+export const untilWorks = (what, probe) => until(what, probe, { pause: 200, retryErrors: true });
 
 const psql = (name, statements) =>
   docker(
@@ -69,7 +55,7 @@ export async function startDatabase() {
     "POSTGRES_INITDB_ARGS=--no-sync",
   ];
   await docker("run", "--detach", ...options, "postgres:17");
-  await until("PostgreSQL", () => psql("postgres", ["select 1"]));
+  await untilWorks("PostgreSQL", () => psql("postgres", ["select 1"]));
   await psql("postgres", [
     "create role app login password 'password-of-app' connection limit 20",
     "create database app owner app",
@@ -119,7 +105,7 @@ export class Container {
       "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}",
     );
     container.url = `http://${container.address}:${PORT}`;
-    await until(
+    await untilWorks(
       "the health check",
       async () => (await container.isHealthy()) || !(await container.isRunning()),
     );
@@ -146,7 +132,7 @@ export class Container {
   terminate = () => docker("kill", "--signal=TERM", this.name);
 
   async exitCode() {
-    await until("the container's end", async () => !(await this.isRunning()));
+    await untilWorks("the container's end", async () => !(await this.isRunning()));
     return Number(await this.inspect("{{.State.ExitCode}}"));
   }
 

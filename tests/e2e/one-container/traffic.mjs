@@ -3,7 +3,7 @@ import { createHmac, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import http from "node:http";
 import net from "node:net";
-import { PORT, until } from "./platform.mjs";
+import { PORT, untilWorks } from "./platform.mjs";
 
 /** The secret is that of the source `github`, once it exists. */
 export const github = { secret: "" };
@@ -31,7 +31,7 @@ export function pauseApplication() {
 }
 
 export const arrival = (id, path = "/pushed") =>
-  until(`${id} at ${path}`, () => received.get(`${path} ${id}`));
+  untilWorks(`${id} at ${path}`, () => received.get(`${path} ${id}`));
 
 /** Sends a signed webhook. The status is an error code if there is no response. */
 export function send(

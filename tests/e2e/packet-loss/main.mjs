@@ -4,17 +4,8 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  folder,
-  hooksctl,
-  path,
-  program,
-  run,
-  send,
-  sql,
-  subscribe,
-  until,
-} from "../kit/relay.mjs";
+import { folder, hooksctl, path, program, run, send, sql, subscribe } from "../kit/relay.mjs";
+import { until } from "../kit/until.mjs";
 import * as network from "./network.mjs";
 
 /**

@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { lines, path, read, send, until } from "../kit/relay.mjs";
+import { lines, path, read, send } from "../kit/relay.mjs";
 import { receiver } from "../kit/servers.mjs";
 import { step } from "../kit/step.mjs";
+import { until } from "../kit/until.mjs";
 import { asPostgres, guideCommands, sql, startOldServer } from "./database.mjs";
 import {
   SERVICES,

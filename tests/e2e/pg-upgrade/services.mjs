@@ -4,8 +4,9 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { openSync, readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
-import { path, program, read, until, urls, write } from "../kit/relay.mjs";
+import { path, program, read, urls, write } from "../kit/relay.mjs";
 import { freePort, start } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { databaseUrl, password } from "./database.mjs";
 
 export const SERVICES = ["ingest", "subscribe", "inspector", "push-worker"];

@@ -13,8 +13,9 @@ import {
   startTraefik,
 } from "../deploy/cluster.mjs";
 import { SECRET, shipped } from "../deploy/common.mjs";
-import { path, read, run, until, write } from "../kit/relay.mjs";
+import { path, read, run, write } from "../kit/relay.mjs";
 import { step } from "../kit/step.mjs";
+import { until } from "../kit/until.mjs";
 import {
   AUTHORITY,
   crashDatabase,

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { githubHeaders } from "../deploy/common.mjs";
-import { until } from "../kit/relay.mjs";
+import { until } from "../kit/until.mjs";
 import { GATEWAY } from "./node.mjs";
 
 /** Milliseconds between two webhooks. */

@@ -1,7 +1,8 @@
 // PostgreSQL and PgBouncer, which trust every user.
 import { existsSync } from "node:fs";
-import { children, run, until, write } from "../kit/relay.mjs";
+import { children, run, write } from "../kit/relay.mjs";
 import { freePort, start } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 
 const binary = (name) => `${process.env.HOOKS_PG_BINDIR}/${name}`;
 /** The arguments of `setpriv` that run a program as the user postgres. */

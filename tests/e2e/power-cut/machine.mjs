@@ -6,8 +6,9 @@ import { once } from "node:events";
 import { openSync } from "node:fs";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
-import { path, program, until, urls, write } from "../kit/relay.mjs";
+import { path, program, urls, write } from "../kit/relay.mjs";
 import { freePort, start } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { createPostgres, startPgBouncer } from "./databases.mjs";
 import * as disk from "./disk.mjs";
 

@@ -1,7 +1,8 @@
 // Runs the scenarios in each setup of the database. Arguments select them by parts of their names, such as `pgbouncer`.
 import { existsSync } from "node:fs";
-import { lines, path, read, until } from "../kit/relay.mjs";
+import { lines, path, read } from "../kit/relay.mjs";
 import { step } from "../kit/step.mjs";
+import { until } from "../kit/until.mjs";
 import {
   application,
   database,

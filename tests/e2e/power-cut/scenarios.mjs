@@ -5,8 +5,8 @@
 // cut the power right after one kind of write.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { until } from "../kit/relay.mjs";
 import { receiver } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import {
   assertStored,
   missing,

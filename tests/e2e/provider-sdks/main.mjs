@@ -1,8 +1,9 @@
 // For each preset with an SDK: ingest accepts a sample of `hooksctl send`, and the SDK accepts its delivery.
 import assert from "node:assert/strict";
-import { hooksctl, sql, subscribe, until, write } from "../kit/relay.mjs";
+import { hooksctl, sql, subscribe, write } from "../kit/relay.mjs";
 import { runScenarios } from "../kit/scenarios.mjs";
 import { receiver } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { app_store, telnyx } from "./private-keys.mjs";
 import { sdks } from "./sdks.mjs";
 

@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { generateKeyPairSync, randomUUID, sign } from "node:crypto";
 import { SignedDataVerifier } from "@apple/app-store-server-library";
 import Telnyx from "telnyx";
-import { hooksctl, post, sql, subscribe, until, urls, write } from "../kit/relay.mjs";
+import { hooksctl, post, sql, subscribe, urls, write } from "../kit/relay.mjs";
 import { receiver } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { DAY, encode, newChain, newRoot, signToken } from "./apple-chain.mjs";
 
 const BUNDLE_ID = "com.example.app";

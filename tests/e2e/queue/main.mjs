@@ -6,8 +6,9 @@ import { cpSync, renameSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
-import { hooksctl, lines, path, post, read, run, send, sql, until, write } from "../kit/relay.mjs";
+import { hooksctl, lines, path, post, read, run, send, sql, write } from "../kit/relay.mjs";
 import { step } from "../kit/step.mjs";
+import { until } from "../kit/until.mjs";
 import * as guide from "./guide.mjs";
 
 const MIB = 1024 * 1024;

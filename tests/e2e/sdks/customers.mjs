@@ -5,7 +5,8 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import Stripe from "stripe";
-import { hooksctl, post, sql, subscribe, until, urls } from "../kit/relay.mjs";
+import { hooksctl, post, sql, subscribe, urls } from "../kit/relay.mjs";
+import { until } from "../kit/until.mjs";
 
 const CUSTOMERS = 8;
 const presets = JSON.parse(readFileSync("../../../shared/verify/src/presets.json", "utf8"));

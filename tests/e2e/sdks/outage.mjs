@@ -7,11 +7,11 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { App, HTTPReceiver, LogLevel } from "@slack/bolt";
 import Stripe from "stripe";
 import { SKIP_ALERT_DELAYS } from "../kit/alerts.mjs";
+import { until } from "../kit/until.mjs";
 
 const [hooksctl, folder] = process.argv.slice(2);
 const EVENTS = 20;
@@ -28,11 +28,6 @@ const run = async (program, args) =>
 const sql = (statement) =>
   run("psql", [urls.database, "-XAtq", "-c", "set search_path = hooks_relay", "-c", statement]);
 const now = () => Math.floor(Date.now() / 1000);
-
-async function until(what, holds) {
-  for (const end = now() + 60; !(await holds()); await sleep(100))
-    assert(now() < end, `waited in vain for ${what}`);
-}
 
 const secrets = { stripe: "whsec_first_of_stripe", slack: "first-secret-of-slack" };
 const accepted = new Set();

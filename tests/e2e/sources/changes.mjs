@@ -1,7 +1,8 @@
 // Changes reach every service before the API responds, and interrupt nothing.
 import assert from "node:assert/strict";
-import { EVENTS, subscribe, until, urls } from "../kit/relay.mjs";
+import { EVENTS, subscribe, urls } from "../kit/relay.mjs";
 import { receiver } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { change, createSource, newSecret, sendSigned } from "./api.mjs";
 
 const ROUNDS = Math.ceil(EVENTS / 5);

@@ -1,7 +1,8 @@
 // Real providers send to sources that were created while the relay runs.
 import assert from "node:assert/strict";
-import { sql, subscribe, until } from "../kit/relay.mjs";
+import { sql, subscribe } from "../kit/relay.mjs";
 import { alertmanager, receiver } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 import { createSource, setSecret } from "./api.mjs";
 
 export async function giteaDeliversWithAGeneratedAndARotatedSecret({ gitea, nginx }) {

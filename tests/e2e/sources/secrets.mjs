@@ -1,8 +1,9 @@
 // The secrets of managed sources stay secret, and work only where they were saved.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { hooksctl, read, run, sql, until, urls } from "../kit/relay.mjs";
+import { hooksctl, read, run, sql, urls } from "../kit/relay.mjs";
 import { contains, hex, pages } from "../kit/search.mjs";
+import { until } from "../kit/until.mjs";
 import { api, createSource, newSecret, sendSigned, setSecret, usedSecrets } from "./api.mjs";
 import { databaseUrl } from "./servers.mjs";
 

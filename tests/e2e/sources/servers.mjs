@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { lines, program, read, until, urls, write } from "../kit/relay.mjs";
+import { lines, program, read, urls, write } from "../kit/relay.mjs";
 import { freePort, start, startNginx } from "../kit/servers.mjs";
+import { until } from "../kit/until.mjs";
 
 /** The database URL of a service's role, such as `ingest`. */
 export function databaseUrl(role) {

@@ -15,8 +15,9 @@ import {
   signIn,
   signUp,
 } from "../browser/browser.mjs";
-import { hooksctl, path, program, sql, until } from "../kit/relay.mjs";
+import { hooksctl, path, program, sql } from "../kit/relay.mjs";
 import { runScenarios } from "../kit/scenarios.mjs";
+import { until } from "../kit/until.mjs";
 import { startOne, startTwoBelowPath } from "./servers.mjs";
 
 const BUTTON = /^Sign in with 127\.0\.0\.1/;

@@ -5,8 +5,9 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { chromium } from "playwright-core";
 import * as relay from "../kit/relay.mjs";
+import { until } from "../kit/until.mjs";
 
-const { until, urls } = relay;
+const { urls } = relay;
 const { ADMIN_TOKEN, LISTENER_TOKEN, PAGE_PORT } = process.env;
 
 const pages = createServer((request, response) => serve(request, response));
