@@ -5,12 +5,11 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import Stripe from "stripe";
-import { findings } from "../browser/appearance.mjs";
-import * as browser from "../browser/browser.mjs";
+import * as browser from "../kit/browser.mjs";
 import { hooksctl, program, run, urls } from "../kit/relay.mjs";
 import { until } from "../kit/until.mjs";
 
-const { go, press, see } = browser;
+const { findings, go, press, see } = browser;
 const SECRET = ["whsec", "firstVisitSecretOfStripe0123456789"].join("_");
 const { webhooks } = new Stripe("sk_test_unused");
 

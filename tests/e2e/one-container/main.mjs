@@ -5,17 +5,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  close,
-  go,
-  newPage,
-  open,
-  password,
-  press,
-  see,
-  signIn,
-  signUp,
-} from "../browser/browser.mjs";
+import { close, go, newPage, open, password, press, see, signIn, signUp } from "../kit/browser.mjs";
 import { step } from "../kit/step.mjs";
 import { PATIENCE_MS } from "../kit/until.mjs";
 import { floodWithStreams, stallStreamsAndDownloads, tokens } from "./greedy.mjs";

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { findings } from "../browser/appearance.mjs";
 import {
   close,
+  findings,
   go,
   newPage,
   noise,
@@ -14,7 +14,7 @@ import {
   see,
   signIn,
   signUp,
-} from "../browser/browser.mjs";
+} from "../kit/browser.mjs";
 import { hooksctl, path, program, sql } from "../kit/relay.mjs";
 import { runScenarios } from "../kit/scenarios.mjs";
 import { until } from "../kit/until.mjs";

@@ -1,8 +1,10 @@
 // The live list under a flood of events. It prints what that costs the browser.
 // `HOOKS_FLOOD_SECONDS=60 run browser flood` measures a minute.
-import assert from "node:assert/strict";
-import { go, isLive, rows } from "./browser.mjs";
-import { open } from "./events.mjs";
+import { expect } from "@playwright/test";
+import { LIGHT_TRACE, test } from "./support/fixtures.mjs";
+import { openLive, recordLongestTask, rows } from "./support/pages.mjs";
+
+test.use({ trace: LIGHT_TRACE });
 
 const SECONDS = Number(process.env.HOOKS_FLOOD_SECONDS ?? 3);
 const EVENTS_PER_SECOND = 500;
@@ -14,8 +16,7 @@ async function send(relay) {
   let sent = 0;
 
   while (Date.now() - began < SECONDS * 1000) {
-    const one = (_, n) => relay.send("billing", "flood", { id: sent + n });
-    await Promise.all(Array.from({ length: EVENTS_PER_BATCH }, one));
+    await relay.sendMany(EVENTS_PER_BATCH, "billing", "flood");
     sent += EVENTS_PER_BATCH;
 
     const due = began + (sent / EVENTS_PER_SECOND) * 1000;
@@ -32,39 +33,34 @@ async function usage(session) {
   return { seconds: metric("ProcessTime"), heap: metric("JSHeapUsedSize"), nodes: metric("Nodes") };
 }
 
-export default async function flood({ relay, admin, step }) {
-  const on = await open(admin);
-  await go(on, "/events");
-  await isLive(on);
-  await on.evaluate(() => {
-    window.longestTask = 0;
-    new PerformanceObserver((tasks) => {
-      for (const { duration } of tasks.getEntries())
-        window.longestTask = Math.max(window.longestTask, duration);
-    }).observe({ type: "longtask" });
-  });
+test("a flood of events is counted instead of listed", async ({ page, relay }) => {
+  test.setTimeout(test.info().timeout + SECONDS * 1000);
+  await relay.sendMany(50, "billing", "filler");
+  await openLive(page, "/events");
+  await page.evaluate(recordLongestTask);
 
-  const session = await on.context().newCDPSession(on);
+  // Playwright loads its own scripts at the first use, which must not count.
+  await expect(rows(page)).toHaveCount(50);
+  const session = await page.context().newCDPSession(page);
   await session.send("Performance.enable");
-  const rowsBefore = await rows(on).count();
+  const rowsBefore = await rows(page).count();
   const before = await usage(session);
   const sent = await send(relay);
 
-  const counter = on.getByRole("link", { name: /new events/i });
-  await counter.waitFor();
-  const longestTask = await on.evaluate(() => window.longestTask);
+  const counter = page.getByRole("link", { name: /new events/i });
+  await expect(counter).toBeVisible();
+  const longestTask = await page.evaluate(() => window.longestTask);
   const after = await usage(session);
-  const inserted = (await rows(on).count()) - rowsBefore;
-  assert.ok(inserted < sent / 2, `${inserted} of ${sent} events became rows`);
+  const inserted = (await rows(page).count()) - rowsBefore;
+  expect(inserted, "the events that became rows").toBeLessThan(sent / 2);
 
   await counter.click();
-  await rows(on).nth(49).getByText("flood").waitFor();
-  await on.context().close();
+  await expect(rows(page).nth(49).getByText("flood")).toBeVisible();
 
   const cost = (((after.seconds - before.seconds) * 1000) / sent).toFixed(2);
   const heap = [before, after].map(({ heap }) => (heap / 2 ** 20).toFixed(1)).join(" to ");
-  step(
+  console.log(
     `${sent} events in ${SECONDS} s are counted: ${cost} ms of CPU each, longest task ` +
       `${longestTask || "below 50"} ms, heap ${heap} MiB, ${before.nodes} to ${after.nodes} nodes`,
   );
-}
+});

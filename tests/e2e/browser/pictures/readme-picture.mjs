@@ -2,11 +2,11 @@
 // `HOOKS_PICTURE_MINUTES=1` is enough to try a change.
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { go, isLive, rows } from "./browser.mjs";
-import { open } from "./events.mjs";
-import { save } from "./pictures.mjs";
-import { receiver } from "./relay.mjs";
-import { send } from "./sources.mjs";
+import { expect } from "@playwright/test";
+import { isLive } from "../../kit/browser.mjs";
+import { test } from "../support/fixtures.mjs";
+import { rows } from "../support/pages.mjs";
+import { save } from "./save.mjs";
 
 const MINUTES = Number(process.env.HOOKS_PICTURE_MINUTES ?? 56);
 const EVENTS = 900;
@@ -53,32 +53,32 @@ async function sendInvoices(relay) {
   for (let n = 0; n < EVENTS; n += 1) {
     const isYen = n > EVENTS_WITHOUT_YEN && randomInt(7) === 0;
     const event = invoiceEvent(isYen ? "jpy" : pick(["eur", "usd", "gbp"]));
-    await send(`${relay.ingest}/ingest/stripe`, "whsec_walkSecretOfStripe0123456789", event);
+    await relay.sendAsStripe({ event });
     await sleep(2 * meanPauseMs * Math.random());
   }
 }
 
-export default async function readmePicture({ relay, admin, step, accounting }) {
-  accounting.statusFor = (body) => (body.includes('"jpy"') ? 500 : 200);
+test.use({ viewport: { width: 1380, height: 836 }, deviceScaleFactor: 2 });
+
+test("the README's picture is saved", async ({ page, relay, newReceiver }) => {
+  test.setTimeout(test.info().timeout + MINUTES * 60_000);
+
+  const accounting = await newReceiver((body) => (body.includes('"jpy"') ? 500 : 200));
   accounting.text = "TypeError: Cannot read properties of undefined (reading 'rate')";
   const options = ["--record-response", "1024", "--retry", "5s,1h"];
-  relay.run("push", "add", "stripe", accounting.url, "--name", "accounting", ...options);
+  const subscription = await relay.subscribe("accounting", "stripe", accounting.url, ...options);
 
-  const shop = await receiver(200);
-  relay.run("push", "add", "stripe", shop.url, "--name", "shop");
+  const shop = await newReceiver(200);
+  await relay.subscribe("shop", "stripe", shop.url);
   await sendInvoices(relay);
 
-  const on = await open(admin, { viewport: { width: 1380, height: 836 }, deviceScaleFactor: 2 });
-  const subscription = relay.sql("select id from push_subscriptions where name = 'accounting'");
-  await go(on, `/events?subscription=${subscription.trim()}&push=failed`);
-  await go(on, await rows(on).nth(1).getAttribute("href"));
-  await on.locator(".suspect").waitFor();
-  await isLive(on);
+  await page.goto(`/events?subscription=${subscription}&push=failed`);
+  await page.goto(await rows(page).nth(1).getAttribute("href"));
+  await expect(page.locator(".suspect")).toBeVisible();
+  await isLive(page);
 
   for (const colorScheme of ["dark", "light"]) {
-    await on.emulateMedia({ colorScheme });
-    await save(on, ".github/images", `workspace-${colorScheme}`);
+    await page.emulateMedia({ colorScheme });
+    await save(page, ".github/images", `workspace-${colorScheme}`);
   }
-  shop.stop();
-  step("the README's picture is saved");
-}
+});

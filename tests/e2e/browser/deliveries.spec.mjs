@@ -1,0 +1,159 @@
+// Deliveries that wait, fail and are retried.
+import { expect } from "@playwright/test";
+import { isLive, press, see, signIn } from "../kit/browser.mjs";
+import { test } from "./support/fixtures.mjs";
+import {
+  button,
+  checkView,
+  expectAudited,
+  link,
+  markPage,
+  openLive,
+  reloadUntil,
+  rows,
+  ticks,
+  unfold,
+} from "./support/pages.mjs";
+import { sendCharges } from "./support/samples.mjs";
+import { clickOnScreen, expectOnScreen } from "./support/users.mjs";
+
+test("a live row shows which subscription failed, and what it answered", async ({
+  page,
+  relay,
+  warehouse,
+}) => {
+  warehouse.status = 500;
+  await openLive(page, "/events");
+  await relay.run("push", "pause", "warehouse");
+  for (const n of [1, 2, 3])
+    await relay.send("orders", `to_be_pushed_${n}`, { data: { id: `o-push-${n}` } });
+  await see(page, "to_be_pushed_3");
+
+  const row = page.locator(".row", { hasText: "to_be_pushed_1" });
+  await row.getByRole("checkbox").check();
+  await relay.run("push", "resume", "warehouse");
+  await expect(row.getByText("Failed: warehouse · 500")).toBeVisible();
+  await expect(
+    row.locator("input:checked:focus"),
+    "the row stays selected and keeps the focus",
+  ).toHaveCount(1);
+});
+
+test("failed deliveries are retried by selection and by filter", async ({
+  page,
+  relay,
+  warehouse,
+}) => {
+  await relay.sendMany(3, "orders", "to_be_pushed");
+  await relay.untilDeliveries(3, "failed");
+  await page.goto("/events?push=failed");
+  await expect(rows(page).getByText("gave up")).toHaveCount(3);
+
+  // A browser would restore a tick by its position, where another delivery may be by then.
+  await ticks(page).last().check();
+  await page.goto("/push");
+  await page.goBack();
+  await isLive(page);
+  await expect(page.locator(".row > input:checked")).toHaveCount(0);
+
+  warehouse.status = 200;
+  await ticks(page).first().check();
+  await see(page, "1 selected");
+  await press(page, "Retry selected");
+  await see(page, "Retry started for 1 delivery.");
+  await relay.untilDeliveries(1, "delivered");
+  await page.goto("/events?push=failed");
+  await expect(rows(page).getByText("gave up")).toHaveCount(2);
+
+  await page.getByRole("link", { name: "Retry all 2…" }).click();
+  await press(page, "Retry 2 failed deliveries");
+  await see(page, "Retry started for 2 deliveries.");
+  await relay.untilDeliveries(3, "delivered");
+  await page.goto("/events?push=delivered");
+  await expect(rows(page)).toHaveCount(3);
+  await expectAudited(page, "delivery.retry_many");
+});
+
+test("a paused subscription explains why events wait, and its page follows once it resumes", async ({
+  page,
+  relay,
+  warehouse,
+}) => {
+  warehouse.status = 200;
+  await page.goto(`/push/${warehouse.id}`);
+  await press(page, "Pause");
+  await see(page, "Paused.");
+  for (const n of [1, 2]) await relay.send("orders", `held_${n}`, {});
+  await reloadUntil(page, "/push", page.getByText("Paused 2 pending"));
+
+  await page.goto("/events");
+  await expect(
+    rows(page).filter({ hasText: "held_2" }).getByText("Pending: warehouse"),
+  ).toBeVisible();
+  await page.goto("/events?push=pending");
+  await expect(rows(page).locator(".type")).toHaveText(["held_2", "held_1"]);
+  await rows(page).first().click();
+  await see(page, "Pending for warehouse");
+  await checkView(page, "event-pending");
+
+  await page.goto(`/push/${warehouse.id}`);
+  await press(page, "Resume");
+  await see(page, "Up to date.");
+  await expectAudited(page, "push.paused", "push.active");
+});
+
+test("two clicks show why an event did not arrive, and one more sends it again, without scrolling", async ({
+  page,
+  relay,
+  warehouse,
+  newReceiver,
+}) => {
+  warehouse.text = JSON.stringify({ error: "maintenance" });
+  const shop = await newReceiver(200);
+  await relay.subscribe("shop", "orders", shop.url);
+  await page.goto(`/push/${warehouse.id}/settings`);
+  await unfold(page, "Retries and failures");
+  await page.getByLabel("Record responses").check();
+  await press(page, "Save");
+  await see(page, "Saved.");
+
+  await sendCharges(relay);
+  await relay.untilDeliveries(2, "failed");
+  await page.context().clearCookies();
+  await page.goto("/");
+  await signIn(page, "ada@example.com");
+  await expect(page.getByRole("heading", { name: "Overview" })).toBeVisible();
+
+  await clickOnScreen(link(page, "Events"));
+  await expect(rows(page).getByText("Failed: warehouse")).toHaveCount(2);
+  await clickOnScreen(rows(page).filter({ hasText: "charge.succeeded" }).first());
+  await expectOnScreen(page.getByText("Not delivered to warehouse"));
+  await expectOnScreen(page.getByText("It responded with 503."));
+  await expectOnScreen(page.locator("#replay summary"));
+  await expectOnScreen(page.getByText('{"error":"maintenance"}').first());
+  for (const colorScheme of ["dark", "light"]) {
+    await page.emulateMedia({ colorScheme });
+    await checkView(page, `event-failed-${colorScheme}`);
+  }
+
+  // Screen readers get the result first.
+  const main = await page.getByRole("article").ariaSnapshot();
+  const order = [
+    'heading "charge.succeeded"',
+    'region "Result"',
+    "Not delivered to",
+    'button "Retry now"',
+    'group "Payload"',
+  ];
+  const places = order.map((part) => main.indexOf(part));
+  expect(places, main).toEqual(places.toSorted((a, b) => a - b));
+  expect(places, main).not.toContain(-1);
+
+  warehouse.status = 200;
+  warehouse.text = "";
+  await clickOnScreen(button(page, "Retry now"));
+  await see(page, "Retry started.");
+  const expectSamePage = await markPage(page);
+  await expectOnScreen(page.getByRole("link", { name: "Delivered to warehouse" }));
+  await expectSamePage();
+});

@@ -1,0 +1,185 @@
+// Why deliveries fail, retrying those with one cause, and deliveries beside their list.
+import { expect } from "@playwright/test";
+import { see } from "../kit/browser.mjs";
+import { test as base } from "./support/fixtures.mjs";
+import { WIDE, checkView, link, markPage, rows, switchToPhone } from "./support/pages.mjs";
+import { sendOrder } from "./support/samples.mjs";
+import { clickOnScreen, expectOnScreen } from "./support/users.mjs";
+
+const crash = JSON.stringify({
+  error: "TypeError: Cannot read properties of undefined (reading 'customer')",
+  stack: "at bookInvoice (/srv/ledger/src/webhooks/invoices.js:42:18)",
+});
+
+/** How often the tabs Failed and Pending, and an event without open deliveries, are refreshed. */
+const REFRESH_MS = 15_000;
+
+const test = base.extend({
+  /** The receiver of `bookkeeping`. Three deliveries have failed with 500 and two with 422, but now it works. */
+  ledger: async ({ relay, newReceiver }, use) => {
+    const ledger = await newReceiver(500);
+    ledger.text = crash;
+    ledger.id = await relay.subscribe(
+      "bookkeeping",
+      "billing",
+      ledger.url,
+      "--record-response",
+      "1024",
+    );
+    await relay.sendMany(3, "billing", "ledger.booked");
+    await relay.untilDeliveries(3, "failed");
+
+    Object.assign(ledger, { status: 422, text: '{"error":"unknown currency"}' });
+    await relay.sendMany(2, "billing", "ledger.booked");
+    await relay.untilDeliveries(5, "failed");
+
+    Object.assign(ledger, { status: 200, text: "" });
+    await use(ledger);
+  },
+});
+test.use({ viewport: WIDE });
+
+async function checkBothSizes(page, name) {
+  await checkView(page, name);
+  await switchToPhone(page);
+  await checkView(page, `${name}-phone`);
+  await page.setViewportSize(WIDE);
+  await page.emulateMedia({ colorScheme: "light" });
+}
+
+test("failures are grouped by cause, and are retried by a key or by their cause", async ({
+  page,
+  ledger,
+}) => {
+  const overview = `/push/${ledger.id}`;
+
+  await test.step("a cause has its whole error, and equal attempts share a line", async () => {
+    await page.goto(overview);
+    await see(page, "500 × 3 · failed");
+    await see(page, "422 × 2 · failed");
+    await expectOnScreen(page.getByText(crash));
+    await checkBothSizes(page, "failures");
+
+    await clickOnScreen(link(page, "500 × 3"));
+    await see(page, "Cause 500");
+    await checkView(page, "failures-list");
+
+    await clickOnScreen(rows(page).first());
+    await expectOnScreen(page.locator("#result").getByText(crash));
+    await page.keyboard.press("2");
+    await expectOnScreen(page.locator("#timeline").getByText("× 2"));
+    await expect(rows(page)).toHaveCount(3);
+    await checkBothSizes(page, "failures-delivery");
+  });
+
+  await test.step("failures open beside their list, and a key retries one", async () => {
+    const expectSamePage = await markPage(page);
+    const second = await rows(page).nth(1).getAttribute("href");
+    await page.keyboard.press("j");
+    await page.waitForURL((url) => url.pathname + url.search === `${second}&tab=deliveries`);
+    await expectSamePage();
+
+    await page.keyboard.press("t");
+    await see(page, "Retry started.");
+    await expect(rows(page), "the list keeps its filter").toHaveCount(2);
+    await page.keyboard.press("j");
+    await see(page, "Not delivered to bookkeeping");
+    await checkView(page, "failures-event");
+  });
+
+  await test.step("the deliveries with one cause are retried in two clicks", async () => {
+    await clickOnScreen(link(page, "Retry the 2 with the cause 500"));
+    await clickOnScreen(page.getByRole("button", { name: "Retry 2 failed deliveries" }));
+    await see(page, "Retry started for 2 deliveries.");
+    await page.goto(overview);
+    await expect(link(page, "422 × 2")).toBeVisible();
+    await expect(page.locator(".causes li")).toHaveCount(1);
+    await expect.poll(() => ledger.bodies).toHaveLength(13);
+  });
+});
+
+test("rows stay in place while they are in use, and the list says that it has changed", async ({
+  page,
+  relay,
+  ledger,
+}) => {
+  const refresh = link(page, "This list has changed. Refresh it");
+  await page.clock.install();
+  await page.goto(`/push/${ledger.id}`);
+
+  await test.step("an open event holds the rows", async () => {
+    await clickOnScreen(link(page, "422 × 2"));
+    await see(page, "Cause 422");
+    await clickOnScreen(rows(page).first());
+    await see(page, "Not delivered to bookkeeping");
+
+    const event = new URL(page.url()).pathname.replace("/events/", "");
+    await relay.run("deliveries", "retry", event, "--subscription", "bookkeeping");
+    await relay.untilDeliveries(1, "delivered");
+    await page.clock.fastForward(REFRESH_MS);
+    await expect(rows(page).first().getByText("Delivered: delivered")).toBeVisible();
+    await expect(refresh).toBeVisible();
+    await expect(rows(page)).toHaveCount(2);
+    await checkBothSizes(page, "failures-repaired");
+  });
+
+  await test.step("refreshing the list leaves the event open", async () => {
+    await clickOnScreen(refresh);
+    await expect(link(page, "Retry the 1 with the cause 422")).toBeVisible();
+    await expect(rows(page)).toHaveCount(1);
+    await expect(refresh).toBeHidden();
+    await see(page, "Delivered to bookkeeping");
+  });
+
+  await test.step("the keyboard holds the rows until it has left them", async () => {
+    await clickOnScreen(rows(page).first());
+    await see(page, "Not delivered to bookkeeping");
+    await page.locator("nav.main").hover();
+    await page.keyboard.press("Escape");
+    Object.assign(ledger, { status: 422, text: '{"error":"unknown currency"}' });
+    await relay.send("billing", "ledger.booked", { id: "in_422_later" });
+    await relay.untilDeliveries(5, "failed");
+    expect(ledger.bodies).toHaveLength(13);
+    await page.clock.fastForward(REFRESH_MS);
+    await expect(refresh).toBeVisible();
+
+    await page.evaluate(() => document.activeElement.blur());
+    await page.clock.fastForward(REFRESH_MS);
+    await expect(rows(page)).toHaveCount(2);
+  });
+});
+
+test("an empty list gets its first row although an event is open", async ({
+  page,
+  relay,
+  warehouse,
+}) => {
+  warehouse.status = 200;
+  await sendOrder(relay);
+  await relay.untilDeliveries(1, "delivered");
+  await page.clock.install();
+  await page.goto(`/events/orders/1?subscription=${warehouse.id}&push=pending`);
+  await expect(rows(page)).toHaveCount(0);
+
+  await relay.run("push", "pause", "warehouse");
+  await relay.send("orders", "ledger.late");
+  await page.clock.fastForward(REFRESH_MS);
+  await expect(rows(page)).toBeVisible();
+
+  await relay.run("push", "resume", "warehouse");
+  await expect.poll(() => warehouse.bodies).toHaveLength(2);
+});
+
+test("a search in Failed is not repeated, so it does not claim to be live", async ({
+  page,
+  relay,
+  warehouse,
+}) => {
+  warehouse.status = 500;
+  await relay.send("orders", "ledger.booked");
+  await relay.untilDeliveries(1, "failed");
+
+  await page.goto("/events?push=failed&type=ledger.booked");
+  await expect(rows(page)).toHaveCount(1);
+  await expect(page.locator("#live-state")).toHaveCount(0);
+});

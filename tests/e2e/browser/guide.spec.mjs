@@ -1,0 +1,67 @@
+// The built-in guide: sidebar, diagrams, table of contents, search and folded pages.
+import { expect } from "@playwright/test";
+import { press } from "../kit/browser.mjs";
+import { test } from "./support/fixtures.mjs";
+import { WIDE, checkView } from "./support/pages.mjs";
+import { clickOnScreen, expectOnScreen } from "./support/users.mjs";
+
+test.use({ viewport: WIDE });
+
+test.describe("without scripts", () => {
+  test.use({ javaScriptEnabled: false });
+
+  test("the guide has a sidebar, diagrams and a table of contents", async ({ page }) => {
+    const sidebar = page.getByRole("navigation", { name: "Documentation" });
+    await page.goto("/help");
+    const groups = {
+      "Start here": ["How hooks works"],
+      Concepts: [
+        "What is guaranteed",
+        "Duplicates",
+        "Ordering",
+        "Stale signatures",
+        "Security model",
+      ],
+    };
+    for (const [group, names] of Object.entries(groups)) {
+      await clickOnScreen(sidebar.getByText(group));
+      for (const name of names) {
+        await clickOnScreen(sidebar.getByRole("link", { name }));
+        await expect(page.getByRole("heading", { name, level: 1 })).toBeVisible();
+        await page.waitForLoadState();
+
+        const diagram = page.locator("article img");
+        await expect(diagram).toHaveAttribute("alt", /./);
+        expect(await diagram.evaluate((image) => image.naturalWidth), name).toBeGreaterThan(0);
+      }
+    }
+
+    await clickOnScreen(
+      page.getByRole("navigation", { name: "On this page" }).getByText("Database roles"),
+    );
+    await expectOnScreen(page.getByRole("heading", { name: "Database roles" }));
+    await expectOnScreen(sidebar.locator("[aria-current=page]"));
+  });
+
+  test("a search leads to a section of a folded page, and opens only that fold", async ({
+    page,
+  }) => {
+    await page.goto("/help");
+    await page.getByLabel("Search the guide").fill("hooksctl push pause");
+    await press(page, "Search");
+    await clickOnScreen(page.getByRole("link", { name: "Commands › hooksctl push pause" }));
+    await page.waitForURL(/#hooksctl-push-pause$/);
+    await expectOnScreen(page.getByRole("heading", { name: "hooksctl push pause" }));
+    await expect(page.locator("article details[open]")).toHaveCount(1);
+  });
+});
+
+test("the key / searches the guide", async ({ page }) => {
+  await page.goto("/help/reference/configuration#outboxes");
+  await expect(page.locator("#outboxes")).toBeVisible();
+  await checkView(page, "guide-folded");
+
+  await page.keyboard.press("/");
+  await page.keyboard.type("retries\n");
+  await page.waitForURL(/q=retries$/);
+});

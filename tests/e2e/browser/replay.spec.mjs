@@ -1,0 +1,88 @@
+// Replays of one event, of a selection, and of several batches.
+import { expect } from "@playwright/test";
+import { press, see } from "../kit/browser.mjs";
+import { test } from "./support/fixtures.mjs";
+import { checkView, expectAudited, reloadUntil, ticks } from "./support/pages.mjs";
+import { sendCharges, sendOrder } from "./support/samples.mjs";
+
+/** The events of the long replay. The full size is 5,000. */
+const EVENTS = Number(process.env.HOOKS_TEST_REPLAYS ?? 1100);
+const COUNT = `${EVENTS.toLocaleString("en").replace(",", ",?")} events`;
+const CONCURRENCY = 50;
+
+test("a replay reaches a connected hooksctl forward", async ({ page, relay, newReceiver }) => {
+  await sendOrder(relay);
+  const handler = await newReceiver(200);
+  await relay.forward("ada@example.com", "orders", handler.url);
+  await reloadUntil(page, "/events/orders/1", page.getByLabel("Connected listeners (1)"));
+
+  await page.locator("#replay").getByText("Replay…").click();
+  await page.getByLabel("Connected listeners (1)").check();
+  await press(page, "Replay");
+  await see(page, "Replay started");
+  await expect.poll(() => handler.bodies.join()).toContain("o-live");
+
+  await expectAudited(page, "event.replay_to_listeners");
+  await page.goto("/audit?action=event.");
+  await expect(
+    page.locator("tbody").getByTitle("ada@example.com").first(),
+    "who replayed",
+  ).toBeVisible();
+});
+
+test("selected events are replayed with one choice of target", async ({
+  page,
+  relay,
+  warehouse,
+}) => {
+  warehouse.status = 200;
+  await sendCharges(relay);
+  await relay.untilDeliveries(2, "delivered");
+
+  await page.goto("/events?source=orders&last=15m");
+  for (const n of [0, 1]) await ticks(page).nth(n).check();
+  await press(page, "Replay…");
+  await see(page, "Replay 2 events");
+  await page.getByLabel("Subscription", { exact: true }).first().check();
+  await press(page, "Replay 2 events");
+  await see(page, "Replay started for 2 events.");
+});
+
+test("a replay of several batches continues after a pause and a reload", async ({
+  page,
+  relay,
+  newReceiver,
+}) => {
+  for (let sent = 0; sent < EVENTS; sent += CONCURRENCY)
+    await relay.sendMany(CONCURRENCY, "github", "night.booked");
+
+  // With a second subscription, the form asks which one is meant.
+  const day = await newReceiver(200);
+  await relay.subscribe("day", "github", day.url);
+  const night = await newReceiver(200);
+  await relay.subscribe("night", "github", night.url);
+  await relay.run("push", "pause", "night");
+
+  await page.goto("/events?source=github&type=night.booked");
+  await page.getByRole("link", { name: "Replay all…" }).click();
+  await see(page, new RegExp(`Would get ${COUNT}`));
+  await see(page, "Keep this page open");
+  await checkView(page, "replay-plan");
+
+  await page.getByLabel("Send to").selectOption({ label: "night" });
+  await press(page, "Replay");
+  await see(page, "night is paused");
+
+  await page.reload();
+  await see(page, "Queued so far");
+  await checkView(page, "replay-progress");
+
+  await relay.run("push", "resume", "night");
+  await press(page, "Continue");
+  await expect.poll(() => night.bodies.length, { timeout: 300_000 }).toBeGreaterThanOrEqual(EVENTS);
+  await see(page, new RegExp(`Finished. Queued ${COUNT}`));
+  await see(page, `${EVENTS} delivered.`);
+  await checkView(page, "replay-results");
+
+  expect(new Set(night.bodies).size).toBe(EVENTS);
+});

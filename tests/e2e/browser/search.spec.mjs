@@ -1,0 +1,77 @@
+// Searching events, and the completions of the search box.
+import { expect } from "@playwright/test";
+import { see } from "../kit/browser.mjs";
+import { test } from "./support/fixtures.mjs";
+import { checkView, rows } from "./support/pages.mjs";
+import { sendCharges, sendOrder, sendProviderEvents } from "./support/samples.mjs";
+
+const openSearch = (page, query) => page.goto(`/events?q=${encodeURIComponent(query)}`);
+
+async function search(page, text) {
+  await page.getByRole("searchbox").fill(text);
+  await page.keyboard.press("Enter");
+}
+
+test("search finds events by body, header, id and a clicked value, and explains invalid queries", async ({
+  page,
+  relay,
+}) => {
+  await sendCharges(relay);
+  await sendOrder(relay);
+
+  await openSearch(page, "data.id = o-live");
+  await expect(rows(page)).toHaveCount(1);
+  await openSearch(page, "data.list[].id = 7 and header.x-github-event = arrived_live");
+  await expect(rows(page)).toHaveCount(1);
+  await openSearch(page, "data.id = nobody");
+  await expect(rows(page)).toHaveCount(0);
+  await see(page, "No events match");
+
+  await search(page, "a=1 or b=2");
+  await expect(page.getByRole("alert")).toBeVisible();
+
+  await page.goto("/events");
+  await search(page, relay.lastId);
+  await see(page, "1 matching event");
+  await see(page, "arrived_live");
+  await expect(rows(page)).toHaveCount(1);
+
+  await rows(page).first().click();
+  await page.locator("#body").getByText('"o-live"').click();
+  await page.getByRole("link", { name: "Find events" }).click();
+  await page.waitForURL(/q=data\.id%3Do-live/);
+  await expect(rows(page)).toHaveCount(1);
+});
+
+test("the search box completes types and fields, and the list is exported with its search", async ({
+  page,
+  relay,
+}) => {
+  await sendProviderEvents(relay);
+  await page.goto("/events?source=stripe");
+  const box = page.getByRole("searchbox");
+  await box.fill("invoice.p");
+  await expect(page.getByRole("option", { name: "type=invoice.paid" })).toBeVisible();
+  await box.press("ArrowDown");
+  await box.press("Enter");
+  await expect(box).toHaveValue("type=invoice.paid");
+
+  await box.fill("type=invoice.paid curr");
+  const field = page.getByRole("option", { name: "body.data.object.currency" });
+  await expect(field).toBeVisible();
+  await checkView(page, "events-completions");
+
+  await field.click();
+  await page.keyboard.type("=jpy");
+  await box.press("Enter");
+  await page.waitForURL(/jpy/);
+  await expect(rows(page).locator(".about")).toHaveText(["cus_131"]);
+
+  const [download] = await Promise.all([
+    page.waitForEvent("download"),
+    page.getByRole("link", { name: "Export" }).click(),
+  ]);
+  const chunks = await (await download.createReadStream()).toArray();
+  const lines = Buffer.concat(chunks).toString().trim().split("\n");
+  expect(lines.map((line) => JSON.parse(line).sequence)).toEqual([4]);
+});

@@ -1,0 +1,39 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+
+/** A server that records what the relay sends. A test can change its `status` and `text` at any time. */
+export class Receiver {
+  /** The bodies of all requests so far. */
+  bodies = [];
+  /** The body of the response. */
+  text = "";
+
+  #server = createServer((request, response) => {
+    const chunks = [];
+    request.on("data", (chunk) => chunks.push(chunk));
+    request.on("end", () => {
+      const body = Buffer.concat(chunks).toString();
+      if (request.method !== "OPTIONS") this.bodies.push(body);
+
+      const status = typeof this.status === "function" ? this.status(body) : this.status;
+      response.writeHead(status).end(this.text);
+    });
+  });
+
+  /** `status` is a number, or a function that chooses one for the body of a request. */
+  constructor(status) {
+    this.status = status;
+  }
+
+  /** Listens on a free port, and sets `url`. */
+  async start() {
+    await once(this.#server.listen(0, "127.0.0.1"), "listening");
+    this.url = `http://127.0.0.1:${this.#server.address().port}/hook`;
+  }
+
+  /** Also ends the requests that are under way. */
+  stop() {
+    this.#server.closeAllConnections();
+    this.#server.close();
+  }
+}
