@@ -40,6 +40,14 @@ jobs:
       - uses: ./.github/actions/steps
         with:
           steps: ${{ matrix.steps }}
+      - if: failure() && contains(matrix.steps, 'browser')
+        uses: actions/upload-artifact@v4
+        with:
+          name: browser-traces
+          path: tests/e2e/browser/results
+          if-no-files-found: ignore
+          overwrite: true
+          retention-days: 14
 
   # The steps of `.ci/run --full` that a release depends on. They also run every night.
   release:
