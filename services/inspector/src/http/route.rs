@@ -129,6 +129,11 @@ impl Route {
         !self.path.starts_with("/api/")
     }
 
+    /// Whether this is a style, a script or an icon, which is the same for every caller.
+    pub fn is_asset(&self) -> bool {
+        self.path.starts_with("/assets/")
+    }
+
     /// Rejects unknown parameters of the API, because a misspelt filter would list everything.
     pub fn check_query(&self, query: &Pairs) -> Result<(), Error> {
         if self.is_page() {

@@ -284,6 +284,12 @@ async fn identify(
     state: &State,
     incoming: &Incoming,
 ) -> Result<Identification, Error> {
+    // Assets must load without the database. Shared caches may keep them, so they must not carry
+    // the cookie of a renewed session either.
+    if route.is_asset() {
+        return Ok(Identification::anonymous());
+    }
+
     let cookie = incoming
         .cookies
         .get(accounts::SESSION_COOKIE)

@@ -846,3 +846,19 @@ async fn overview_does_not_count_failures_of_a_deleted_subscription() {
     let after = app.get(As::Browser(&ada), "/api/overview").await.json();
     assert_eq!(after["failed"], 0);
 }
+
+#[tokio::test]
+async fn assets_load_although_the_session_cannot_be_read() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    app.db
+        .execute("alter table sessions rename to unreadable_sessions", &[])
+        .await;
+
+    let page = app.get(As::Browser(&ada), "/").await;
+    assert!(page.status >= 500, "{}", page.status);
+
+    let style = app.get(As::Browser(&ada), "/assets/style.css").await;
+    assert_eq!(style.status, 200);
+    assert_eq!(style.header("set-cookie"), None);
+}
