@@ -497,6 +497,7 @@ async fn histogram_claims_no_count_for_times_before_its_bars() {
 
     for query in [
         format!("{from}&{until}"),
+        format!("{from}&until={}T00:00:00Z", today - Duration::days(3)),
         format!("{until}&push=delivered"),
         format!("{until}&type=a&counts=1"),
         until,

@@ -227,15 +227,6 @@ impl Histogram {
         view.filter.from.is_some_and(|from| from >= self.axis.from)
     }
 
-    /// Whether the chosen period ends before the bars begin, so that they say nothing about it.
-    fn misses_period(&self, view: &View<'_>) -> bool {
-        let ends_earlier = view
-            .filter
-            .until
-            .is_some_and(|until| until <= self.axis.from);
-        ends_earlier && self.chosen_bars(view).next().is_none()
-    }
-
     fn chosen_bars<'a>(&'a self, view: &'a View<'_>) -> impl Iterator<Item = &'a Bar> {
         self.bars.iter().filter(|bar| is_in_period(view, bar))
     }
@@ -286,16 +277,19 @@ impl Histogram {
         };
 
         // A list can reach further back than the bars, whose count must not pass for that of the list.
-        let misses_period = self.misses_period(view);
-        let is_partial = view.has_period() && !self.covers_period(view) && !misses_period;
+        let is_partial = view.has_period() && !self.covers_period(view);
+        let has_end = view.filter.until.is_some();
 
         html! {
-            @if misses_period { span.cut { "The chart shows only the " (span.to_lowercase()) } }
-            @else { span.swatch { (self.count_text(count)) } }
-            @if failed > 0 {
-                " " span.swatch.failed { b { (grouped(failed)) } " " (noun(failed, "failed attempt")) }
+            @if is_partial && has_end {
+                span.cut { "The chart shows only the " (span.to_lowercase()) }
+            } @else {
+                span.swatch { (self.count_text(count)) }
+                @if failed > 0 {
+                    " " span.swatch.failed { b { (grouped(failed)) } " " (noun(failed, "failed attempt")) }
+                }
+                @if is_partial { " " span.cut { "in the " (span.to_lowercase()) } }
             }
-            @if is_partial { " " span.cut { "in the " (span.to_lowercase()) } }
             " "
             @if let Some(at) = self.searched_back_to { span.end { "Searched back to " (time_ago(at)) } }
             @else if view.has_period() { a.link.end href=(view.path_with_period(&[])) { "Show all times" } }
