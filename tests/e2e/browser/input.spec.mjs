@@ -159,18 +159,24 @@ test("the key t retries only the delivery of the open row", async ({
     await page.waitForURL(/recipient=/);
   };
 
+  const expectNoRetry = async () => {
+    const submitted = await page.evaluateHandle(() => {
+      const actions = [];
+      document.addEventListener("submit", (event) => {
+        event.preventDefault();
+        actions.push(event.target.action);
+      });
+      return actions;
+    });
+    await pressKeys(page, "t");
+    expect(await submitted.jsonValue()).toEqual([]);
+  };
+
   // A paused subscription offers no retry, so the only such button of the event is the shop's.
   await openRow("warehouse");
-  const submitted = await page.evaluateHandle(() => {
-    const actions = [];
-    document.addEventListener("submit", (event) => {
-      event.preventDefault();
-      actions.push(event.target.action);
-    });
-    return actions;
-  });
-  await pressKeys(page, "t");
-  expect(await submitted.jsonValue()).toEqual([]);
+  await expectNoRetry();
+  await page.goto("/events/orders/1");
+  await expectNoRetry();
 
   await openRow("shop");
   await pressKeys(page, "t");

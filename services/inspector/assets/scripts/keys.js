@@ -86,10 +86,10 @@ function retryOpenDelivery() {
   const buttons = all(result, "[data-retry-for]");
   if (subscription) {
     buttons.find((button) => button.dataset.retryFor === subscription)?.click();
-  } else if (buttons.length === 1) {
-    buttons[0].click();
+  } else if (all(result, ".failure").length === 1) {
+    buttons[0]?.click();
   } else {
-    // Only the user knows which of several is meant.
+    // Only the user knows which of several is meant, even if just one can be retried.
     buttons[0]?.focus();
   }
 }
