@@ -4,6 +4,9 @@ import { create, part } from "./dom.js";
 
 /** @typedef {"page" | "event" | "list" | "counts" | "findings" | "completions" | "copy"} Topic */
 
+/** @type {Topic[]} These requests repeat by themselves, so their failures last until one succeeds. */
+const REPEATED = ["page", "counts"];
+
 /** @type {Map<Topic, string>} */
 const failures = new Map();
 
@@ -30,6 +33,11 @@ function render() {
  * @param {string} text
  */
 export function showFailure(topic, text) {
+  // A single failure that this one covers must not reappear after the outage.
+  if (!failures.has(topic)) {
+    for (const other of failures.keys()) if (!REPEATED.includes(other)) failures.delete(other);
+  }
+
   failures.set(topic, text);
   render();
 }
