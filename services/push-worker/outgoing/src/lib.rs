@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod draft;
+pub mod handler_error;
 mod overrides;
 mod plan;
 pub mod probe;

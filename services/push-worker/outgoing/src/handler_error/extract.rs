@@ -1,0 +1,93 @@
+//! Takes the message out of a body in any format.
+
+use super::json;
+use super::lines::{self, BlockKind, Line};
+use super::markup::Page;
+use super::text::one_line;
+
+/// How a body is written. Only its text can tell, because no content type is stored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Format {
+    Json,
+    Markup,
+    Plain,
+}
+
+impl Format {
+    pub fn of(body: &str) -> Self {
+        let mut visible = body.chars().filter(|character| !character.is_whitespace());
+        match (visible.next(), visible.next()) {
+            (Some('{'), Some('"')) | (Some('['), Some('"' | '{')) => Self::Json,
+            (Some('<'), _) if body.contains("</") || body.contains("<!") => Self::Markup,
+            _ => Self::Plain,
+        }
+    }
+}
+
+/// The part of a body that describes its error.
+pub(super) struct Extract {
+    /// The headline before it is cut.
+    pub message: String,
+    /// The lines of a page that may be stored with the message. Empty for other formats.
+    pub details: String,
+}
+
+impl Extract {
+    pub fn of(body: &str) -> Self {
+        let mut extract = Self::read(body);
+
+        // A message can itself be JSON or markup. Quotes keep it from being read as such once it is
+        // stored.
+        if Self::read(&extract.message).message != extract.message {
+            extract.message = format!("'{}'", extract.message);
+        }
+        extract
+    }
+
+    pub fn masked(self, mask: &dyn Fn(&str) -> String) -> Self {
+        // The line break keeps `mask` from taking the last word for a secret that was cut off.
+        let mask_lines = |text: &str| mask(&format!("{text}\n")).trim_end().to_owned();
+        Self {
+            message: mask_lines(&self.message),
+            details: mask_lines(&self.details),
+        }
+    }
+
+    fn read(body: &str) -> Self {
+        let body = body.trim();
+        match Format::of(body) {
+            Format::Json => Self::without_details(json::message(body).as_deref().unwrap_or(body)),
+            Format::Markup => Self::read_page(body),
+            Format::Plain => Self::read_plain(body),
+        }
+    }
+
+    fn read_page(body: &str) -> Self {
+        let page = Page::read(body);
+        let Some(choice) = lines::choose(&page.lines, &one_line(&page.title)) else {
+            return Self::without_details(&json::message(&page.json).unwrap_or_default());
+        };
+
+        Self {
+            message: one_line(&choice.message),
+            details: choice.details.join("\n"),
+        }
+    }
+
+    fn read_plain(body: &str) -> Self {
+        let texts = body.lines().filter(|text| !text.trim().is_empty());
+        let lines: Vec<Line> = texts
+            .map(|text| Line::new(text, 0, BlockKind::Other))
+            .collect();
+
+        let message = lines::choose(&lines, "").map(|choice| choice.message);
+        Self::without_details(&message.unwrap_or_default())
+    }
+
+    fn without_details(message: &str) -> Self {
+        Self {
+            message: one_line(message),
+            details: String::new(),
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Finds the message in JSON. It scans the strings instead of parsing, because the body may be cut off.
+
+use super::pattern::is_filler;
+
+/// The members in which frameworks say what went wrong, and where.
+const MESSAGE_NAMES: [&str; 11] = [
+    "exception",
+    "message",
+    "msg",
+    "detail",
+    "error",
+    "errors",
+    "title",
+    "reason",
+    "loc",
+    "path",
+    "field",
+];
+/// How many strings are joined: enough for an exception's name, its message and a field.
+const MAX_PARTS: usize = 3;
+
+/// Joins the first strings that describe the error. `None` if no member has such a string.
+pub(super) fn message(json: &str) -> Option<String> {
+    let mut parts: Vec<String> = Vec::new();
+    let mut first_filler = None;
+    let mut is_in_message = false;
+
+    let mut rest = json;
+    while parts.len() < MAX_PARTS
+        && let Some((escaped, after)) = next_string(rest)
+    {
+        rest = after.trim_start();
+        if rest.starts_with(':') {
+            is_in_message = MESSAGE_NAMES
+                .iter()
+                .any(|name| name.eq_ignore_ascii_case(escaped));
+            continue;
+        }
+
+        if is_in_message && let Some(line) = first_line(escaped) {
+            if is_filler(&line) {
+                first_filler = first_filler.or(Some(line));
+            } else if !parts.contains(&line) {
+                parts.push(line);
+            }
+        }
+    }
+
+    if parts.is_empty() {
+        return first_filler;
+    }
+    Some(parts.join(": "))
+}
+
+/// The content of the next string, whose closing quote may be missing, and the text after it.
+fn next_string(json: &str) -> Option<(&str, &str)> {
+    let (_, content) = json.split_once('"')?;
+
+    let mut is_escaped = false;
+    for (at, byte) in content.bytes().enumerate() {
+        if byte == b'"' && !is_escaped {
+            return Some((&content[..at], &content[at + 1..]));
+        }
+        is_escaped = byte == b'\\' && !is_escaped;
+    }
+    Some((content, ""))
+}
+
+/// Decodes the first line of a string. `None` if the string is empty or invalid.
+fn first_line(escaped: &str) -> Option<String> {
+    let text: String = serde_json::from_str(&format!("\"{escaped}\"")).ok()?;
+    text.trim().lines().next().map(str::to_owned)
+}

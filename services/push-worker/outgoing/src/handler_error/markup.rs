@@ -1,0 +1,158 @@
+//! Reads the visible text of a page, up to where its tables begin.
+
+use super::lines::{BlockKind, Line};
+use super::pattern::is_filler;
+use super::text::one_line;
+use html5gum::{DefaultEmitter, StartTag, Token, Tokenizer};
+
+/// Elements whose text is never the message. That of the last two arrives with its tags.
+const SKIPPED_ELEMENTS: [&str; 7] = [
+    "script", "style", "svg", "nav", "title", "noscript", "iframe",
+];
+/// Elements that do not begin a block.
+const INLINE_ELEMENTS: [&str; 12] = [
+    "a", "abbr", "b", "br", "cite", "code", "em", "i", "small", "span", "strong", "tt",
+];
+
+/// The parts of a page that can contain its message.
+#[derive(Default)]
+pub(super) struct Page {
+    pub lines: Vec<Line>,
+    pub title: String,
+    /// The content of the scripts whose type is `application/json`.
+    pub json: String,
+}
+
+impl Page {
+    pub fn read(markup: &str) -> Self {
+        let mut emitter = DefaultEmitter::<()>::default();
+        // Without this, a `<` in a script would begin a tag.
+        emitter.naively_switch_states(true);
+
+        let mut reader = Reader::default();
+        for Ok(token) in Tokenizer::new_with_emitter(markup, emitter) {
+            match token {
+                Token::StartTag(tag) => reader.open(&tag),
+                Token::EndTag(tag) => reader.close(&String::from_utf8_lossy(&tag.name)),
+                Token::String(text) => reader.add_text(&String::from_utf8_lossy(&text.value)),
+                _ => {}
+            }
+            if reader.is_done {
+                break;
+            }
+        }
+
+        reader.end_block();
+        reader.page
+    }
+}
+
+/// An open element of [`SKIPPED_ELEMENTS`].
+struct Skipped {
+    name: String,
+    /// How many elements of that name are open.
+    depth: usize,
+    is_json: bool,
+}
+
+/// Builds a page from its tokens.
+#[derive(Default)]
+struct Reader {
+    page: Page,
+    block_text: String,
+    block_kind: BlockKind,
+    skipped: Option<Skipped>,
+    /// Whether any line so far is more than filler.
+    has_content: bool,
+    is_done: bool,
+}
+
+impl Reader {
+    fn open(&mut self, tag: &StartTag<()>) {
+        let name = String::from_utf8_lossy(&tag.name).into_owned();
+        if name == "svg" && tag.self_closing {
+            return;
+        }
+
+        if let Some(skipped) = &mut self.skipped {
+            if skipped.name == name {
+                skipped.depth += 1;
+            }
+            return;
+        }
+
+        if SKIPPED_ELEMENTS.contains(&name.as_str()) {
+            let content_type = tag.attributes.get(b"type".as_slice());
+            let is_json = content_type.is_some_and(|given| given.value == b"application/json");
+            self.skipped = Some(Skipped {
+                name,
+                depth: 1,
+                is_json,
+            });
+        } else if name == "br" {
+            self.block_text.push('\n');
+        } else if !INLINE_ELEMENTS.contains(&name.as_str()) {
+            self.end_block();
+            self.block_kind = block_kind(&name);
+            // Tables after the message list source code, variables and headers.
+            self.is_done = name == "table" && self.has_content;
+        }
+    }
+
+    fn close(&mut self, name: &str) {
+        if let Some(skipped) = &mut self.skipped {
+            if skipped.name == name {
+                skipped.depth -= 1;
+            }
+            if skipped.depth == 0 {
+                self.skipped = None;
+            }
+        } else if !INLINE_ELEMENTS.contains(&name) {
+            self.end_block();
+        }
+    }
+
+    fn add_text(&mut self, text: &str) {
+        match &self.skipped {
+            None => self.block_text.push_str(text),
+            Some(skipped) if skipped.name == "title" => self.page.title.push_str(text),
+            Some(skipped) if skipped.is_json => self.page.json.push_str(text),
+            Some(_) => {}
+        }
+    }
+
+    fn end_block(&mut self) {
+        let text = std::mem::take(&mut self.block_text);
+        let kind = std::mem::take(&mut self.block_kind);
+        let block = self.page.lines.len();
+
+        for line in block_lines(&text, kind) {
+            if !line.trim().is_empty() {
+                self.has_content = self.has_content || !is_filler(&line);
+                self.page.lines.push(Line::new(&line, block, kind));
+            }
+        }
+    }
+}
+
+fn block_kind(element: &str) -> BlockKind {
+    match element {
+        "h1" | "h2" | "h3" | "h4" | "h5" | "h6" => BlockKind::Heading,
+        "p" => BlockKind::Paragraph,
+        "pre" => BlockKind::Preformatted,
+        _ => BlockKind::Other,
+    }
+}
+
+/// Splits a block into lines. A heading or paragraph is one line, up to its first empty line.
+fn block_lines(text: &str, kind: BlockKind) -> Vec<String> {
+    let lines = text.trim().lines();
+    match kind {
+        BlockKind::Heading | BlockKind::Paragraph => {
+            let first_lines: Vec<&str> = lines.take_while(|line| !line.is_empty()).collect();
+            vec![one_line(&first_lines.join(" "))]
+        }
+        BlockKind::Preformatted => lines.map(|line| line.replace('\u{a0}', " ")).collect(),
+        BlockKind::Other => lines.map(one_line).collect(),
+    }
+}

@@ -1,0 +1,116 @@
+//! Finds a handler's error in its response, without knowing which framework wrote it.
+//!
+//! Every step takes linear time, and none is recursive. The results are as untrusted as the
+//! response, so they must be escaped wherever they are shown.
+
+mod extract;
+mod json;
+mod lines;
+mod markup;
+mod pattern;
+mod text;
+
+use extract::{Extract, Format};
+use text::{cut, cut_between_words, indented, one_line, without_last_word};
+
+/// How much of an error to read. Symfony's message follows 21 KiB of styles and icons.
+pub const MAX_READ_BYTES: usize = 64 << 10;
+/// The length of the longest headline, which is enough for two or three sentences.
+pub const MAX_HEADLINE_BYTES: usize = 300;
+
+/// What a handler's response says about its error.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HandlerError {
+    /// The error in one line, as [`headline`] finds it in `stored`. Empty if there is no text.
+    pub headline: String,
+    /// The text to store: the body if it fits, and otherwise an extract.
+    pub stored: String,
+    /// What the errors of one bug share, whichever event caused them. `None` if there is no text.
+    pub key: Option<i64>,
+}
+
+impl HandlerError {
+    /// Finds the error in the first [`MAX_READ_BYTES`] of a body. `is_cut_off` says that the body
+    /// was not read to its end.
+    ///
+    /// Like [`hooks_verify::mask::Secrets::mask`], `mask` must also find a secret that is escaped,
+    /// and the beginning of a secret at the end of a text.
+    pub fn find(
+        body: &[u8],
+        is_cut_off: bool,
+        max_stored_bytes: usize,
+        mask: &dyn Fn(&str) -> String,
+    ) -> Self {
+        let is_cut_off = is_cut_off || body.len() > MAX_READ_BYTES;
+        let text = masked_text(body, is_cut_off, mask);
+
+        // Removing tags and escapes can reveal a secret.
+        let extract = Extract::of(&text).masked(mask);
+
+        let fits = !is_cut_off && text.len() <= max_stored_bytes;
+        let stored = text_to_store(&text, fits, &extract, max_stored_bytes);
+        Self {
+            headline: headline(&stored),
+            stored,
+            key: pattern::key(&extract.message),
+        }
+    }
+}
+
+/// The headline of a stored response, which must already be masked for its reader.
+pub fn headline(stored: &str) -> String {
+    let extract = Extract::of(cut(stored, MAX_READ_BYTES));
+    cut_between_words(&extract.message, MAX_HEADLINE_BYTES).to_owned()
+}
+
+/// Whether a response with this status reports an error, unlike a success or a redirect.
+pub fn is_error(status: impl Into<i64>) -> bool {
+    let status: i64 = status.into();
+    status >= 400
+}
+
+/// Decodes and masks the part of a body that is read.
+fn masked_text(body: &[u8], is_cut_off: bool, mask: &dyn Fn(&str) -> String) -> String {
+    let text = String::from_utf8_lossy(&body[..body.len().min(MAX_READ_BYTES)]);
+    if !is_cut_off {
+        return mask(&text);
+    }
+
+    // Half of a character would keep `mask` from seeing that the text ends inside a secret.
+    let masked = mask(text.trim_end_matches(char::REPLACEMENT_CHARACTER));
+    // The last word may be too little of a secret to be recognised.
+    without_last_word(&masked).to_owned()
+}
+
+/// Chooses the text that is closest to the body, among those in which [`headline`] finds the message.
+///
+/// The message is not cut to a headline's length, because a reader may have more secrets to mask.
+fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) -> String {
+    let message = &extract.message;
+    let expected = cut_between_words(message, MAX_HEADLINE_BYTES);
+    let has_headline = |text: &str| headline(text) == expected;
+
+    let is_page = Format::of(body) == Format::Markup;
+    let beginning = cut(body, max_bytes);
+    let begins_with_headline = !is_page && one_line(beginning).starts_with(expected);
+    if (fits || begins_with_headline) && has_headline(beginning) {
+        return beginning.to_owned();
+    }
+
+    // Debug pages go on to list source code, variables and headers, so they never fill the space.
+    let rest = if is_page {
+        extract.details.as_str()
+    } else {
+        beginning
+    };
+
+    // If a later line would be taken for the headline, indenting it prevents that.
+    for rest in [rest.to_owned(), indented(rest)] {
+        let joined = format!("{message}\n{rest}");
+        let stored = cut(&joined, max_bytes).trim_end();
+        if has_headline(stored) {
+            return stored.to_owned();
+        }
+    }
+    cut(message, max_bytes).to_owned()
+}

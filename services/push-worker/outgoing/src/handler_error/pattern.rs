@@ -1,0 +1,91 @@
+//! Reduces a message to its pattern, which is what stays the same from one event to the next.
+
+use sha2::{Digest as _, Sha256};
+use std::collections::HashSet;
+use std::sync::LazyLock;
+
+/// The words of HTTP's error phrases, old and new, and "exception".
+const FILLER_WORDS: &str = "\
+    a acceptable allowed also authentication bad conflict content dependency detected early \
+    entity error exception expectation extended failed fields for forbidden found gateway gone \
+    header http implemented insufficient internal large legal length locked long loop many media \
+    method misdirected negotiates network not payload payment precondition proxy range reasons \
+    request requested requests required satisfiable server service storage supported teapot \
+    timeout too type unauthorized unavailable unprocessable unsupported upgrade uri variant \
+    version";
+/// How much of a pattern tells bugs apart. Longer messages tend to go on with the event's data.
+const MAX_PATTERN_CHARACTERS: usize = 120;
+/// What stands in a pattern for words that vary.
+const PLACEHOLDER: char = '#';
+
+/// The first 64 bits of the SHA-256 of a message's pattern. `None` for an empty message.
+pub(super) fn key(message: &str) -> Option<i64> {
+    if message.is_empty() {
+        return None;
+    }
+
+    let digest = Sha256::digest(pattern(message).as_bytes());
+    let mut bytes = [0; 8];
+    bytes.copy_from_slice(&digest[..8]);
+    Some(i64::from_be_bytes(bytes))
+}
+
+/// Whether a text says no more than a status does, like "500 Internal Server Error".
+pub(super) fn is_filler(text: &str) -> bool {
+    static WORDS: LazyLock<HashSet<&str>> = LazyLock::new(|| FILLER_WORDS.split(' ').collect());
+
+    let pattern = pattern(text).to_lowercase();
+    pattern
+        .split(|character: char| !character.is_alphabetic() && character != '_')
+        .all(|word| word.is_empty() || WORDS.contains(word))
+}
+
+fn pattern(message: &str) -> String {
+    // An object's dump differs for every event.
+    let before_dump = message.split(" {").next().unwrap_or_default();
+
+    let mut pattern = String::new();
+    for piece in before_dump.split_inclusive(ends_word) {
+        let word = piece.trim_end_matches(ends_word);
+        if varies(word) {
+            push_placeholder(&mut pattern);
+        } else {
+            pattern.push_str(word);
+        }
+
+        let separator = &piece[word.len()..];
+        if separator.starts_with(PLACEHOLDER) {
+            push_placeholder(&mut pattern);
+        } else {
+            pattern.push_str(separator);
+        }
+    }
+    pattern.chars().take(MAX_PATTERN_CHARACTERS).collect()
+}
+
+/// Appends a placeholder or merges it with its neighbour, so that lists of any length look alike.
+fn push_placeholder(pattern: &mut String) {
+    let end = pattern.trim_end_matches([' ', ',']).len();
+    if pattern[..end].ends_with(PLACEHOLDER) {
+        pattern.truncate(end);
+    } else {
+        pattern.push(PLACEHOLDER);
+    }
+}
+
+fn ends_word(character: char) -> bool {
+    !character.is_ascii_alphanumeric() && !"_.+@:/%-".contains(character)
+}
+
+/// Whether a word looks like a number, an address, or an id such as `cus_NffrFeUf`.
+fn varies(word: &str) -> bool {
+    let has_digit = word.bytes().any(|byte| byte.is_ascii_digit());
+    let is_address = word.contains('@') || word.contains("://");
+    has_digit || is_address || word.split('_').skip(1).any(begins_with_mixed_case)
+}
+
+fn begins_with_mixed_case(text: &str) -> bool {
+    let letters = || text.bytes().take_while(u8::is_ascii_alphabetic);
+    letters().any(|letter| letter.is_ascii_lowercase())
+        && letters().any(|letter| letter.is_ascii_uppercase())
+}
