@@ -25,6 +25,7 @@ impl Format {
 }
 
 /// The part of a body that describes its error.
+#[derive(PartialEq, Eq)]
 pub(super) struct Extract {
     /// The headline before it is cut.
     pub message: String,

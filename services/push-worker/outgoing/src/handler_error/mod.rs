@@ -63,6 +63,17 @@ pub fn headline(stored: &str) -> String {
     cut_between_words(&extract.message, MAX_HEADLINE_BYTES).to_owned()
 }
 
+/// A stored response for people to read. A page that was stored whole gives its message and the
+/// lines that belong to it, and any other response is only trimmed.
+pub fn without_markup(stored: &str) -> String {
+    if Format::of(stored) != Format::Markup {
+        return stored.trim().to_owned();
+    }
+
+    let Extract { message, details } = Extract::of(stored);
+    format!("{message}\n{details}").trim().to_owned()
+}
+
 /// Whether a response with this status reports an error, unlike a success or a redirect.
 pub fn is_error(status: impl Into<i64>) -> bool {
     let status: i64 = status.into();
@@ -93,7 +104,9 @@ fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) ->
     let is_page = Format::of(body) == Format::Markup;
     let beginning = cut(body, max_bytes);
     let begins_with_headline = !is_page && one_line(beginning).starts_with(expected);
-    if (fits || begins_with_headline) && has_headline(beginning) {
+    // If masking has changed the extract, the page itself still has a secret.
+    let has_secret = fits && is_page && Extract::of(body) != *extract;
+    if (fits || begins_with_headline) && !has_secret && has_headline(beginning) {
         return beginning.to_owned();
     }
 
@@ -108,7 +121,7 @@ fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) ->
     for rest in [rest.to_owned(), indented(rest)] {
         let joined = format!("{message}\n{rest}");
         let stored = cut(&joined, max_bytes).trim_end();
-        if has_headline(stored) {
+        if Format::of(stored) != Format::Markup && has_headline(stored) {
             return stored.to_owned();
         }
     }
