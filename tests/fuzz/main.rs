@@ -1,5 +1,6 @@
-//! Fuzzes signature verification and filters on stable Rust. The input is changed recorded
-//! requests and tokens, random verifier settings and templates, form and JSON bodies, and random filters.
+//! Fuzzes signature verification, filters and the reading of handlers' errors on stable Rust. The
+//! input is changed recorded requests and tokens, random verifier settings and templates, form and
+//! JSON bodies, random filters, and error pages.
 //! Nothing must panic, and the results of verification must agree with independent parsers.
 //!
 //! Run it with `cargo run --release -p hooks-fuzz -- --seconds 300`. A finding prints its seed and
@@ -8,6 +9,7 @@
 mod app_store;
 mod bodies;
 mod filters;
+mod handler_errors;
 mod random;
 mod schemes;
 mod vectors;
@@ -29,13 +31,14 @@ impl Corpus {
 
     fn run(&self, seed: u64, case: u64) {
         let mut random = Random::new(seed, case);
-        match case % 5 {
+        match case % 6 {
             // A chain of certificates takes milliseconds to verify, so it gets fewer cases.
             0 if random.one_in(5) => app_store::run(&self.vectors, &mut random),
             0 => vectors::run(&self.vectors, &mut random),
             1 => schemes::run(&mut random),
             2 => schemes::round_trip(&mut random),
             3 => filters::run(&mut random),
+            4 => handler_errors::run(&mut random),
             _ => bodies::run(&mut random),
         }
     }

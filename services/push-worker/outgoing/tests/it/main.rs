@@ -1,8 +1,9 @@
-//! Runs real scripts in real child processes.
+//! Runs real scripts in real child processes, and reads handlers' errors.
 
 #![allow(clippy::unwrap_used)]
 
 mod fixture;
+mod handler_errors;
 mod hookdeck;
 #[cfg(all(
     target_os = "linux",

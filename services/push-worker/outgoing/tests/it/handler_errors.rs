@@ -1,0 +1,145 @@
+//! The headline, the stored text and the key of a handler's error.
+
+use hooks_outgoing::handler_error::{HandlerError, MAX_HEADLINE_BYTES, MAX_READ_BYTES, headline};
+use hooks_verify::mask::Secrets;
+
+const MAX_STORED_BYTES: usize = 1024;
+/// No other text in these tests has a `Z`, so even the first letter counts as a leak.
+const SECRET: &str = "Zq/open-sésame";
+
+/// Finds the error, and checks what must hold for any body.
+fn find(body: impl AsRef<[u8]>) -> HandlerError {
+    let mut secrets = Secrets::default();
+    secrets.add(SECRET);
+    let mask = |text: &str| secrets.mask(text);
+    let error = HandlerError::find(body.as_ref(), false, MAX_STORED_BYTES, &mask);
+
+    assert!(error.stored.len() <= MAX_STORED_BYTES);
+    assert!(error.headline.len() <= MAX_HEADLINE_BYTES);
+    assert_eq!(headline(&error.stored), error.headline);
+    assert!(!error.stored.contains('Z'), "{error:?}");
+    assert!(!error.headline.contains('Z'), "{error:?}");
+    error
+}
+
+#[test]
+fn headline_is_the_same_whether_or_not_the_body_fits() {
+    for (body, expected) in [
+        ("", ""),
+        ("Internal Server Error", "Internal Server Error"),
+        ("Traceback:\n  app.py\nKeyError: 'a'", "KeyError: 'a'"),
+        ("KeyError\nno coupon", "KeyError: no coupon"),
+        ("Oops\nMessage: no coupon", "Message: no coupon"),
+        (
+            r#"{"error":"Bad Request","message":"a \"b\"\nc"}"#,
+            "a \"b\"",
+        ),
+        (r#"[{"loc":["body","id"],"msg":"odd"}]"#, "body: id: odd"),
+        ("{\n\"error\": \"Not Found\",\n\"id\": 1\n}", "Not Found"),
+        (r#"{"exception":"KeyError"}"#, "KeyError"),
+        (r#"{"message":"reasons:"}"#, "reasons:"),
+        (r#"{"message":"<b>odd</b>"}"#, "'<b>odd</b>'"),
+        ("{\n  \"ok\": false\n}", "{ \"ok\": false }"),
+        ("<p>Oops</p><pre>no id<br> &nbsp;at f</pre>", "no id"),
+        ("<title>no id (500)</title><p>Docs<p>no id", "no id"),
+        ("<h1>KeyError</h1><p>KeyError: 'a'", "KeyError: 'a'"),
+        ("<svg><svg></svg>icon</svg><svg/><!-- c --><p>odd", "odd"),
+        (
+            r#"<script type="application/json">{"msg":"odd"}</script>"#,
+            "odd",
+        ),
+    ] {
+        let short = find(body);
+        assert_eq!(short.headline, expected);
+        assert_eq!(short.stored, body);
+
+        let long = find(format!("{body}{}", " ".repeat(MAX_STORED_BYTES + 1)));
+        assert_eq!(long.headline, expected);
+        assert_eq!(long.key, short.key);
+    }
+}
+
+#[test]
+fn long_json_is_stored_behind_its_headline() {
+    let trace = "frame ".repeat(500);
+    let error = find(format!(r#"{{"trace":"{trace}","message":"no id"}}"#));
+
+    assert_eq!(error.headline, "no id");
+    assert!(error.stored.starts_with("no id\n{\"trace\":"), "{error:?}");
+}
+
+#[test]
+fn debug_page_is_reduced_to_its_message() {
+    let styles = "p {}".repeat(6000);
+    let error = find(format!(
+        "<title>RuntimeError at /hook</title><style>{styles}</style>\
+         <h1>RuntimeError\n  at /hook</h1><pre>The URL doesn&#x27;t end in a slash</pre>\
+         <p>source code</p><table><td>MARKED_VARIABLE</table>"
+    ));
+
+    assert_eq!(
+        error.stored,
+        "RuntimeError at /hook: The URL doesn't end in a slash"
+    );
+}
+
+#[test]
+fn key_ignores_what_varies_between_events() {
+    let key = |body: &str| find(body).key;
+
+    assert_eq!(key("no order 1, 2, 3"), key("no order ord_aBc"));
+    assert_eq!(key("no user a@b.example {a}"), key("no user 7 {b}"));
+    assert_ne!(key("KeyError: 'shipping'"), key("KeyError: 'coupon'"));
+    assert_eq!(key(" "), None);
+}
+
+#[test]
+fn escaped_secret_is_masked() {
+    for body in [
+        r#"{"message":"got \u005aq\/open-s\u00e9same"}"#,
+        "<p>got Zq&sol;open-s&eacute;same</p>",
+        "<p>got Zq/<b>open</b>-sésame</p>",
+        "<pre>got ***\n  Zq&sol;open-sésame</pre>",
+    ] {
+        assert_eq!(find(body).headline, "got ***");
+    }
+}
+
+#[test]
+fn secret_that_straddles_a_limit_is_masked() {
+    for inside in 1..SECRET.len() {
+        for limit in [MAX_HEADLINE_BYTES, MAX_STORED_BYTES] {
+            find(format!("{}{SECRET} end", "x".repeat(limit - inside)));
+        }
+
+        let padding = " ".repeat(MAX_READ_BYTES - "<!x><p>got".len() - inside);
+        let error = find(format!("<!x><p>got{padding}{SECRET}"));
+        assert!(error.headline.starts_with("got"), "{error:?}");
+    }
+}
+
+#[test]
+fn hostile_bodies_keep_the_limits() {
+    let pieces: [&[u8]; 12] = [
+        b"<div>",
+        b"<svg>",
+        b"a=\"b\" ",
+        b"<!--",
+        b"&am",
+        b"[",
+        b"\\\"",
+        b"1, ",
+        b"_a",
+        b"404\n",
+        b"\xff\0",
+        b"\x1b[2J",
+    ];
+
+    for beginning in ["", "<!x>", "<!x><p ", "{\"error\":\""] {
+        for piece in pieces {
+            let mut body = beginning.as_bytes().to_vec();
+            body.extend(piece.iter().cycle().take(MAX_READ_BYTES + 1));
+            find(body);
+        }
+    }
+}
