@@ -9,11 +9,13 @@ use hooks_core::net::redirect;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_filter::{BodyFormat, Json, Node};
 use hooks_http1::Request;
+use hooks_outgoing::handler_error::HandlerError;
+use hooks_subscribe_api::forward::MAX_RESPONSE_BYTES;
 use hooks_verify::mask::{MASK, Secrets};
 use hooks_verify::{CredentialFields, Locations, presets};
 use percent_encoding::percent_decode_str;
 use std::cmp::Reverse;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 /// The shortest value to mask. Masking shorter ones would damage ordinary words.
 const MIN_SECRET_BYTES: usize = 6;
@@ -40,12 +42,15 @@ pub fn response(response: &mut TargetResponse, request: &Request, event: &Messag
             *value = redirect::target(&secrets.mask(value));
         }
     }
+    response.secrets = Arc::new(secrets);
 }
 
 /// A handler's error response, together with what it may repeat of its request.
 pub struct ErrorResponse {
     /// The beginning of the response, in which [`response`] has masked the request's headers.
     pub excerpt: Vec<u8>,
+    pub is_cut_off: bool,
+    pub request_secrets: Arc<Secrets>,
     pub request_target: String,
     pub event_format: BodyFormat,
     pub event_body: Bytes,
@@ -73,8 +78,12 @@ impl ErrorResponse {
                 .map(|secret| secret.expose_secret().to_owned()),
         );
 
-        let excerpt = String::from_utf8_lossy(&self.excerpt);
-        let mut text = secrets(values.into_iter()).mask(&excerpt);
+        let secrets = secrets(values.into_iter());
+        let mask = |text: &str| secrets.mask(&self.request_secrets.mask(text));
+        let error = HandlerError::find(&self.excerpt, self.is_cut_off, MAX_RESPONSE_BYTES, &mask);
+
+        // Short parts are masked last, because a path such as `/table` would damage a page's tags.
+        let mut text = error.stored;
         for part in url_parts {
             text = mask_word(&text, part);
         }
@@ -241,6 +250,28 @@ mod tests {
         ] {
             assert_eq!(secrets.mask(page), masked);
         }
+    }
+
+    #[test]
+    fn relay_gets_the_message_of_a_long_page_and_none_of_its_tables() {
+        let styles = "p {}".repeat(2000);
+        let page = format!(
+            "<style>{styles}</style><h1>RuntimeError at /table</h1>\
+             <pre>The URL lacks a slash</pre><table><td>MARKED"
+        );
+        let response = ErrorResponse {
+            excerpt: page.into_bytes(),
+            is_cut_off: false,
+            request_secrets: Arc::default(),
+            request_target: "/table".to_owned(),
+            event_format: BodyFormat::from_headers(&[(b"accept".to_vec(), b"*/*".to_vec())]),
+            event_body: Bytes::new(),
+        };
+
+        assert_eq!(
+            response.for_relay(&[]).as_deref(),
+            Some("RuntimeError at /***: The URL lacks a slash")
+        );
     }
 
     #[test]

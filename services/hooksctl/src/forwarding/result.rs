@@ -2,11 +2,7 @@
 
 use crate::client::receiver::{TargetError, TargetResponse};
 use crate::output::printable;
-use hooks_inspector_api::response_text::readable;
 use hooks_outgoing::probe;
-
-/// How many characters of a response explain a failure.
-const MAX_REASON_CHARS: usize = 120;
 
 /// The result of one attempt.
 #[derive(Debug)]
@@ -84,25 +80,12 @@ fn is_redirect_to_https(response: &TargetResponse) -> bool {
     is_redirect(response) && location.starts_with("https://")
 }
 
-/// Describes a response by the target of its redirect, the text of its HTML page, or else the
-/// first line of its body.
+/// Describes a response by the target of its redirect, or else by the headline of its error.
 fn explain(response: &TargetResponse) -> String {
     if is_redirect(response) {
         let location = response.head.header("location").unwrap_or("nowhere");
         return format!("redirects to {}", printable(location));
     }
 
-    let body = String::from_utf8_lossy(&response.excerpt);
-    let mut text = readable(&body).into_owned();
-    if text != body {
-        // The first line of a page is its title, which is often only "Error".
-        text = text.replace('\n', " ");
-    }
-
-    let line = text
-        .lines()
-        .map(str::trim)
-        .find(|line| !line.is_empty())
-        .unwrap_or_default();
-    printable(&line.chars().take(MAX_REASON_CHARS).collect::<String>())
+    printable(&response.error().headline)
 }

@@ -12,6 +12,7 @@ use hooks_inspector_api::events::PushState;
 use hooks_inspector_api::push::{
     Attempt, Delivery, DeliveryDetail, LastOutcome, MAX_COUNTED, Subscription, SubscriptionTest,
 };
+use hooks_outgoing::handler_error::{headline, is_error};
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{BlockedKey, ErrorKind, Lag, SubscriptionState};
 use reqwest::StatusCode;
@@ -221,6 +222,19 @@ pub fn brief(problem: &str, kind: Option<ErrorKind>) -> String {
     } else {
         shortened(problem, MAX_CHARACTERS)
     }
+}
+
+/// The headline of an attempt's error response, if its text was recorded. It is not yet printable.
+pub fn error_headline(attempt: &Attempt) -> Option<String> {
+    if !attempt.status.is_some_and(is_error) {
+        return None;
+    }
+
+    let headline = headline(&attempt.response.as_ref()?.0);
+    if headline.is_empty() {
+        return None;
+    }
+    Some(headline)
 }
 
 /// Why the last attempt failed. `None` if there was none, or if it succeeded.

@@ -364,7 +364,7 @@ demo → http://localhost:PORT/webhooks        waiting for events, Ctrl-C to sto
 
 hh:mm:ss  demo/1  demo.greeting   ✕ nothing is listening on port PORT; waiting
 hh:mm:ss  demo/1  demo.greeting   ✓ 200     N ms
-hh:mm:ss  demo/2  order.paid      ✕ 422     N ms   {\"error\":\"no such user\"}
+hh:mm:ss  demo/2  order.paid      ✕ 422     N ms   no such user
     hooksctl replay demo/2 --to http://localhost:PORT/webhooks --sign-with auto
 hh:mm:ss  demo/3  demo.greeting   ✓ 200     N ms
 2 delivered, 1 given up. The next run continues after demo/3.";

@@ -4,28 +4,41 @@ use super::{Target, Trust};
 use hooks_core::net::remote::is_localhost;
 use hooks_http1::destination::LOOPBACK;
 use hooks_http1::{ConnectError, Connection, Connector, Head, Request, Route};
+use hooks_outgoing::handler_error::{HandlerError, MAX_READ_BYTES, is_error};
+use hooks_verify::mask::Secrets;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::lookup_host;
 use tokio::time::{Instant, timeout_at};
 
 /// How much of a body to read. If the target sends more, only the connection is lost.
 const MAX_BODY_BYTES: usize = 256 << 10;
-/// How much of the body to keep. Push records as much, which reaches the message of most error pages.
+/// How much to keep of a success, a redirect, or an error's extract. Push records as much.
 const MAX_EXCERPT_BYTES: usize = 1024;
 
 /// A target's response.
 #[derive(Debug)]
 pub struct TargetResponse {
     pub head: Head,
-    /// The first bytes of the body.
+    /// The first bytes of the body. Of an error, these are enough to find its message.
     pub excerpt: Vec<u8>,
+    /// Whether the body broke off, or reached [`MAX_READ_BYTES`].
+    pub is_cut_off: bool,
+    /// The request's credentials, which must be masked in any text that is taken from the body.
+    pub secrets: Arc<Secrets>,
 }
 
 impl TargetResponse {
     pub fn is_success(&self) -> bool {
         (200..300).contains(&self.head.status)
+    }
+
+    /// What the body says about the handler's error.
+    pub fn error(&self) -> HandlerError {
+        let mask = |text: &str| self.secrets.mask(text);
+        HandlerError::find(&self.excerpt, self.is_cut_off, MAX_EXCERPT_BYTES, &mask)
     }
 }
 
@@ -125,17 +138,30 @@ impl Client {
             Err(_) => return Err(TargetError::TimedOut(self.timeout)),
         };
 
+        let max_excerpt_bytes = if is_error(exchange.head.status) {
+            MAX_READ_BYTES
+        } else {
+            MAX_EXCERPT_BYTES
+        };
+
         // The status is final, whatever happens to the body.
         let mut excerpt = Vec::new();
-        let reading = exchange.read_body(MAX_BODY_BYTES, &mut excerpt, MAX_EXCERPT_BYTES);
-        let is_complete = matches!(timeout_at(deadline, reading).await, Ok(Ok(true)));
+        let reading = exchange.read_body(MAX_BODY_BYTES, &mut excerpt, max_excerpt_bytes);
+        let result = timeout_at(deadline, reading).await;
+        let is_complete = matches!(result, Ok(Ok(true)));
+        let is_cut_off = !matches!(result, Ok(Ok(_))) || excerpt.len() >= MAX_READ_BYTES;
 
         let head = exchange.head.clone();
         if let Some(stream) = exchange.into_reusable(is_complete) {
             self.connector
                 .return_to_pool(&self.route, Connection { stream, peer });
         }
-        Ok(TargetResponse { head, excerpt })
+        Ok(TargetResponse {
+            head,
+            excerpt,
+            is_cut_off,
+            secrets: Arc::default(),
+        })
     }
 
     fn send_error(&self, error: &std::io::Error) -> TargetError {

@@ -4,14 +4,16 @@ use super::find::{DeliveryLookup, explain_backlog, find};
 use super::list;
 use crate::args::Global;
 use crate::client::Inspector;
-use crate::output::delivery::{RequestResult, event_name, is_stopped, resume, route, state};
+use crate::output::delivery::{
+    RequestResult, error_headline, event_name, is_stopped, resume, route, state,
+};
 use crate::output::fields::{facts, json_line, optional, time};
 use crate::output::{Column, Paint, Table, hooksctl, line, printable, prose, quoted, step, took};
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, Try};
-use hooks_inspector_api::response_text::readable;
+use hooks_outgoing::handler_error::without_markup;
 use hooks_push_api::SignatureRenewal;
 
 /// Show whether an event arrived, or why not
@@ -265,18 +267,23 @@ fn cells((number, entry): (i32, Try<'_>)) -> Vec<String> {
     ]
 }
 
-/// Prints all that was recorded of a response. The terminal wraps its long lines.
+/// Prints a recorded response, with an error's headline first. The terminal wraps its long lines.
 fn print_response(attempt: &Attempt) -> Result<()> {
     let Some(response) = &attempt.response else {
         return Ok(());
     };
-    let text = readable(&response.0);
-    if text.trim().is_empty() {
+    let text = without_markup(&response.0);
+    if text.is_empty() {
         return Ok(());
     }
 
     line("Last response:")?;
-    for response_line in text.trim().lines() {
+    if let Some(headline) = error_headline(attempt)
+        && !text.starts_with(&headline)
+    {
+        line(&format!("  {}", printable(&headline)))?;
+    }
+    for response_line in text.lines() {
         // Stack traces indent with tabs, which `printable` would escape.
         line(&format!(
             "  {}",

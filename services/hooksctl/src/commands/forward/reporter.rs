@@ -22,8 +22,8 @@ use tokio::time::{sleep, timeout};
 
 /// How many results can wait.
 const MAX_WAITING: usize = 500;
-/// How many bytes of events the waiting results can hold, as many as the stream's reader does.
-/// Further results are reported without their response.
+/// How many bytes of events and responses the waiting results can hold, as many as the stream's
+/// reader does. Further results are reported without their response.
 const MAX_WAITING_BYTES: usize = 32 << 20;
 /// The pause after each report, in which the next one collects its results.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -108,11 +108,13 @@ impl Reporter {
 
         let mut response = None;
         if let (Wanted::Responses, AttemptResult::Rejected(rejection)) = (wanted, &attempt.outcome)
-            && let Ok(bytes) = u32::try_from(body.len())
+            && let Ok(bytes) = u32::try_from(body.len() + rejection.excerpt.len())
             && let Ok(memory) = self.memory.clone().try_acquire_many_owned(bytes)
         {
             let unmasked = ErrorResponse {
                 excerpt: rejection.excerpt.clone(),
+                is_cut_off: rejection.is_cut_off,
+                request_secrets: rejection.secrets.clone(),
                 request_target: attempt.request_target.clone(),
                 event_format: BodyFormat::from_headers(&message.headers),
                 event_body: body.clone(),

@@ -13,7 +13,7 @@ use crate::output::{
 use anyhow::Result;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::push::{REDIRECT_ADVICE, TestResult, TestState};
-use hooks_inspector_api::response_text::readable;
+use hooks_outgoing::handler_error::{headline, is_error, without_markup};
 use hooks_push_api::Outcome;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -80,8 +80,12 @@ fn print_result(subscription: &str, result: &TestResult, mark: Mark) -> Result<(
     ))?;
 
     if let Some(response) = &test.response {
-        let text = excerpt(readable(&response.0).as_bytes());
-        prose(&shortened(&text, MAX_RESPONSE_CHARACTERS))?;
+        if test.status.is_some_and(is_error) {
+            prose(&printable(&headline(&response.0)))?;
+        } else {
+            let text = excerpt(without_markup(&response.0).as_bytes());
+            prose(&shortened(&text, MAX_RESPONSE_CHARACTERS))?;
+        }
     }
     if let Some(note) = test.body_note() {
         prose(note)?;

@@ -356,7 +356,7 @@ fn rejection(
 ) -> CommandError {
     let source = event.source;
     let place = format!("ingest at {}", endpoint.base);
-    let text = String::from_utf8_lossy(&response.excerpt);
+    let text = response.error().stored;
     let status = response.head.status;
     let reason = match text.lines().next() {
         Some(line) => printable(line).to_string(),

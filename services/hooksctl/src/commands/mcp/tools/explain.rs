@@ -6,6 +6,7 @@ use crate::client::{Inspector, RejectedLookup};
 use crate::commands::mcp::Context;
 use crate::commands::mcp::arguments::{EventArgument, Limit, Source};
 use crate::commands::mcp::summary::{short, shortened};
+use crate::output::delivery::error_headline;
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::events::{EventDetail, ExcludedSubscription};
@@ -232,6 +233,7 @@ fn attempt(attempt: &Attempt) -> Value {
         "status": attempt.status,
         "untrusted": {
             "error": attempt.error.as_deref().map(short),
+            "headline": error_headline(attempt),
             "response": attempt.response.as_ref().map(|response| short(&response.0)),
         },
     })

@@ -10,6 +10,7 @@ use crate::forwarding::{AttemptResult, masked_headers};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
 use hooks_inspector_api::push::Subscription;
+use hooks_outgoing::handler_error::is_error;
 use hooks_push_api::LatestOnly;
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
@@ -132,7 +133,12 @@ async fn send(context: &Context, event: &EventArgument) -> Result<Value> {
     let response = forwarder.send(&request, &message).await;
     let response = response.map_err(|error| not_delivered(AttemptResult::NoResponse(error)))?;
 
-    let mut untrusted = json!({"response": short(&String::from_utf8_lossy(&response.excerpt))});
+    let mut untrusted = if is_error(response.head.status) {
+        let error = response.error();
+        json!({"headline": error.headline, "response": short(&error.stored)})
+    } else {
+        json!({"response": short(&String::from_utf8_lossy(&response.excerpt))})
+    };
     if let Some(location) = response.head.header("location") {
         untrusted["location"] = short(location).into();
     }
