@@ -16,7 +16,6 @@ pub mod problems;
 pub mod push;
 pub mod quantity;
 mod query;
-pub mod response_text;
 mod roles;
 pub mod shell;
 pub mod sources;

@@ -282,7 +282,8 @@ async fn failure_shows_its_types_and_the_start_of_an_error_page() {
     let (app, ada) = open(&["paid"]).await;
     let id = subscribe(&app, &ada, "billing", "latest").await;
     deliver(&app, &id, 1, "failed", 500).await;
-    let response = "<!DOCTYPE html><title>Error</title><pre>No &lt;img&gt;<br>at a<br>at b</pre>";
+    let response =
+        "<!DOCTYPE html><title>Error</title><pre>No &lt;img&gt;<br>at a<br>at b<br>at c</pre>";
     app.db
         .execute("update attempts set response = $1", &[&response.as_bytes()])
         .await;
@@ -292,8 +293,8 @@ async fn failure_shows_its_types_and_the_start_of_an_error_page() {
         &page_text(&page),
         &[
             "Event types: paid",
-            "Error No &lt;img&gt; at a… Show all",
-            "at b",
+            "No &lt;img&gt; at a at b… Show all",
+            "at c",
         ],
     );
 }

@@ -5,7 +5,7 @@ use super::laptop;
 use super::laptop_data::LaptopResult;
 use crate::audit::store::entries::AuditRow;
 use crate::console::parts::outcome::{
-    full_text, offer_to_record, preview, replaced_by, response, short_response, text_of,
+    full_text, offer_to_record, replaced_by, response, response_preview, short_response, text_of,
 };
 use crate::http::RequestContext;
 use crate::ui::icons::styled_icon;
@@ -214,7 +214,10 @@ fn laptop_step(result: &LaptopResult) -> Step {
             dt { "Response" }
             dd {
                 (laptop::outcome(reported))
-                @if let Some(text) = &reported.response { pre { (preview(text)) } (full_text(text)) }
+                @if let Some(text) = &reported.response {
+                    @let preview = response_preview(reported.status, text);
+                    pre { (preview) } (full_text(text, &preview))
+                }
             }
         }
         div {
@@ -429,7 +432,10 @@ fn attempt_details(attempt: &Attempt) -> Markup {
                 }
                 @if attempt.late { " (late, because another worker had taken over)" }
                 @if let (Some(300..400), Some(error)) = (attempt.status, &attempt.error) { p { (error) } }
-                @if let Some(text) = text_of(attempt) { pre { (preview(text)) } (full_text(text)) }
+                @if let Some(text) = text_of(attempt) {
+                    @let preview = response_preview(attempt.status, text);
+                    pre { (preview) } (full_text(text, &preview))
+                }
             }
         }
     }

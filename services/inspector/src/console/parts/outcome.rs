@@ -11,14 +11,14 @@ use crate::ui::list_address::ListAddress;
 use crate::ui::words::{Tone, prose, sign, time_ago, took};
 use hooks_core::event::delivery::{DeliveryState, FailureReason};
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, LastOutcome, Subscription};
-use hooks_inspector_api::response_text::readable;
+use hooks_outgoing::handler_error::{headline, is_error, without_markup};
 use hooks_push_api::{ErrorKind, Outcome, SubscriptionState};
 use maud::{Markup, Render, html};
 use time::OffsetDateTime;
 
 /// How many lines of a response are shown at first, so that Retry stays on a phone's screen.
 const PREVIEW_LINES: usize = 3;
-/// How many characters these lines may have together.
+/// How many characters these lines may have together, besides a headline.
 const PREVIEW_CHARACTERS: usize = 200;
 
 /// The tone of a delivery's state.
@@ -282,10 +282,31 @@ pub fn last_error(detail: &DeliveryDetail) -> Option<&str> {
     text_of(last_attempt)
 }
 
-/// The first lines of a response or an error, without the markup of an HTML page.
+/// The headline of an error. If the error begins with it, the next lines follow, because they
+/// often say where the error happened.
 pub fn preview(response: &str) -> String {
-    let text = readable(response);
-    let text = text.trim();
+    let headline = headline(response);
+    let text = without_markup(response);
+    if text.is_empty() {
+        return "(no text)".to_owned();
+    }
+
+    match text.strip_prefix(&headline) {
+        Some(rest) if rest.starts_with(['\r', '\n']) => format!("{headline}{}", beginning(rest)),
+        Some(rest) if !rest.is_empty() => format!("{headline}…"),
+        _ => headline,
+    }
+}
+
+/// The [`preview`] of an error, or the first lines of a success or a redirect.
+pub fn response_preview(status: Option<i32>, response: &str) -> String {
+    if status.is_none_or(is_error) {
+        return preview(response);
+    }
+    beginning(&without_markup(response))
+}
+
+fn beginning(text: &str) -> String {
     let first_lines = text.split_inclusive('\n').take(PREVIEW_LINES);
     let start: String = first_lines
         .flat_map(str::chars)
@@ -298,9 +319,9 @@ pub fn preview(response: &str) -> String {
     start
 }
 
-/// Renders a response as it was recorded, folded. Empty if its [`preview`] shows everything.
-pub fn full_text(response: &str) -> Markup {
-    html! { @if preview(response) != response.trim() {
+/// Renders a response as it was recorded, folded. Empty if its preview shows everything.
+pub fn full_text(response: &str, preview: &str) -> Markup {
+    html! { @if preview != response.trim() {
         details { summary { "Show all" } pre.small tabindex="0" { (response) } }
     } }
 }
@@ -311,7 +332,7 @@ pub fn error_block(text: Option<&str>) -> Markup {
         @let preview = preview(text);
         @let first_line = preview.lines().next().unwrap_or_default();
         pre.response { b { (first_line) } (preview[first_line.len()..]) }
-        (full_text(text))
+        (full_text(text, &preview))
     } }
 }
 

@@ -2,7 +2,7 @@
 
 use super::alerts;
 use super::new_subscription::PREFILLED;
-use crate::console::parts::outcome::{full_text, preview};
+use crate::console::parts::outcome::{full_text, response_preview};
 use crate::console::parts::problem_view;
 use crate::console::parts::status_list::{PAGE_ROWS, StatusList};
 use crate::http::error::Error;
@@ -179,7 +179,8 @@ pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
         section id="result" data-fresh=(refresh_seconds) aria-label="Result" {
             ul.findings { (finding(tone, words, repeat_button)) }
             @if let Some(response) = &test.response {
-                pre.small tabindex="0" { (preview(&response.0)) } (full_text(&response.0))
+                @let preview = response_preview(test.status, &response.0);
+                pre.small tabindex="0" { (preview) } (full_text(&response.0, &preview))
             }
             @if let Some(note) = test.body_note() { p.note { (note) } }
         }

@@ -18,7 +18,6 @@ use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
 use hooks_inspector_api::problems::Severity;
 use hooks_inspector_api::push::{DeliveryDetail, Subscription};
-use hooks_inspector_api::response_text::readable;
 use hooks_push_api::Outcome;
 use maud::{Markup, Render, html};
 
@@ -168,7 +167,10 @@ fn response(detail: &DeliveryDetail) -> Markup {
             }
             " " span.end.hint { (took(attempt.duration_ms)) }
         }
-        @if let Some(text) = outcome::text_of(attempt) { div.request { pre { (readable(text)) } } }
+        @if let Some(text) = outcome::text_of(attempt) {
+            @let preview = outcome::response_preview(attempt.status, text);
+            div.request { pre { (preview) } (outcome::full_text(text, &preview)) }
+        }
     } };
     section("How it responded", card)
 }
