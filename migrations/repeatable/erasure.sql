@@ -133,9 +133,9 @@ begin
         and not exists (select from hooks_relay.waiting_for_turn(changed_key.key_hash, 1));
 
     update hooks_relay.attempts attempt
-    set response = null, error = null
+    set response = null, error = null, error_key = null
     where attempt.delivery_id = any(delivery_ids)
-        and (attempt.response is not null or attempt.error is not null);
+        and num_nonnulls(attempt.response, attempt.error, attempt.error_key) > 0;
 
     events := 0;
     for part in

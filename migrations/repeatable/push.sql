@@ -80,18 +80,15 @@ create or replace function hooks_relay.waits_for_period(
 
 -- `cause` says why a delivery has failed or waits for a retry: a status or a kind of error. It is
 -- null for all others, and for replays from another source, which a subscription's pages do not
--- list. Only reading it costs a look-up.
+-- list. If it is a status, `error_key` is that of the same attempt. Each of the two costs a
+-- look-up, but only if it is read.
 create or replace view hooks_relay.deliveries_with_cause as
 select
     delivery.id, delivery.subscription_id, delivery.source, delivery.sequence, delivery.received_at,
     delivery.state, delivery.next_attempt_at, delivery.claim_expires_at, delivery.from_other_source,
     delivery.matched_filter_id,
     case
-        when delivery.from_other_source
-            or not (
-                delivery.state = 'failed'
-                or delivery.state = 'pending' and delivery.cycle_attempts + delivery.unsent > 0
-            ) then null
+        when not failing.has_cause then null
         when delivery.failure in ('expired', 'lost_claims') then delivery.failure
         when delivery.unsent_reason is not null then 'not_sent'
         else (
@@ -101,8 +98,26 @@ select
         )
     end as cause,
     delivery.period_ends_at, delivery.key_hash,
-    delivery.cycle_attempts + delivery.unsent > 0 as is_tried_in_cycle
-from hooks_relay.deliveries delivery;
+    delivery.cycle_attempts + delivery.unsent > 0 as is_tried_in_cycle,
+    case
+        when not failing.has_cause then null
+        when delivery.failure in ('expired', 'lost_claims') then null
+        when delivery.unsent_reason is not null then null
+        else (
+            select attempt.error_key
+            from hooks_relay.attempts attempt
+            where attempt.delivery_id = delivery.id and attempt.number = delivery.attempts
+                and attempt.status is not null
+        )
+    end as error_key
+from hooks_relay.deliveries delivery
+cross join lateral (
+    select not delivery.from_other_source
+        and (
+            delivery.state = 'failed'
+            or delivery.state = 'pending' and delivery.cycle_attempts + delivery.unsent > 0
+        )
+) failing (has_cause);
 
 -- The subscriptions with open deliveries, and when the first is due. Reads one index entry for
 -- each. `due` is null if all wait for their turn (invariant "one request per key").
