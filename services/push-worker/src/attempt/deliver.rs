@@ -5,10 +5,9 @@ use crate::attempt::job::{FinishedAttempt, Halt, Job, JobReport, SkipReason};
 use crate::attempt::network::Network;
 use crate::attempt::recheck::ErasureCheck;
 use crate::attempt::renewal::WaitForSecrets;
-use crate::attempt::request::{self, MAX_STORED_RESPONSE_BYTES, ReadyRequest};
+use crate::attempt::request::{self, ReadyRequest};
 use crate::attempt::script::{self, Scripts};
-use crate::attempt::subscription::PreparedSubscription;
-use crate::attempt::{outcome, span};
+use crate::attempt::{outcome, recording, span};
 use crate::limits::script_queue::Reservation;
 use crate::store::AttemptRecord;
 use crate::work::result::AttemptResult;
@@ -80,7 +79,11 @@ fn finish(
     }
 
     // Keep only what the history may store.
-    let response_bytes = response_bytes_to_store(&job.subscription, &result);
+    let response_bytes = if result.is_success() {
+        recording::success_bytes(&job.subscription)
+    } else {
+        recording::failure_bytes(&job.subscription)
+    };
     result.response.truncate(response_bytes);
     result.admin_error = None;
 
@@ -105,16 +108,6 @@ fn finish(
         ticket,
         slot: job.slot,
     }
-}
-
-fn response_bytes_to_store(subscription: &PreparedSubscription, result: &AttemptResult) -> usize {
-    let setting = subscription.settings.record_response;
-    let stores_errors = subscription.config.push.delivery.record_error_responses;
-
-    if setting == 0 && stores_errors && !result.is_success() {
-        return MAX_STORED_RESPONSE_BYTES;
-    }
-    setting.max(0) as usize
 }
 
 /// Prepares the request and sends it. Until it is sent, a shutdown gives the claim back (invariant

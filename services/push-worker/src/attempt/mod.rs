@@ -11,6 +11,7 @@ pub mod outcome;
 pub mod outgoing;
 pub mod probes;
 pub mod recheck;
+pub mod recording;
 pub mod renewal;
 mod request;
 pub mod script;

@@ -151,6 +151,7 @@ impl RequestTemplate {
             tls: self.credentials.tls.clone(),
             erasure_check: None,
             needed_body: None,
+            error_recording: None,
         }
     }
 

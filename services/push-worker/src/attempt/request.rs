@@ -8,6 +8,7 @@ use crate::attempt::credentials::{Token, TokenError};
 use crate::attempt::network::Network;
 use crate::attempt::outgoing::RequestTemplate;
 use crate::attempt::recheck::ErasureCheck;
+use crate::attempt::recording::{ErrorRecording, MAX_STORED_RESPONSE_BYTES};
 use crate::attempt::sender::{OutgoingRequest, Response, SendError};
 use crate::attempt::subscription::PreparedSubscription;
 use crate::attempt::{backoff, chat};
@@ -21,9 +22,6 @@ use hooks_push_api::{ErrorKind, Outcome};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::time::{Instant, timeout_at};
-
-/// The most that is stored of a response. The schema has the same limit.
-pub const MAX_STORED_RESPONSE_BYTES: usize = 1024;
 
 /// The checked addresses of a URL, and the end of the attempt's time.
 #[derive(Debug)]
@@ -107,9 +105,12 @@ pub async fn compose<'a>(
         .token(network, config, destination.deadline)
         .await
         .map_err(token_failure)?;
-    let outgoing = template
+
+    let error_recording = ErrorRecording::of(subscription, &label);
+    let mut outgoing = template
         .finish(draft, token.as_deref(), event, label, network.clock.now())
         .map_err(|error| AttemptResult::unsendable(error.message))?;
+    outgoing.error_recording = error_recording;
 
     Ok(ReadyRequest {
         outgoing,
@@ -173,6 +174,7 @@ impl ReadyRequest<'_> {
     pub async fn send_unless_erased(self, network: &Network) -> Option<AttemptResult> {
         let credentials = &self.template.credentials;
         let other_secrets = self.template.other_secrets(&self.outgoing.request);
+        let error_recording = self.outgoing.error_recording.clone();
 
         let Destination {
             addresses,
@@ -195,9 +197,27 @@ impl ReadyRequest<'_> {
         }
 
         let token = self.token.as_deref();
-        let result = interpret_response(&network.clock, &response, outcome, |text| {
+        let mask_beginning = |text: &[u8]| {
             credentials.mask_response(text, MAX_STORED_RESPONSE_BYTES, token, &other_secrets)
-        });
+        };
+        let mask_all = |text: &str| {
+            let masked =
+                credentials.mask_response(text.as_bytes(), text.len(), token, &other_secrets);
+            String::from_utf8_lossy(&masked).into_owned()
+        };
+
+        let mut result = interpret_response(&network.clock, &response, outcome, mask_beginning);
+        if let Some(recording) = error_recording
+            && recording.covers(response.status)
+        {
+            let path = self.template.plan.url.path();
+            let error = recording.extract(&response.body, response.is_cut_off, path, &mask_all);
+            result.response = error.stored.into_bytes();
+            result.error_key = error.key;
+        } else if response.location.is_none() {
+            // A redirect's body is not stored, because it often repeats the target with its query.
+            result.response = mask_beginning(&response.body);
+        }
         Some(result)
     }
 }
@@ -212,8 +232,8 @@ fn send_failure(error: SendError) -> Option<AttemptResult> {
     }
 }
 
-/// Turns a response into a result. `mask` removes the request's credentials from a part of the
-/// response.
+/// Turns the head of a response into a result. `mask` removes the request's credentials from a
+/// header.
 fn interpret_response(
     clock: &Clock,
     response: &Response,
@@ -227,10 +247,6 @@ fn interpret_response(
         ..AttemptResult::new(outcome)
     };
 
-    // The body of a redirect is not stored, because it usually repeats the target with its query.
-    if response.location.is_none() {
-        result.response = mask(&response.body);
-    }
     if result.is_success() {
         return result;
     }

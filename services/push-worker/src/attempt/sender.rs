@@ -1,11 +1,13 @@
 //! Sends a request to a checked address and reads the response.
 
 use crate::attempt::recheck::ErasureCheck;
+use crate::attempt::recording::ErrorRecording;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hooks_core::FieldError;
 use hooks_core::service::StartError;
 use hooks_http1::{ConnectError, Connection, Connector, Proxy, Request, Route, TlsClient};
+use hooks_outgoing::handler_error;
 use hooks_push_api::ErrorKind;
 use hooks_push_api::config::PushSettings;
 use std::io;
@@ -16,7 +18,8 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 use url::Url;
 
-/// How much to read of a response body. If it is longer, the connection is not reused.
+/// How much to read of a response body, unless it is an error that is recorded. If it is longer,
+/// the connection is not reused.
 const MAX_BODY_BYTES: usize = 16 << 10;
 /// How long to read the body after the status line has arrived.
 const BODY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -78,6 +81,8 @@ pub struct OutgoingRequest {
     /// How many bytes of the response body the caller needs, if the status is not enough. The
     /// sender waits for them until the deadline.
     pub needed_body: Option<usize>,
+    /// If set, the sender reads more of an error's body, but waits no longer for it.
+    pub error_recording: Option<ErrorRecording>,
 }
 
 /// A response with the beginning of its body.
@@ -89,6 +94,8 @@ pub struct Response {
     /// The `Location` of a redirect. It can contain secrets.
     pub location: Option<String>,
     pub body: Bytes,
+    /// Whether a limit or a failure has ended the reading before the end of the body.
+    pub is_cut_off: bool,
     /// The time from sending the request to the status, without connecting.
     pub response_time: Duration,
 }
@@ -197,6 +204,7 @@ impl HttpSender {
                 route,
                 response_time: began.elapsed(),
                 needed_body: outgoing.needed_body,
+                error_recording: outgoing.error_recording,
             }),
             Err(error) => Err(failed_exchange(&error, is_reused)),
         }
@@ -264,9 +272,19 @@ struct OpenResponse {
     route: Route,
     response_time: Duration,
     needed_body: Option<usize>,
+    error_recording: Option<ErrorRecording>,
 }
 
 impl OpenResponse {
+    fn max_body_bytes(&self) -> usize {
+        if let Some(recording) = &self.error_recording
+            && recording.covers(self.response.head.status)
+        {
+            return handler_error::MAX_READ_BYTES;
+        }
+        self.needed_body.unwrap_or(MAX_BODY_BYTES)
+    }
+
     /// Reads the body. The status is final, whatever the body does.
     async fn finish(
         mut self,
@@ -275,19 +293,26 @@ impl OpenResponse {
         cut_off: &CancellationToken,
     ) -> Response {
         let mut body = Vec::new();
-        let limit = self.needed_body.unwrap_or(MAX_BODY_BYTES);
+        let limit = self.max_body_bytes();
         let end = if self.needed_body.is_some() {
             deadline
         } else {
             deadline.min(Instant::now() + BODY_TIMEOUT)
         };
-        let is_complete = tokio::select! {
+        let reached_end = tokio::select! {
             // Read first, to keep what has arrived before the cut.
             biased;
             read = timeout_at(end, self.response.read_body(limit, &mut body, limit)) => {
-                matches!(read, Ok(Ok(true)))
+                read.ok().and_then(Result::ok)
             }
-            () = cut_off.cancelled() => false,
+            () = cut_off.cancelled() => None,
+        };
+        let is_complete = reached_end == Some(true);
+        let is_cut_off = match reached_end {
+            Some(true) => false,
+            // Below the limit, this is a body that ends with its connection.
+            Some(false) => body.len() >= limit,
+            None => true,
         };
 
         let head = &self.response.head;
@@ -305,6 +330,7 @@ impl OpenResponse {
             retry_after: retry_after.map(str::to_owned),
             location: location.map(str::to_owned),
             body: body.into(),
+            is_cut_off,
             response_time: self.response_time,
         };
 
@@ -379,6 +405,7 @@ mod tests {
             route,
             response_time: Duration::ZERO,
             needed_body: None,
+            error_recording: None,
         };
         let connector = Connector::new(hooks_http1::tls().expect("TLS"), None);
 
@@ -389,5 +416,6 @@ mod tests {
 
         assert_eq!(response.status, 200);
         assert_eq!(&response.body[..], b"half");
+        assert!(response.is_cut_off);
     }
 }

@@ -444,6 +444,7 @@ fn remove_texts(record: &mut AttemptRecord) {
 
     record.result.error = Some("the error text could not be stored".to_owned());
     record.result.response.clear();
+    record.result.error_key = None;
     record.url.clear();
 }
 

@@ -12,11 +12,11 @@ result as materialized (
     from unnest(
         $delivery_ids::text[], $tokens::uuid[], $ages_ms::float8[], $durations_ms::int[],
         $outcomes::text[], $statuses::int[], $errors::text[], $urls::text[], $responses::bytea[],
-        $sent::bool[], $signatures::text[], $error_kinds::text[]
+        $sent::bool[], $signatures::text[], $error_kinds::text[], $error_keys::bigint[]
     ) as reported (
         id, token, age_ms, duration_ms,
         outcome, status, error, url, response,
-        sent, signature, error_kind
+        sent, signature, error_kind, error_key
     )
     -- A worker that is too old for the database must do nothing.
     where exists (select from hooks_relay.claim_protocol where version <= $protocol)
@@ -45,16 +45,17 @@ late as materialized (
         and not exists (select from known where known.id = result.id and known.token = result.token)
 ),
 
--- Stores the attempts. Error and response can quote the event, so an erased one gets neither
--- (invariant "erased events stay erased").
+-- Stores the attempts. Error and response can quote the event, so an erased one gets neither, nor
+-- the key that is derived from the response (invariant "erased events stay erased").
 new_attempts as (
     insert into hooks_relay.attempts (
         delivery_id, number, claim_token, started_at,
         duration_ms, outcome, status, error,
-        url, worker, late, response, signature, error_kind)
+        url, worker, late, response, signature, error_kind, error_key)
     select id, number, token, clock_timestamp() - (age_ms + duration_ms) * interval '1 millisecond',
         duration_ms, outcome, status, case when not erased then error end,
-        url, $worker, true, case when not erased then response end, signature, error_kind
+        url, $worker, true, case when not erased then response end, signature, error_kind,
+        case when not erased then error_key end
     from late
     where sent
 ),

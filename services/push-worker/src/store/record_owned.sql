@@ -12,12 +12,13 @@ result as materialized (
         $delivery_ids::text[], $tokens::uuid[], $ages_ms::float8[], $durations_ms::int[],
         $outcomes::text[], $statuses::int[], $errors::text[], $urls::text[], $responses::bytea[],
         $states::text[], $waits_ms::float8[], $due_reasons::text[], $failures::text[],
-        $sent::bool[], $signatures::text[], $error_kinds::text[], $retry_afters_ms::float8[]
+        $sent::bool[], $signatures::text[], $error_kinds::text[], $retry_afters_ms::float8[],
+        $error_keys::bigint[]
     ) as reported (
         id, token, age_ms, duration_ms,
         outcome, status, error, url, response,
         state, wait_ms, due_reason, failure,
-        sent, signature, error_kind, retry_after_ms
+        sent, signature, error_kind, retry_after_ms, error_key
     )
     -- A worker that is too old for the database must do nothing.
     where exists (select from hooks_relay.claim_protocol where version <= $protocol)
@@ -73,16 +74,18 @@ owned as (
     returning delivery.id, result.token, delivery.state = 'failed' as has_failed,
         case when result.sent then delivery.attempts else 0 end as number,
         result.age_ms, result.duration_ms, result.outcome, result.status, result.error, result.url,
-        result.response, result.sent, result.signature, result.error_kind
+        result.response, result.sent, result.signature, result.error_kind, result.error_key
 ),
 
 -- Stores an attempt for each request that was sent.
 new_attempts as (
     insert into hooks_relay.attempts (
         delivery_id, number, claim_token, started_at,
-        duration_ms, outcome, status, error, url, worker, late, response, signature, error_kind)
+        duration_ms, outcome, status, error, url, worker, late, response, signature, error_kind,
+        error_key)
     select id, number, token, clock_timestamp() - (age_ms + duration_ms) * interval '1 millisecond',
-        duration_ms, outcome, status, error, url, $worker, false, response, signature, error_kind
+        duration_ms, outcome, status, error, url, $worker, false, response, signature, error_kind,
+        error_key
     from owned
     where sent
 )

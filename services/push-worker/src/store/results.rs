@@ -70,6 +70,7 @@ macro_rules! record_query {
             sent: $columns.sent,
             signatures: $columns.signatures,
             error_kinds: $columns.error_kinds,
+            error_keys: $columns.error_keys,
             $($other,)*
         })
     };
@@ -191,6 +192,7 @@ struct Columns<'a> {
     sent: Vec<bool>,
     signatures: Vec<Option<SignatureRenewal>>,
     error_kinds: Vec<Option<ErrorKind>>,
+    error_keys: Vec<Option<i64>>,
 }
 
 impl<'a> Columns<'a> {
@@ -208,6 +210,7 @@ impl<'a> Columns<'a> {
             sent: column(batch, |record| record.result.sent),
             signatures: column(batch, |record| record.result.signature),
             error_kinds: column(batch, |record| record.result.error_kind),
+            error_keys: column(batch, |record| record.result.error_key),
         }
     }
 }

@@ -18,8 +18,10 @@ pub struct AttemptResult {
 
     pub status: Option<u16>,
     pub retry_after: Option<Duration>,
-    /// The beginning of the response's body.
+    /// The beginning of the response's body, or an extract of a long error.
     pub response: Vec<u8>,
+    /// Equal for responses that name the same error. Only a recorded error has one.
+    pub error_key: Option<i64>,
     /// The time from sending the request to its response.
     pub response_time: Duration,
 
@@ -42,6 +44,7 @@ impl AttemptResult {
             status: None,
             retry_after: None,
             response: Vec::new(),
+            error_key: None,
             response_time: Duration::ZERO,
             error: None,
             admin_error: None,

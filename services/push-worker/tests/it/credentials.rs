@@ -24,7 +24,7 @@ pub async fn subscribe(rig: &Rig, name: &str, url: &str, settings: Value) -> Sub
 }
 
 /// Sends a test request and waits for its result.
-async fn test_request(rig: &Rig, subscription: &SubscriptionId) -> SubscriptionTest {
+pub async fn test_request(rig: &Rig, subscription: &SubscriptionId) -> SubscriptionTest {
     let operator = rig.operator().await;
     let id = test_requests::request(&operator, &tester(), subscription)
         .await

@@ -128,7 +128,11 @@ async fn response_that_arrives_after_the_erasure_is_not_stored() {
     assert_eq!(rig.count("cancelled").await, 1);
     assert_eq!(rig.count("delivered").await, 1);
     assert_eq!(
-        count(&rig, "select count(response) + count(error) from attempts").await,
+        count(
+            &rig,
+            "select count(response) + count(error) + count(error_key) from attempts"
+        )
+        .await,
         0
     );
     assert_eq!(

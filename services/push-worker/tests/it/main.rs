@@ -8,6 +8,7 @@ mod erasure;
 mod fencing;
 mod filters;
 mod growth;
+mod handler_errors;
 mod key_costs;
 mod keyed;
 mod lag;

@@ -94,6 +94,7 @@ impl Client {
             erasure_check: None,
             // One more byte shows whether the response is too long.
             needed_body: Some(MAX_RESPONSE_BYTES + 1),
+            error_recording: None,
         };
         let response = config
             .sender

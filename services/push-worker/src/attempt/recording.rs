@@ -1,0 +1,81 @@
+//! Decides what is stored of a response.
+
+use crate::attempt::subscription::PreparedSubscription;
+use hooks_outgoing::SendReason;
+use hooks_outgoing::handler_error::{HandlerError, is_error};
+use hooks_verify::mask::Secrets;
+
+/// The most that is stored of a response. The schema has the same limit.
+pub const MAX_STORED_RESPONSE_BYTES: usize = 1024;
+
+/// How many bytes of a successful response an attempt stores.
+pub fn success_bytes(subscription: &PreparedSubscription) -> usize {
+    subscription.settings.record_response.max(0) as usize
+}
+
+/// How many bytes of any other response an attempt stores.
+pub fn failure_bytes(subscription: &PreparedSubscription) -> usize {
+    let setting = success_bytes(subscription);
+    if setting == 0 && subscription.config.push.delivery.record_error_responses {
+        return MAX_STORED_RESPONSE_BYTES;
+    }
+    setting
+}
+
+/// How a request records its handler's error.
+#[derive(Debug, Clone)]
+pub struct ErrorRecording {
+    max_stored_bytes: usize,
+    success_statuses: Vec<u16>,
+}
+
+impl ErrorRecording {
+    /// Returns None if recording is off. A test always records, because its response is shown.
+    pub fn of(subscription: &PreparedSubscription, reason: &SendReason<'_>) -> Option<Self> {
+        let max_stored_bytes = if matches!(reason, SendReason::Test) {
+            MAX_STORED_RESPONSE_BYTES
+        } else {
+            failure_bytes(subscription)
+        };
+        if max_stored_bytes == 0 {
+            return None;
+        }
+
+        Some(Self {
+            max_stored_bytes,
+            success_statuses: subscription.settings.success_statuses.clone(),
+        })
+    }
+
+    /// Whether this status is a handler's error. Successes and redirects are not.
+    pub fn covers(&self, status: u16) -> bool {
+        is_error(status) && !self.success_statuses.contains(&status)
+    }
+
+    /// Finds the error in a body. `mask` removes the request's credentials from a text.
+    ///
+    /// The stored text keeps the URL's `path`, which administrators may see. The key does not
+    /// depend on it, because members see the key, and could use it to check their guesses.
+    pub fn extract(
+        &self,
+        body: &[u8],
+        is_cut_off: bool,
+        path: &str,
+        mask: &dyn Fn(&str) -> String,
+    ) -> HandlerError {
+        let limit = self.max_stored_bytes;
+        let mut error = HandlerError::find(body, is_cut_off, limit, mask);
+
+        let mut path_secrets = Secrets::default();
+        path_secrets.add_target(path);
+        let quotes_path = |text: &str| path_secrets.mask(text) != text;
+
+        if error.stored.is_empty() {
+            error.key = None;
+        } else if quotes_path(&error.stored) || quotes_path(&String::from_utf8_lossy(body)) {
+            let mask_with_path = |text: &str| path_secrets.mask(&mask(text));
+            error.key = HandlerError::find(body, is_cut_off, limit, &mask_with_path).key;
+        }
+        error
+    }
+}
