@@ -88,7 +88,7 @@ test("failures are grouped by cause, and are retried by a key or by their cause"
   });
 
   await test.step("the deliveries with one cause are retried in two clicks", async () => {
-    await clickOnScreen(link(page, "Retry the 2 with the cause 500"));
+    await clickOnScreen(link(page, /^Retry the 2 with the cause 500 · TypeError/));
     await clickOnScreen(page.getByRole("button", { name: "Retry 2 failed deliveries" }));
     await see(page, "Retry started for 2 deliveries.");
     await page.goto(overview);
@@ -125,7 +125,7 @@ test("rows stay in place while they are in use, and the list says that it has ch
 
   await test.step("refreshing the list leaves the event open", async () => {
     await clickOnScreen(refresh);
-    await expect(link(page, "Retry the 1 with the cause 422")).toBeVisible();
+    await expect(link(page, "Retry the 1 with the cause 422 · unknown currency")).toBeVisible();
     await expect(rows(page)).toHaveCount(1);
     await expect(refresh).toBeHidden();
     await see(page, "Delivered to bookkeeping");

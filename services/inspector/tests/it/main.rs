@@ -9,6 +9,7 @@ mod delivery_pages;
 mod destination_form;
 mod device;
 mod erasure;
+mod error_groups;
 mod event_list;
 mod event_pages;
 mod events;

@@ -78,3 +78,104 @@ impl<'a> FromSql<'a> for Cause {
         <&str as FromSql>::accepts(kind)
     }
 }
+
+/// How many errors of one status get a group of their own.
+pub const MAX_ERROR_GROUPS: usize = 5;
+
+/// Selects among the errors behind one status, by `attempts.error_key`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ErrorKeys {
+    /// Every response.
+    All,
+    /// The responses with this key.
+    Only(i64),
+    /// The responses with any other key, or with none.
+    Except(Vec<i64>),
+}
+
+/// The failures with one cause, or a part of those with one status.
+///
+/// Its text is the console's parameter `cause`: `500`, `500.KEY` or `500.not.KEY.KEY`, where a key
+/// has 16 hexadecimal digits. The API knows no keys, so that their rule may change.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FailureGroup {
+    /// What all of the failures have in common.
+    pub cause: Cause,
+    /// Which of the cause's errors belong to the group.
+    pub keys: ErrorKeys,
+}
+
+impl FailureGroup {
+    /// Whether a failure belongs to the group. The statements of a bulk retry decide it likewise.
+    pub fn contains(&self, cause: Option<Cause>, error_key: Option<i64>) -> bool {
+        if cause != Some(self.cause) {
+            return false;
+        }
+
+        match &self.keys {
+            ErrorKeys::All => true,
+            ErrorKeys::Only(key) => error_key == Some(*key),
+            ErrorKeys::Except(keys) => error_key.is_none_or(|key| !keys.contains(&key)),
+        }
+    }
+}
+
+impl From<Cause> for FailureGroup {
+    fn from(cause: Cause) -> Self {
+        Self {
+            cause,
+            keys: ErrorKeys::All,
+        }
+    }
+}
+
+impl fmt::Display for FailureGroup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.cause)?;
+
+        match &self.keys {
+            ErrorKeys::All => Ok(()),
+            ErrorKeys::Only(key) => write!(f, ".{key:016x}"),
+            ErrorKeys::Except(keys) => {
+                f.write_str(".not")?;
+                keys.iter().try_for_each(|key| write!(f, ".{key:016x}"))
+            }
+        }
+    }
+}
+
+impl FromStr for FailureGroup {
+    type Err = FieldError;
+
+    fn from_str(text: &str) -> Result<Self, FieldError> {
+        let Some((cause, keys)) = text.split_once('.') else {
+            return text.parse::<Cause>().map(Self::from);
+        };
+
+        let cause: Cause = cause.parse()?;
+        let (Cause::Status(_), Some(keys)) = (cause, parse_keys(keys)) else {
+            let message = "must name a group of errors from the list of failed deliveries";
+            return Err(message.to_owned().into());
+        };
+        Ok(Self { cause, keys })
+    }
+}
+
+fn parse_keys(text: &str) -> Option<ErrorKeys> {
+    let Some(excluded) = text.strip_prefix("not.") else {
+        return parse_key(text).map(ErrorKeys::Only);
+    };
+
+    let keys: Vec<i64> = excluded.split('.').map(parse_key).collect::<Option<_>>()?;
+    if keys.len() > MAX_ERROR_GROUPS {
+        return None;
+    }
+    Some(ErrorKeys::Except(keys))
+}
+
+fn parse_key(text: &str) -> Option<i64> {
+    if text.len() != 16 || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return None;
+    }
+    u64::from_str_radix(text, 16).ok().map(u64::cast_signed)
+}

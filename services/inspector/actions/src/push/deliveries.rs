@@ -1,7 +1,7 @@
 //! Replays and cancels deliveries, one by one or in bulk. Failed deliveries are the dead letters,
 //! which stay failed until they are replayed or cancelled.
 
-use super::cause::Cause;
+use super::cause::{ErrorKeys, FailureGroup};
 use super::error::OperatorError;
 use super::newest_of_keys::NewestOfKeys;
 use super::recipients::Recipient;
@@ -45,7 +45,7 @@ pub struct BulkFilter {
     /// Status of the last attempt.
     pub status: Option<i32>,
     /// Only deliveries that have failed or wait for this reason.
-    pub cause: Option<Cause>,
+    pub cause: Option<FailureGroup>,
     /// Of the pending deliveries, only those that wait for a retry, or only the others.
     pub retrying: Option<bool>,
     /// Only these deliveries.
@@ -58,9 +58,24 @@ pub struct BulkFilter {
 }
 
 impl BulkFilter {
-    /// The cause as statements and forms spell it.
-    pub fn cause_text(&self) -> Option<String> {
-        self.cause.map(|cause| cause.to_string())
+    /// The cause as statements and the audit log spell it. It has no keys, because an erasure could
+    /// not remove them from the audit log.
+    fn cause_text(&self) -> Option<String> {
+        self.cause.as_ref().map(|group| group.cause.to_string())
+    }
+
+    fn error_key(&self) -> Option<i64> {
+        match self.cause.as_ref()?.keys {
+            ErrorKeys::Only(key) => Some(key),
+            ErrorKeys::All | ErrorKeys::Except(_) => None,
+        }
+    }
+
+    fn excluded_keys(&self) -> Option<&[i64]> {
+        match &self.cause.as_ref()?.keys {
+            ErrorKeys::Except(keys) => Some(keys.as_slice()),
+            ErrorKeys::All | ErrorKeys::Only(_) => None,
+        }
     }
 }
 
@@ -271,7 +286,9 @@ async fn retry_groups(
             state: filter.state,
             within_sources: filter.within,
             retrying: filter.retrying,
-            cause: filter.cause_text()
+            cause: filter.cause_text(),
+            error_key: filter.error_key(),
+            excluded_keys: filter.excluded_keys()
         }))
         .await?;
     Ok(groups)
@@ -383,6 +400,8 @@ impl SubscriptionRetry<'_> {
     async fn list_waiting(&self) -> Result<Vec<String>, OperatorError> {
         let filter = &self.filter;
         let cause = filter.cause_text();
+        let error_key = filter.error_key();
+        let excluded_keys = filter.excluded_keys();
         let query = query!(PICK_WAITING {
             retrying: filter.retrying,
             subscription_id: filter.subscription,
@@ -391,7 +410,9 @@ impl SubscriptionRetry<'_> {
             until: filter.until,
             last_status: filter.status,
             ids: filter.ids,
-            cause
+            cause,
+            error_key,
+            excluded_keys
         });
         let rows = self.db.rows(query).await?;
         Ok(rows.iter().map(|row| row.get("id")).collect())
@@ -528,6 +549,8 @@ impl FailedBatch {
                 last_status: filter.status,
                 ids: filter.ids,
                 cause: filter.cause_text(),
+                error_key: filter.error_key(),
+                excluded_keys: filter.excluded_keys(),
                 after_id,
                 limit: batch_size
             }))

@@ -1,10 +1,12 @@
 //! Retries and cancels many deliveries: selected ones at once, and all that match a filter after a
 //! preview.
 
+use crate::console::parts::group_name::NamedGroup;
 use crate::http::error::Error;
 use crate::http::{Json, Pairs, RequestContext, Response, encode};
 use crate::push::api::deliveries::{BulkMode, bulk_cancel, run_retry, state_to_cancel};
 use crate::push::api::subscriptions::visible;
+use crate::push::cause::{ErrorKeys, FailureGroup};
 use crate::push::deliveries::{self, BulkFilter};
 use crate::push::store::deliveries::CancelScope;
 use crate::push::{OperatorError, rights, store};
@@ -82,15 +84,27 @@ fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
         }
     };
 
+    let subscription = address.text(Param::Subscription)?;
+    let cause: Option<FailureGroup> = address.value(Param::Cause)?;
+    let has_keys = cause
+        .as_ref()
+        .is_some_and(|group| group.keys != ErrorKeys::All);
+    // The preview could not say which error is meant.
+    if has_keys && subscription.is_none() {
+        return Err(Error::invalid(
+            "cause: a group of errors requires a subscription",
+        ));
+    }
+
     Ok(BulkFilter {
-        subscription: address.text(Param::Subscription)?.map(Into::into),
+        subscription: subscription.map(Into::into),
         source: address.text(Param::Source)?,
         from: address.period_start()?,
         until: address.period_end()?,
         status: query
             .number("status", 100, 999)?
             .map(|status| status as i32),
-        cause: address.value(Param::Cause)?,
+        cause,
         retrying,
         ids: None,
         within: None,
@@ -129,6 +143,7 @@ pub async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
     let plan = run_retry(&context, &filter, BulkMode::DryRun).await?;
     let inactive = inactive_subscriptions(&context, &filter).await?;
     let name = subscription_name(&context, &filter).await?;
+    let cause = named_cause(&context, &filter).await?;
 
     let state = match plan.pending {
         _ if filter.retrying == Some(true) => "failed",
@@ -160,6 +175,7 @@ pub async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
         action: BulkAction::Retry,
         state,
         facts,
+        cause,
         count: plan.count,
         oldest: plan.oldest.map(|at| at.0),
         newest: plan.newest.map(|at| at.0),
@@ -179,6 +195,27 @@ async fn subscription_name(
     let all = visible(context, None).await?;
     let chosen = all.into_iter().find(|one| one.id == *id);
     Ok(chosen.map(|one| one.settings.name))
+}
+
+/// The cause that the filter is limited to, with examples of its errors.
+async fn named_cause(
+    context: &RequestContext,
+    filter: &BulkFilter,
+) -> Result<Option<NamedGroup>, Error> {
+    let Some(group) = filter.cause.clone() else {
+        return Ok(None);
+    };
+
+    // Only a subscription that the caller may see has a name.
+    let shows_examples =
+        group.keys != ErrorKeys::All && subscription_name(context, filter).await?.is_some();
+
+    let db = context.connection().await?;
+    let mut rows = Vec::new();
+    if shows_examples && let Some(id) = &filter.subscription {
+        rows = store::deliveries::failures(&db, id).await?.rows;
+    }
+    Ok(Some(NamedGroup::read(context, &db, group, &rows).await?))
 }
 
 /// The names of the chosen subscriptions whose open deliveries a retry cannot send.
@@ -308,6 +345,7 @@ pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
             "failed"
         },
         facts: html! {},
+        cause: None,
         count: 0,
         oldest: None,
         newest: None,
@@ -479,6 +517,7 @@ struct BulkPreview {
     state: &'static str,
     /// Rows that only this action has.
     facts: Markup,
+    cause: Option<NamedGroup>,
     count: i64,
     oldest: Option<OffsetDateTime>,
     newest: Option<OffsetDateTime>,
@@ -513,7 +552,7 @@ impl BulkPreview {
                 @if let Some(at) = filter.from { dt { "Received since" } dd { (date_time(at)) } }
                 @if let Some(at) = filter.until { dt { "Received before" } dd { (date_time(at)) } }
                 @if let Some(status) = filter.status { dt { "Last response" } dd { (status) } }
-                @if let Some(cause) = filter.cause { dt { "Cause" } dd { (cause.label()) } }
+                @if let Some(cause) = &self.cause { (cause.facts()) }
                 @if let Some(at) = self.oldest { dt { "Oldest event" } dd { (date_and_age(at)) } }
                 @if let Some(at) = self.newest { dt { "Newest event" } dd { (date_and_age(at)) } }
             } }
@@ -575,7 +614,10 @@ fn hidden_fields(filter: &BulkFilter) -> Markup {
         ),
         ("state", filter.state.map(|state| state.to_string())),
         ("status", filter.status.map(|status| status.to_string())),
-        (Param::Cause.name(), filter.cause_text()),
+        (
+            Param::Cause.name(),
+            filter.cause.as_ref().map(FailureGroup::to_string),
+        ),
         (Param::From.name(), text(filter.from)),
         (Param::Until.name(), text(filter.until)),
     ];

@@ -54,7 +54,7 @@ pub(super) async fn failed(
         view.scope(&view.filter).failed(db, &cursor.part).await?
     };
 
-    if causes.chosen.is_some() {
+    if causes.chosen().is_some() {
         entries = causes.narrow(&newest.failed);
         // Only the first part has its causes read.
         next_part = None;
@@ -180,10 +180,10 @@ fn failed_head(view: &View<'_>, newest: &Undelivered, causes: &Causes) -> Head {
 
     let buttons = html! { @if can_act_on_all(view) && !count.is_zero() {
         // Deliveries cannot be cancelled by their cause.
-        @if causes.chosen.is_none() {
+        @if causes.chosen().is_none() {
             a.button href=(view.address.at("/deliveries/cancel")) { "Cancel all…" }
         }
-        @if can_retry && causes.chosen.is_none_or(|cause| cause.can_retry()) {
+        @if can_retry && causes.chosen().is_none_or(|chosen| chosen.group.cause.can_retry()) {
             a.button href=(view.address.at("/deliveries/retry")) {
                 (icon("retry")) "Retry all" @if takes_all && entries.items.len() > 1 { " " (count) } "…"
             }

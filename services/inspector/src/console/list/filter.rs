@@ -4,7 +4,7 @@ use crate::events::EventFilter;
 use crate::events::api::event_filter;
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::push::cause::Cause;
+use crate::push::cause::FailureGroup;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 
 /// Reads the filter of the list. It leaves out the relay's own events, unless their source or a
@@ -28,7 +28,7 @@ pub fn parse_filter(
 }
 
 /// The cause that the list is limited to.
-pub(super) fn chosen_cause(address: &ListAddress) -> Result<Option<Cause>, Error> {
+pub(super) fn chosen_cause(address: &ListAddress) -> Result<Option<FailureGroup>, Error> {
     let cause = address.value(Param::Cause)?;
     let is_possible = address.has(Param::Subscription) && address.tab() == Some(Tab::Failed);
     if cause.is_some() && !is_possible {

@@ -3,11 +3,11 @@
 use super::count::Undelivered;
 use super::page::ListPage;
 use super::view::View;
+use crate::console::parts::group_name::NamedGroup;
 use crate::console::parts::source_tile::source_tile;
 use crate::events::search::{Search, completion};
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::push::cause::Cause;
 use crate::sources::api::sources::count_received;
 use crate::ui::fields::{text, timestamp_field};
 use crate::ui::icons::{icon, styled_icon};
@@ -58,7 +58,7 @@ pub(super) fn show(
     view: &View<'_>,
     menus: &Menus,
     undelivered: &Undelivered,
-    cause: Option<Cause>,
+    cause: Option<&NamedGroup>,
     page: &ListPage,
 ) -> Markup {
     let chips = html! {
@@ -67,7 +67,7 @@ pub(super) fn show(
         (subscription_chip(view, undelivered))
         @if let Some(cause) = cause {
             div.chip.set {
-                p { span { "Cause" } " " (cause.label()) }
+                p.cut title=(cause.label()) { span { "Cause" } " " (cause.label()) }
                 (remove_link("Cause", &view.path_with(Param::Cause, None)))
             }
         }

@@ -214,7 +214,7 @@ impl<'a> List<'a> {
         };
 
         html! {
-            (query_bar::show(view, &self.menus, &self.undelivered, self.causes.chosen, page))
+            (query_bar::show(view, &self.menus, &self.undelivered, self.causes.chosen(), page))
             section.list id="list" aria-label="Events" {
                 @if open.is_none() { (notice(view.context)) }
                 (phrase::notice(view))

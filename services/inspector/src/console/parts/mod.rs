@@ -3,6 +3,7 @@
 pub mod chart;
 pub mod facts;
 pub mod failures;
+pub mod group_name;
 pub mod guide;
 pub mod outcome;
 pub mod preview_row;

@@ -278,6 +278,8 @@ pub struct FailureRow {
     pub state: DeliveryState,
     /// Why it has failed or waits for a retry, if it does.
     pub cause: Option<Cause>,
+    /// The key of the handler's error, if the cause is a status and the response was recorded.
+    pub error_key: Option<i64>,
 }
 
 /// The failed and open deliveries of a subscription, as far as they were read.

@@ -5,7 +5,11 @@ with
 -- The deliveries of this batch, whether they match or not.
 batch as materialized (
     select id, subscription_id, source, sequence, received_at, state, matched_filter_id, key_hash,
-        from_other_source, $cause::text is null or cause is not distinct from $cause as has_cause
+        from_other_source,
+        ($cause::text is null or cause is not distinct from $cause)
+            and ($error_key::bigint is null or error_key is not distinct from $error_key)
+            and ($excluded_keys::bigint[] is null or (error_key = any($excluded_keys)) is not true)
+            as has_cause
     from hooks_relay.deliveries_with_cause
     where state = 'failed' and subscription_id = $subscription_id and id > $after_id
         and ($ids::text[] is null or id = any($ids))

@@ -6,6 +6,9 @@ join hooks_relay.subscription_cursors cursor_row
 where delivery.subscription_id = $subscription_id and delivery.state = 'pending'
     and case
         when $cause::text is not null then delivery.cause = $cause
+            and ($error_key::bigint is null or delivery.error_key = $error_key)
+            and ($excluded_keys::bigint[] is null
+                or (delivery.error_key = any($excluded_keys)) is not true)
         when $retrying::bool then true
         else greatest(delivery.next_attempt_at, cursor_row.backoff_until) > now() end
     and ($retrying is null or $retrying = delivery.is_tried_in_cycle)

@@ -23,6 +23,9 @@ from (
     join hooks_relay.subscription_cursors cursor_row
         on cursor_row.subscription_id = failed.subscription_id and cursor_row.state <> 'deleted'
     where failed.state = 'failed' and ($cause::text is null or failed.cause = $cause)
+        and ($error_key::bigint is null or failed.error_key = $error_key)
+        and ($excluded_keys::bigint[] is null
+            or (failed.error_key = any($excluded_keys)) is not true)
 
     union all
 
@@ -38,6 +41,9 @@ from (
     where pending.state = 'pending'
         and case
             when $cause is not null then pending.cause = $cause
+                and ($error_key::bigint is null or pending.error_key = $error_key)
+                and ($excluded_keys::bigint[] is null
+                    or (pending.error_key = any($excluded_keys)) is not true)
             when $retrying::bool then true
             else greatest(pending.next_attempt_at, cursor_row.backoff_until) > now() end
         and ($retrying is null or $retrying = pending.is_tried_in_cycle)

@@ -1,0 +1,91 @@
+//! Says in words which group of failures an address means, because its keys tell a person nothing.
+
+use super::outcome::last_error;
+use crate::http::RequestContext;
+use crate::http::error::Error;
+use crate::push::api::deliveries::details;
+use crate::push::cause::{ErrorKeys, FailureGroup};
+use crate::push::store::deliveries::FailureRow;
+use hooks_core::db::Connection;
+use hooks_inspector_api::push::DeliveryDetail;
+use hooks_outgoing::handler_error::headline;
+use maud::{Markup, html};
+
+/// The name of the responses of a status that have no group of their own.
+pub const OTHER_RESPONSES: &str = "Other responses";
+/// Stands for an error without an example, as after its deliveries were retried.
+const NO_EXAMPLE: &str = "An error that no recent failure has";
+
+/// A group with examples of the errors that it selects or leaves out.
+#[derive(Debug)]
+pub struct NamedGroup {
+    pub group: FailureGroup,
+    /// The newest headline for each of the group's keys.
+    headlines: Vec<String>,
+}
+
+impl NamedGroup {
+    /// Takes the examples from `rows`, the failures of a subscription that the caller may see.
+    pub async fn read(
+        context: &RequestContext,
+        db: &Connection,
+        group: FailureGroup,
+        rows: &[FailureRow],
+    ) -> Result<Self, Error> {
+        let keys = match &group.keys {
+            ErrorKeys::All => Vec::new(),
+            ErrorKeys::Only(key) => vec![*key],
+            ErrorKeys::Except(keys) => keys.clone(),
+        };
+
+        let mut newest_ids = Vec::new();
+        for key in &keys {
+            let newest = rows
+                .iter()
+                .find(|row| row.cause == Some(group.cause) && row.error_key == Some(*key));
+            newest_ids.extend(newest.map(|row| row.id.clone()));
+        }
+
+        let mut headlines = Vec::new();
+        if !newest_ids.is_empty() {
+            let examples = details(context, db, &newest_ids).await?;
+            headlines.extend(examples.iter().filter_map(headline_of));
+        }
+        headlines.resize(keys.len(), NO_EXAMPLE.to_owned());
+
+        Ok(Self { group, headlines })
+    }
+
+    /// The group in one line, such as `500 · KeyError: 'shipping'`.
+    pub fn label(&self) -> String {
+        let cause = self.group.cause.label();
+        match self.group.keys {
+            ErrorKeys::All => cause,
+            ErrorKeys::Only(_) => format!("{cause} · {}", self.headlines[0]),
+            ErrorKeys::Except(_) => format!("{cause} · {OTHER_RESPONSES}"),
+        }
+    }
+
+    /// Renders the group as rows of a list of facts.
+    pub fn facts(&self) -> Markup {
+        let cause = self.group.cause.label();
+        let errors = html! { @for text in &self.headlines { div { samp { (text) } } } };
+
+        match self.group.keys {
+            ErrorKeys::All => html! { dt { "Cause" } dd { (cause) } },
+            ErrorKeys::Only(_) => html! {
+                dt { "Cause" } dd { (cause) ", only with this error" }
+                dt { "Newest example" } dd { (errors) }
+            },
+            ErrorKeys::Except(_) => html! {
+                dt { "Cause" } dd { (self.label()) }
+                dt { "Errors left out" } dd { (errors) }
+            },
+        }
+    }
+}
+
+/// The headline of a delivery's last response.
+pub fn headline_of(example: &DeliveryDetail) -> Option<String> {
+    last_error(example).map(headline)
+}
