@@ -27,13 +27,14 @@ cross join lateral (select s.state, case s.state when 'delivered' then 1
     when 'failed' then 3 else 0 end as attempts) d;
 
 insert into attempts (delivery_id, number, claim_token, started_at, duration_ms, outcome,
-    status, url, worker, late)
+    status, url, worker, late, error_key)
 select d.id, n, '00000000-0000-0000-0000-000000000000', d.created_at + n * interval '1 second',
     20 + d.sequence % 80,
     case d.state when 'failed' then 'http_error' else 'succeeded' end,
     case when d.state = 'delivered' then 200
         when d.subscription_id = 'sub_down' then 503 else 401 end,
-    'https://receiver.example/', 'worker-1', false
+    'https://receiver.example/', 'worker-1', false,
+    case when d.state = 'failed' then nullif(d.sequence % 7, 0) end
 from deliveries d cross join lateral generate_series(1, d.attempts) n;
 
 vacuum (analyze) push_subscriptions, subscription_cursors, deliveries, attempts;

@@ -268,6 +268,8 @@ async fn run_bulk_actions(walker: &Walker<'_>, admin: &Browser, places: &Places)
             .await;
     }
 
+    retry_one_error(walker, admin).await;
+
     walker
         .send(
             admin,
@@ -340,6 +342,17 @@ async fn run_bulk_actions(walker: &Walker<'_>, admin: &Browser, places: &Places)
             serde_json::Value::Null,
         )
         .await;
+}
+
+/// Retries one group of errors, which only the console can do.
+async fn retry_one_error(walker: &Walker<'_>, admin: &Browser) {
+    let path = "/deliveries/retry";
+    let cause = "503.0000000000000001";
+    let form = [("all", "1"), ("subscription", "sub_down"), ("cause", cause)];
+
+    mark(&walker.log, &format!("POST {path} cause={cause}")).await;
+    let response = walker.app.form(Some(admin), path, &form).await;
+    assert_eq!(response.status, 303, "{}", response.text());
 }
 
 /// Gives keys to a backlog: the 40,000 deliveries that `run_bulk_actions` has retried.

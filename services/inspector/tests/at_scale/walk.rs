@@ -49,6 +49,9 @@ const LISTS_OF_EVENTS: &[&str] = &[
 const WORKSPACES: &[&str] = &[
     "push=failed&subscription=sub_down",
     "push=failed&subscription=sub_down&cause=503",
+    // The failures of `sub_down` have the status 503 in the large database, and 500 in the aged.
+    "push=failed&subscription=sub_down&cause=503.0000000000000001",
+    "push=failed&subscription=sub_down&cause=500.not.0000000000000001",
     "push=failed&until={middle}",
     "push=failed&type=payment.made",
     "push=pending&subscription=sub_paused",
@@ -192,17 +195,7 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
         "/events/compare" => Some(vec![
             "/events/compare?id=alpha/300000&id=alpha/5".to_owned(),
         ]),
-        "/deliveries/retry" | "/deliveries/cancel" => Some(
-            [
-                "",
-                "?subscription=sub_busy",
-                "?source=beta&last=1h",
-                "?push=failed",
-                "?push=pending",
-            ]
-            .map(|query| format!("{path}{query}"))
-            .to_vec(),
-        ),
+        "/deliveries/retry" | "/deliveries/cancel" => Some(bulk_previews(path)),
         "/events/{source}/{sequence}"
         | "/events/{source}/{sequence}/body"
         | "/events/{source}/{sequence}/erase"
@@ -299,4 +292,24 @@ fn with_query(path: &str, query: &str, places: &Places) -> String {
         .replace("{user}", &places.user)
         .replace(' ', "%20");
     format!("{path}?{query}")
+}
+
+/// The addresses that preview a bulk action. Only a retry accepts a cause.
+fn bulk_previews(path: &str) -> Vec<String> {
+    let mut queries = vec![
+        "",
+        "?subscription=sub_busy",
+        "?source=beta&last=1h",
+        "?push=failed",
+        "?push=pending",
+    ];
+    if path == "/deliveries/retry" {
+        queries.push("?subscription=sub_busy&cause=401.0000000000000001");
+        queries.push("?subscription=sub_busy&cause=500.not.0000000000000001");
+    }
+
+    queries
+        .iter()
+        .map(|query| format!("{path}{query}"))
+        .collect()
 }

@@ -30,9 +30,10 @@ select 'dlv_00keyed_' || sequence, 'sub_keyed', source, sequence, at,
 from fixture.events where source = 'gamma' order by sequence;
 
 insert into attempts (delivery_id, number, claim_token, started_at, duration_ms, outcome,
-    status, url, worker, late)
+    status, url, worker, late, error_key)
 select id, 1, '00000000-0000-0000-0000-000000000000', created_at, 20,
     case state when 'delivered' then 'succeeded' else 'http_error' end,
         case state when 'delivered' then 200 else 500 end,
-    'https://receiver.example/', 'worker-1', false
+    'https://receiver.example/', 'worker-1', false,
+    case when state <> 'delivered' then nullif(sequence % 7, 0) end
 from deliveries where attempts > 0;
