@@ -50,7 +50,18 @@ struct CompiledSources {
 #[derive(Debug, Clone)]
 pub struct RecentFindings {
     pub revision: LogRevision,
-    pub findings: Vec<Finding>,
+    pub findings: Vec<KeptFinding>,
+}
+
+/// A finding, and what only the console needs to know about it.
+#[derive(Debug, Clone)]
+pub struct KeptFinding {
+    /// What the API shows.
+    pub finding: Finding,
+    /// The key of the error that nearly all of its events have got.
+    pub error_key: Option<i64>,
+    /// Whether more of the examined events meet its condition than it lists.
+    pub has_more_events: bool,
 }
 
 /// The part of the state that lasts as long as the process.

@@ -6,6 +6,8 @@
 mod conditions;
 mod examine;
 mod fields;
+mod parts;
+mod reader;
 mod rule;
 mod samples;
 mod search;
@@ -17,8 +19,8 @@ mod wording;
 use crate::http::error::Error;
 use crate::http::{Json, RequestContext};
 use crate::push::api::subscriptions::find;
-use crate::state::{RecentFindings, State};
-use hooks_inspector_api::push::{Finding, Findings, Subscription};
+use crate::state::{KeptFinding, RecentFindings, State};
+use hooks_inspector_api::push::{Findings, Subscription};
 use hooks_subscribe_api::revision::LogRevision;
 use std::time::Duration;
 
@@ -26,7 +28,8 @@ use std::time::Duration;
 const KEPT_FOR: Duration = Duration::from_secs(60);
 
 pub async fn list(context: RequestContext) -> Result<Json<Findings>, Error> {
-    let items = of(&context.state, &find(&context).await?).await?;
+    let findings = of(&context.state, &find(&context).await?).await?;
+    let items = findings.into_iter().map(|kept| kept.finding).collect();
     Ok(Json(Findings { items }))
 }
 
@@ -34,7 +37,7 @@ pub async fn list(context: RequestContext) -> Result<Json<Findings>, Error> {
 /// source.
 ///
 /// The process examines one subscription at a time, and those who wait hold no connection.
-pub async fn of(state: &State, subscription: &Subscription) -> Result<Vec<Finding>, Error> {
+pub async fn of(state: &State, subscription: &Subscription) -> Result<Vec<KeptFinding>, Error> {
     if let Some(findings) = recent(state, subscription).await? {
         return Ok(findings);
     }
@@ -55,7 +58,10 @@ pub async fn of(state: &State, subscription: &Subscription) -> Result<Vec<Findin
 }
 
 /// The findings that are kept, unless their events may have changed since.
-async fn recent(state: &State, subscription: &Subscription) -> Result<Option<Vec<Finding>>, Error> {
+async fn recent(
+    state: &State,
+    subscription: &Subscription,
+) -> Result<Option<Vec<KeptFinding>>, Error> {
     let Some(kept) = state.recent_findings.lock().get(&subscription.id).cloned() else {
         return Ok(None);
     };
@@ -64,7 +70,10 @@ async fn recent(state: &State, subscription: &Subscription) -> Result<Option<Vec
     Ok((kept.revision == revision).then_some(kept.findings))
 }
 
-async fn examine_and_keep(state: State, subscription: Subscription) -> Result<Vec<Finding>, Error> {
+async fn examine_and_keep(
+    state: State,
+    subscription: Subscription,
+) -> Result<Vec<KeptFinding>, Error> {
     let revision = LogRevision::read(&*state.connection().await?).await?;
     let findings = examine::examine(&state, &subscription).await?;
 

@@ -8,6 +8,7 @@ use hooks_filter::{Json, Node};
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::hash::BuildHasher as _;
 
 /// With fewer votes, nothing is reported.
 pub const MIN_VOTES: usize = 8;
@@ -21,12 +22,33 @@ const MIN_LARGE_BODY_BYTES: usize = 2 << 10;
 /// The bodies that have fields, by sequence. Any other event has only a size.
 pub type Bodies = HashMap<i64, Json>;
 
-/// What most failed events have, and no delivered one.
+/// How many of the failures a pattern must describe.
+#[derive(Debug, Clone, Copy)]
+pub enum Share {
+    /// Enough to suspect one of several bugs.
+    Quarter,
+    /// Enough to report it.
+    ThreeQuarters,
+}
+
+impl Share {
+    /// The share of this many failures, rounded up.
+    pub fn of(self, failures: usize) -> usize {
+        match self {
+            Self::Quarter => failures.div_ceil(4),
+            Self::ThreeQuarters => (3 * failures).div_ceil(4),
+        }
+    }
+}
+
+/// What a share of the failed events has, and no delivered one.
 #[derive(Debug)]
 pub struct Pattern {
     pub shared: Shared,
     /// The sequences of the failed events that have it.
     pub events: Vec<i64>,
+    /// Whether one of [`Samples::other_failed`] has it too, as an event with two bugs does.
+    pub has_more_events: bool,
     /// With how many delivered events they were compared.
     pub delivered: usize,
 }
@@ -61,23 +83,20 @@ pub fn has_enough_runs(samples: &Samples) -> bool {
 /// Finds the pattern, if there is one. `is_credential` names the fields that it must not look at.
 pub fn find(
     samples: &Samples,
+    share: Share,
     bodies: &Bodies,
     is_credential: &dyn Fn(&str) -> bool,
 ) -> Option<Pattern> {
     if !has_enough_runs(samples) {
         return None;
     }
-    by_types(samples).or_else(|| by_content(samples, bodies, is_credential))
-}
-
-/// Three quarters of the failures.
-fn needed_count(samples: &Samples) -> usize {
-    (3 * samples.failed.len()).div_ceil(4)
+    by_types(samples, share).or_else(|| by_content(samples, share, bodies, is_credential))
 }
 
 /// Whether these failures, given by their index, are enough against this many delivered events.
 fn is_convincing(
     samples: &Samples,
+    share: Share,
     failures: &[usize],
     lost_votes: usize,
     delivered: usize,
@@ -91,7 +110,7 @@ fn is_convincing(
     let odds: f64 = (1..=votes)
         .map(|n| (delivered + n) as f64 / n as f64)
         .product();
-    failures.len() >= needed_count(samples) && votes >= MIN_VOTES && odds >= MIN_ODDS
+    failures.len() >= share.of(samples.failed.len()) && votes >= MIN_VOTES && odds >= MIN_ODDS
 }
 
 fn sequences(samples: &Samples, failures: &[usize]) -> Vec<i64> {
@@ -101,7 +120,7 @@ fn sequences(samples: &Samples, failures: &[usize]) -> Vec<i64> {
         .collect()
 }
 
-fn by_types(samples: &Samples) -> Option<Pattern> {
+fn by_types(samples: &Samples, share: Share) -> Option<Pattern> {
     let mut failures = Vec::new();
     let mut types = BTreeSet::new();
     for (index, failure) in samples.failed.iter().enumerate() {
@@ -114,11 +133,16 @@ fn by_types(samples: &Samples) -> Option<Pattern> {
         }
     }
 
+    let others = samples.other_failed.iter();
+    let mut other_types = others.filter_map(|event| event.event_type.as_ref());
+    let has_more_events = other_types.any(|name| types.contains(name));
+
     // Any event can be called the only one of its type, so each further type costs a vote.
     let lost_votes = types.len().saturating_sub(1);
-    is_convincing(samples, &failures, lost_votes, samples.neighbours).then(|| Pattern {
+    is_convincing(samples, share, &failures, lost_votes, samples.neighbours).then(|| Pattern {
         shared: Shared::Types(types.into_iter().collect()),
         events: sequences(samples, &failures),
+        has_more_events,
         delivered: samples.neighbours,
     })
 }
@@ -291,6 +315,46 @@ impl Tally {
     }
 }
 
+/// Finds the failures that meet each condition.
+fn tally<'a>(
+    samples: &Samples,
+    share: Share,
+    bodies: &'a Bodies,
+    baseline: &Baseline<'_>,
+    fields: &mut Fields<'a>,
+) -> HashMap<(FieldId, Test), Tally> {
+    let mut tallies: HashMap<(FieldId, Test), Tally> = HashMap::new();
+    // Most conditions are an id of one event. To keep them from filling the memory, a condition is
+    // only a hash until a second failure meets it.
+    let mut first_failures: HashMap<u64, usize> = HashMap::new();
+
+    for (index, event) in samples.failed_events().enumerate() {
+        let values = values_of(event, bodies, fields);
+        let can_new_one_win = samples.failed.len() - index >= share.of(samples.failed.len());
+
+        for (field, Difference { test, gap }) in baseline.differences(event, values) {
+            let key = (field, test);
+            // A field has only a few conditions with a gap.
+            if gap.is_some() || tallies.contains_key(&key) {
+                tallies.entry(key).or_default().add(index, gap);
+                continue;
+            }
+
+            let hash = tallies.hasher().hash_one(&key);
+            match first_failures.get(&hash).copied() {
+                Some(first) if first < index => {
+                    tallies.entry(key).or_default().failures = vec![first, index];
+                }
+                None if can_new_one_win => {
+                    first_failures.insert(hash, index);
+                }
+                _ => {}
+            }
+        }
+    }
+    tallies
+}
+
 /// A condition that is convincing. There can be thousands, so only the winners get a path.
 struct Candidate {
     field: FieldId,
@@ -312,31 +376,20 @@ impl Candidate {
 
 fn by_content(
     samples: &Samples,
+    share: Share,
     bodies: &Bodies,
     is_credential: &dyn Fn(&str) -> bool,
 ) -> Option<Pattern> {
     let mut fields = Fields::new(is_credential);
     let baseline = Baseline::of(samples, bodies, &mut fields);
-
-    let mut tallies: HashMap<(FieldId, Test), Tally> = HashMap::new();
-    for (index, failure) in samples.failed.iter().enumerate() {
-        let values = values_of(&failure.event, bodies, &mut fields);
-        // Most conditions are an id of one event, and this keeps them from filling the memory.
-        let can_new_one_win = samples.failed.len() - index >= needed_count(samples);
-
-        for (field, Difference { test, gap }) in baseline.differences(&failure.event, values) {
-            let key = (field, test);
-            if can_new_one_win || tallies.contains_key(&key) {
-                tallies.entry(key).or_default().add(index, gap);
-            }
-        }
-    }
+    let tallies = tally(samples, share, bodies, &baseline, &mut fields);
 
     let mut candidates = Vec::new();
     for ((field, test), Tally { failures, gaps }) in tallies {
         let is_secret =
             matches!(&test, Test::Text(text) if may_hold_credential(text, is_credential));
-        if !is_secret && is_convincing(samples, &failures, 0, baseline.compared(&test).len()) {
+        if !is_secret && is_convincing(samples, share, &failures, 0, baseline.compared(&test).len())
+        {
             let gap = gaps
                 .into_iter()
                 .min_by(|a, b| a.width().total_cmp(&b.width()));
@@ -352,8 +405,23 @@ fn by_content(
     let winners = winners(candidates, &fields);
     let best = winners.first()?;
     let compared = baseline.compared(&best.test);
+
+    let has_more_events = samples.other_failed.iter().any(|event| {
+        if best.test == Test::Larger {
+            return best
+                .gap
+                .is_some_and(|gap| event.body_bytes as f64 >= gap.failed);
+        }
+        let Some(values) = values_of(event, bodies, &mut fields) else {
+            return false;
+        };
+        let mut differences = baseline.differences_in_fields(values).into_iter();
+        differences.any(|(field, difference)| field == best.field && difference.test == best.test)
+    });
+
     Some(Pattern {
         events: sequences(samples, &best.failures),
+        has_more_events,
         delivered: compared.len(),
         shared: Shared::Content {
             types: types_by_frequency(compared),

@@ -26,7 +26,8 @@ impl Event {
         self.body_bytes <= MAX_BODY_BYTES
     }
 
-    fn bytes_to_read(&self) -> usize {
+    /// How much of its side's limit it takes.
+    pub fn bytes_to_read(&self) -> usize {
         if self.is_readable() {
             self.header_bytes + self.body_bytes
         } else {
@@ -48,6 +49,8 @@ pub struct Failure {
 pub struct Samples {
     /// Oldest first.
     pub failed: Vec<Failure>,
+    /// If those are a part of a cause's failures, the others. They count for neither side.
+    pub other_failed: Vec<Event>,
     /// The nearest delivered events with the types of the failed ones.
     pub delivered: Vec<Event>,
     /// How many delivered events of any type lie around the failures.
@@ -63,9 +66,8 @@ pub fn neighbours_per_side(failures: usize) -> usize {
 
 impl Samples {
     /// Chooses from the newest failures with one cause, and the delivered events around them.
-    pub fn choose(mut failed: Vec<Event>, mut neighbours: Vec<Event>) -> Self {
-        failed.sort_by_key(|event| -event.sequence);
-        let mut failed = within_limits(failed);
+    pub fn choose(failed: Vec<Event>, mut neighbours: Vec<Event>) -> Self {
+        let mut failed = newest(failed);
         failed.reverse();
 
         // Events from before the first failure may have met a handler that didn't have the bug yet.
@@ -76,6 +78,7 @@ impl Samples {
         Self {
             delivered: within_limits(nearest_of_same_type(&failed, &neighbours)),
             failed: with_votes(failed, &neighbours),
+            other_failed: Vec::new(),
             neighbours: neighbours.len(),
             neighbour_types: neighbours
                 .into_iter()
@@ -84,9 +87,20 @@ impl Samples {
         }
     }
 
+    /// The failed events without their votes.
+    pub fn failed_events(&self) -> impl Iterator<Item = &Event> {
+        self.failed.iter().map(|failure| &failure.event)
+    }
+
     pub fn runs(&self) -> usize {
         self.failed.iter().filter(|failure| failure.votes).count()
     }
+}
+
+/// The newest events, as many as one side may have, newest first.
+pub fn newest(mut events: Vec<Event>) -> Vec<Event> {
+    events.sort_by_key(|event| -event.sequence);
+    within_limits(events)
 }
 
 /// The first events, as many as one side may have.

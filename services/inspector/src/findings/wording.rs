@@ -26,7 +26,10 @@ pub struct Failures {
 }
 
 pub fn finding(failures: Failures, pattern: Pattern) -> Finding {
-    let subject = subject(failures, pattern.events.len());
+    let mut subject = subject(failures, pattern.events.len());
+    if pattern.has_more_events {
+        subject.insert_str(0, "At least ");
+    }
     let delivered = grouped(pattern.delivered as i64);
 
     let (message, comparison, best) = match &pattern.shared {
@@ -58,7 +61,8 @@ pub fn finding(failures: Failures, pattern: Pattern) -> Finding {
     }
 }
 
-/// Such as `31 of 33 events that failed with 413`.
+/// Such as `31 of 33 events that failed with 413`. It names the whole cause, so it stays true
+/// beneath one of the cause's groups.
 fn subject(failures: Failures, matching: usize) -> String {
     let Failures {
         cause,

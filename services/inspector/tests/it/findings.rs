@@ -192,6 +192,77 @@ async fn each_condition_has_its_words_and_a_search_that_finds_its_events() {
     }
 }
 
+/// Lets 40 of 200 events fail with 500. Of every ten failures, each has the bugs that its letters name.
+async fn with_bugs(bugs: [&str; 10]) -> Outage {
+    let body = |n: usize, fails: bool| {
+        let has = |bug: char| fails && bugs[n / EVERY % 10].contains(bug);
+        let body = json!({
+            "currency": if has('c') { "jpy" } else { "eur" },
+            "disputed": has('d'),
+            "shipping": if has('s') { None } else { Some("post") },
+        });
+        body.to_string().into_bytes()
+    };
+    Outage::with(200, 500, &[], body).await
+}
+
+#[tokio::test]
+async fn three_bugs_behind_one_status_are_named_and_only_the_console_knows_their_groups() {
+    let outage = with_bugs(["c", "d", "c", "s", "c", "d", "c", "s", "c", "d"]).await;
+    // 18 of the 20 events in yen have one error, and 10 of the 12 disputed ones another.
+    let set_keys = "update attempts set error_key = case
+            when sequence % 10 = 0 and sequence > 20 then -2
+            when sequence % 50 in (5, 25, 45) and sequence > 25 then 7 end
+        from deliveries where deliveries.id = delivery_id";
+    outage.app.db.execute(set_keys, &[]).await;
+
+    let findings = outage.findings().await;
+
+    let messages: Vec<_> = findings
+        .iter()
+        .map(|item| item["message"].clone())
+        .collect();
+    assert_eq!(
+        messages,
+        [
+            "20 of 40 events that failed with 500 have `currency` = `jpy`.",
+            "12 of 40 events that failed with 500 have `disputed` = `true`.",
+            "8 of 40 events that failed with 500 have `shipping` = `null`.",
+        ]
+    );
+    for finding in &findings {
+        let search = finding["search"].as_str().expect("a search");
+        assert_eq!(json!(outage.search(search).await), finding["sequences"]);
+        assert_eq!(finding["cause"], "500");
+
+        let text = finding.to_string();
+        assert!(!text.contains("key") && !text.contains("fffe"), "{text}");
+    }
+
+    let path = format!("/push/{}/findings", outage.id);
+    let response = outage.app.get(As::Browser(&outage.ada), &path).await;
+    let page = response.text();
+    assert!(page.contains(r#"data-group="500.fffffffffffffffe""#));
+    assert_eq!(page.matches(r#"data-group="500"#).count(), 1);
+}
+
+#[tokio::test]
+async fn bugs_that_explain_less_than_three_quarters_are_not_named() {
+    let outage = with_bugs(["c", "d", "", "c", "d", "", "c", "d", "", "c"]).await;
+
+    assert_eq!(outage.text().await, "");
+}
+
+#[tokio::test]
+async fn count_that_leaves_out_events_with_two_bugs_says_so() {
+    let outage = with_bugs(["c", "d", "c", "d", "c", "d", "c", "d", "c", "cd"]).await;
+
+    assert_eq!(
+        outage.findings().await[1]["message"],
+        "At least 16 of 40 events that failed with 500 have `disputed` = `true`."
+    );
+}
+
 #[tokio::test]
 async fn body_with_a_very_long_path_has_only_a_size() {
     // Each name is within the limit, but their path is not.

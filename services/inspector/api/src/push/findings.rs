@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 /// The findings of a subscription. They are up to a minute old.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Findings {
-    /// At most one for each of the three largest causes, the largest first.
+    /// Up to three for each of the three largest causes, the largest cause first.
     pub items: Vec<Finding>,
 }
 
@@ -30,6 +30,6 @@ pub struct Finding {
     /// How many of the newest failed events were examined, at most 200.
     pub examined: i64,
     /// The numbers of those that the finding describes, within the subscription's source, oldest
-    /// first.
+    /// first. An event that fits several findings is listed in only one.
     pub sequences: Vec<i64>,
 }

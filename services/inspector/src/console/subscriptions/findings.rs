@@ -4,11 +4,12 @@ use crate::events::search::search_for;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::push::api::subscriptions::find;
+use crate::state::KeptFinding;
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::detail;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::words::prose;
-use hooks_inspector_api::push::{Finding, Subscription};
+use hooks_inspector_api::push::Subscription;
 use maud::{Markup, html};
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
@@ -32,7 +33,12 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(detail(&context, back, &title, content))
 }
 
-fn render(subscription: &Subscription, finding: &Finding) -> Markup {
+fn render(subscription: &Subscription, kept: &KeptFinding) -> Markup {
+    let finding = &kept.finding;
+    let group = kept
+        .error_key
+        .map(|key| format!("{}.{key:016x}", finding.cause));
+
     let list = ListAddress::of_subscription(&subscription.id)
         .with_tab(Tab::Failed)
         .with(Param::Cause, &finding.cause)
@@ -48,9 +54,9 @@ fn render(subscription: &Subscription, finding: &Finding) -> Markup {
     let line_search = line_search.and_then(|(field, value)| search_for(field, value));
 
     html! {
-        div.finding data-cause=(finding.cause) data-source=(subscription.source)
+        div.finding data-cause=(finding.cause) data-group=[group] data-source=(subscription.source)
             data-sequences=(sequences.join(" ")) data-search=[&finding.search]
-            data-field=[&finding.field] data-line-search=[line_search] data-note=(note(finding))
+            data-field=[&finding.field] data-line-search=[line_search] data-note=(note(kept))
         {
             (icon("pattern"))
             p { strong { (prose(&finding.message)) } }
@@ -63,7 +69,8 @@ fn render(subscription: &Subscription, finding: &Finding) -> Markup {
 }
 
 /// What stands beside the field in a payload.
-fn note(finding: &Finding) -> String {
+fn note(kept: &KeptFinding) -> String {
+    let finding = &kept.finding;
     let likeness = if finding.value.is_some() {
         "Same"
     } else {
@@ -74,8 +81,13 @@ fn note(finding: &Finding) -> String {
     if count == finding.examined {
         format!("{likeness} in all {count} failed events")
     } else {
+        let at_least = if kept.has_more_events {
+            "at least "
+        } else {
+            ""
+        };
         format!(
-            "{likeness} in {count} of {} failed events",
+            "{likeness} in {at_least}{count} of {} failed events",
             finding.examined
         )
     }

@@ -5,13 +5,16 @@
 mod traffic;
 
 use super::conditions::{Kind, Test};
-use super::rule::{self, Bodies, Shared};
+use super::parts::{self, Examiner};
+use super::rule::{self, Bodies, Pattern, Share, Shared};
 use super::samples::{Event, MAX_EVENTS, Samples, neighbours_per_side};
+use crate::http::error::Error;
+use futures_util::FutureExt as _;
 use hooks_filter::Json;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use traffic::{Provider, Sent, traffic, words};
 
 /// A kind of event that the handler can't deal with.
@@ -61,7 +64,7 @@ fn object(body: &mut Value) -> &mut Value {
 }
 
 /// One for each condition.
-const BUGS: [Bug; 17] = [
+static BUGS: [Bug; 17] = [
     stripe(
         "",
         "data.object.customer",
@@ -186,9 +189,8 @@ const BUGS: [Bug; 17] = [
 struct Incident {
     sent: Vec<Sent>,
     failed: BTreeSet<i64>,
-    bug: Option<&'static Bug>,
-    /// The events that have the bug's condition.
-    planted: BTreeSet<i64>,
+    /// Each bug, with the events that have its condition.
+    bugs: Vec<(&'static Bug, BTreeSet<i64>)>,
 }
 
 impl Incident {
@@ -201,27 +203,37 @@ impl Incident {
         Self {
             sent,
             failed,
-            bug: None,
-            planted: BTreeSet::new(),
+            bugs: Vec::new(),
         }
     }
 
-    /// The bug is deployed after a while, and other deliveries fail now and then.
-    fn with_bug(bug: &'static Bug, rng: &mut StdRng) -> Self {
-        let sent = traffic(bug.provider, rng.random_range(400..1_500), 0.3, rng);
-        let share = if bug.field == "type" {
-            1.0
-        } else {
-            rng.random_range(0.03..0.15)
+    /// The bugs are deployed after a while, and other deliveries fail now and then.
+    fn with_bugs(bugs: &[&'static Bug], rng: &mut StdRng) -> Self {
+        let sent = traffic(bugs[0].provider, rng.random_range(400..1_500), 0.3, rng);
+        let share_of = |bug: &&Bug| {
+            if bug.field == "type" {
+                1.0
+            } else {
+                rng.random_range(0.03..0.15)
+            }
         };
+        let shares: Vec<f64> = bugs.iter().map(share_of).collect();
         let deployed_at = rng.random_range(0..200);
 
+        let mut incident = Self::without_bug(sent, |_| false);
+        for (&bug, share) in bugs.iter().zip(shares) {
+            incident.add_bug(bug, share, deployed_at, rng);
+        }
+        incident
+    }
+
+    fn add_bug(&mut self, bug: &'static Bug, share: f64, deployed_at: i64, rng: &mut StdRng) {
         // Some conditions belong to certain customers, and so come in bursts.
         let is_by_customer = rng.random_bool(0.3);
         let customers: Vec<bool> = (0..=300).map(|_| rng.random_bool(share)).collect();
 
         let mut planted = BTreeSet::new();
-        let mut incident = Self::without_bug(sent, |sent| {
+        for sent in &self.sent {
             let is_chosen = if is_by_customer {
                 customers[sent.customer as usize]
             } else {
@@ -231,25 +243,29 @@ impl Incident {
             if has_condition {
                 planted.insert(sent.sequence);
             }
-            sent.sequence >= deployed_at && (has_condition || rng.random_bool(0.002))
-        });
-        incident.bug = Some(bug);
-        incident.planted = planted;
-        incident
+            if sent.sequence >= deployed_at && (has_condition || rng.random_bool(0.002)) {
+                self.failed.insert(sent.sequence);
+            }
+        }
+        self.bugs.push((bug, planted));
     }
 
     fn body(&self, sequence: i64) -> String {
         let mut body = self.sent[sequence as usize].body();
-        if let Some(bug) = self.bug
-            && self.planted.contains(&sequence)
-        {
-            (bug.plant)(&mut body, &mut StdRng::seed_from_u64(sequence as u64));
+        for (bug, planted) in &self.bugs {
+            if planted.contains(&sequence) {
+                (bug.plant)(&mut body, &mut StdRng::seed_from_u64(sequence as u64));
+            }
         }
         body.to_string()
     }
 
-    /// Reads the samples as the inspector's statements do, and applies the rule.
-    fn examine(&self) -> Option<Shared> {
+    fn has_bug(&self, matches: impl Fn(&Bug) -> bool) -> bool {
+        self.bugs.iter().any(|(bug, _)| matches(bug))
+    }
+
+    /// The failed events and their delivered neighbours, as the inspector's statements read them.
+    fn events(&self) -> (Vec<Event>, Vec<Event>) {
         let failed: Vec<i64> = self.failed.iter().rev().take(MAX_EVENTS).copied().collect();
         let reach = neighbours_per_side(failed.len()) as i64;
         let mut around: BTreeSet<i64> = failed
@@ -267,23 +283,63 @@ impl Incident {
             header_bytes: 0,
             body_bytes: 0,
         };
-        let mut samples = Samples::choose(
+        (
             failed.into_iter().map(event).collect(),
             around.into_iter().map(event).collect(),
-        );
-        if !rule::has_enough_runs(&samples) {
-            return None;
-        }
+        )
+    }
+}
 
-        let mut bodies = Bodies::new();
+/// Applies the rule to an incident, and makes each body when it is first needed.
+struct Examination<'a> {
+    incident: &'a Incident,
+    bodies: Bodies,
+    sizes: HashMap<i64, usize>,
+    applications: usize,
+    /// Whether the first application, which takes all failures as one, has named a bug.
+    is_named_undivided: bool,
+}
+
+impl Examiner for Examination<'_> {
+    async fn apply_rule(
+        &mut self,
+        mut samples: Samples,
+        share: Share,
+    ) -> Result<Option<Pattern>, Error> {
         let failures = samples.failed.iter_mut().map(|failure| &mut failure.event);
         for event in failures.chain(&mut samples.delivered) {
-            let body = self.body(event.sequence);
-            event.body_bytes = body.len();
-            bodies.insert(event.sequence, Json::parse(body.into()).expect("JSON"));
+            let sequence = event.sequence;
+            event.body_bytes = *self.sizes.entry(sequence).or_insert_with(|| {
+                let body = self.incident.body(sequence);
+                let size = body.len();
+                self.bodies
+                    .insert(sequence, Json::parse(body.into()).expect("JSON"));
+                size
+            });
         }
-        Some(rule::find(&samples, &bodies, &|_| false)?.shared)
+
+        let pattern = rule::find(&samples, share, &self.bodies, &|_| false);
+        if self.applications == 0
+            && let Some(pattern) = &pattern
+        {
+            self.is_named_undivided = self.incident.has_bug(|bug| names_bug(&pattern.shared, bug));
+        }
+        self.applications += 1;
+        Ok(pattern)
     }
+}
+
+/// A receiver with this many bugs, each in another field.
+fn several_bugs(count: usize, rng: &mut StdRng) -> Incident {
+    let mut bugs: Vec<&'static Bug> = Vec::new();
+    while bugs.len() < count {
+        let bug = &BUGS[rng.random_range(0..BUGS.len())];
+        let goes_with = |other: &&Bug| other.provider == bug.provider && other.field != bug.field;
+        if bugs.iter().all(goes_with) {
+            bugs.push(bug);
+        }
+    }
+    Incident::with_bugs(&bugs, rng)
 }
 
 fn any_traffic(drift: f64, rng: &mut StdRng) -> Vec<Sent> {
@@ -385,20 +441,42 @@ fn is_equivalent(shared: &Shared, bug: &Bug) -> bool {
 #[derive(Debug, Default)]
 struct Score {
     incidents: usize,
+    bugs: usize,
     named: usize,
+    /// How many bugs the rule names without dividing the failures into parts.
+    named_undivided: usize,
     equivalent: usize,
     false_claims: usize,
 }
 
 impl Score {
     fn add(&mut self, incident: &Incident) {
+        let (failed, neighbours) = incident.events();
+        let mut examination = Examination {
+            incident,
+            bodies: Bodies::new(),
+            sizes: HashMap::new(),
+            applications: 0,
+            is_named_undivided: false,
+        };
+        let result = parts::find(&mut examination, &failed, &neighbours).now_or_never();
+        let Some(Ok(patterns)) = result else {
+            panic!("a simulation neither waits nor fails");
+        };
+        assert!(examination.applications <= 7);
+
         self.incidents += 1;
-        match (incident.examine(), incident.bug) {
-            (None, _) => {}
-            (Some(shared), Some(bug)) if names_bug(&shared, bug) => self.named += 1,
-            (Some(shared), Some(bug)) if is_equivalent(&shared, bug) => self.equivalent += 1,
-            (Some(shared), bug) => {
-                println!("false, for {:?}: {shared:?}", bug.map(|bug| bug.field));
+        self.bugs += incident.bugs.len();
+        self.named_undivided += usize::from(examination.is_named_undivided);
+
+        for Pattern { shared, .. } in patterns {
+            if incident.has_bug(|bug| names_bug(&shared, bug)) {
+                self.named += 1;
+            } else if incident.has_bug(|bug| is_equivalent(&shared, bug)) {
+                self.equivalent += 1;
+            } else {
+                let fields: Vec<_> = incident.bugs.iter().map(|(bug, _)| bug.field).collect();
+                println!("false, for {fields:?}: {shared:?}");
                 self.false_claims += 1;
             }
         }
@@ -408,13 +486,13 @@ impl Score {
 #[test]
 fn planted_bugs_are_named_and_fewer_than_one_claim_in_a_hundred_is_false() {
     let rounds: u64 = hooks_testkit::size("HOOKS_TEST_INCIDENTS", 8);
-    let [mut many, mut few, mut innocent] = [(); 3].map(|()| Score::default());
+    let [mut many, mut few, mut two, mut three, mut innocent] = [(); 5].map(|()| Score::default());
 
     for (number, bug) in (0..).zip(&BUGS) {
         let named_before = many.named + few.named;
         for round in 0..rounds {
             let incident =
-                Incident::with_bug(bug, &mut StdRng::seed_from_u64(round * 100 + number));
+                Incident::with_bugs(&[bug], &mut StdRng::seed_from_u64(round * 100 + number));
             let score = if incident.failed.len() >= 20 {
                 &mut many
             } else {
@@ -426,6 +504,12 @@ fn planted_bugs_are_named_and_fewer_than_one_claim_in_a_hundred_is_false() {
             many.named + few.named > named_before,
             "bug {number} was never named"
         );
+    }
+
+    for round in 0..2 * rounds {
+        let rng = &mut StdRng::seed_from_u64(round * 100 + 40);
+        two.add(&several_bugs(2, rng));
+        three.add(&several_bugs(3, rng));
     }
 
     let troubles = [
@@ -443,14 +527,25 @@ fn planted_bugs_are_named_and_fewer_than_one_claim_in_a_hundred_is_false() {
 
     println!("one bug, 20 or more failures: {many:?}");
     println!("one bug, fewer failures: {few:?}");
+    println!("two bugs: {two:?}");
+    println!("three bugs: {three:?}");
     println!("no cause in the payload: {innocent:?}");
 
-    let scores = [&many, &few, &innocent];
+    let scores = [&many, &few, &two, &three, &innocent];
     let false_claims: usize = scores.iter().map(|score| score.false_claims).sum();
     let true_claims: usize = scores
         .iter()
         .map(|score| score.named + score.equivalent)
         .sum();
+    println!("{false_claims} false and {true_claims} true claims");
+
     assert!(100 * false_claims < false_claims + true_claims);
     assert!(10 * many.named >= 7 * many.incidents);
+    for single in [&many, &few] {
+        assert!(single.named >= single.named_undivided);
+    }
+    for several in [&two, &three] {
+        assert!(several.named > several.named_undivided);
+        assert!(3 * several.named >= several.bugs);
+    }
 }

@@ -1,0 +1,165 @@
+//! Reads the bodies that the rule needs for one cause. However often the rule is applied, each body
+//! is read and parsed once, and each side has one limit. An event beyond it has only a size.
+
+use super::parts::Examiner;
+use super::rule::{self, Bodies, Pattern, Share};
+use super::samples::{Event, MAX_BODY_BYTES, MAX_BYTES_PER_SIDE, Samples};
+use super::store::{self, Times};
+use crate::event_log::store::summaries::SummaryInput;
+use crate::http::error::Error;
+use crate::state::State;
+use hooks_core::event::decode_headers;
+use hooks_filter::{BodyFormat, Json};
+use std::mem;
+
+/// Applies the rule to stored events.
+pub struct Reader<'a> {
+    state: &'a State,
+    source: &'a str,
+    progress: Progress,
+}
+
+/// What has been read so far.
+#[derive(Default)]
+struct Progress {
+    failed: Side,
+    delivered: Side,
+    bodies: Bodies,
+}
+
+/// The failed or the delivered events.
+#[derive(Default)]
+struct Side {
+    unread: Times,
+    read_bytes: usize,
+    decompressed_bytes: usize,
+}
+
+impl<'a> Reader<'a> {
+    /// A reader for samples that are chosen from these events.
+    pub fn new(state: &'a State, source: &'a str, failed: Times, delivered: Times) -> Self {
+        let mut progress = Progress::default();
+        progress.failed.unread = failed;
+        progress.delivered.unread = delivered;
+        Self {
+            state,
+            source,
+            progress,
+        }
+    }
+
+    /// Reads the failed and the delivered events that no earlier samples had.
+    async fn read_new(&mut self, samples: &Samples) -> Result<[Vec<SummaryInput>; 2], Error> {
+        let failed = self.progress.failed.take_unread(samples.failed_events());
+        let delivered = self.progress.delivered.take_unread(&samples.delivered);
+        if failed.is_empty() && delivered.is_empty() {
+            return Ok([Vec::new(), Vec::new()]);
+        }
+
+        let db = self.state.connection().await?;
+        let failed = store::contents(&db, self.source, &failed).await?;
+        let delivered = store::contents(&db, self.source, &delivered).await?;
+        Ok([failed, delivered])
+    }
+}
+
+impl Examiner for Reader<'_> {
+    async fn apply_rule(
+        &mut self,
+        samples: Samples,
+        share: Share,
+    ) -> Result<Option<Pattern>, Error> {
+        let credentials = self
+            .state
+            .schemes
+            .locations(self.source)
+            .credential_fields();
+        // The empty name stands for a body that is a credential as a whole.
+        let [failed, delivered] = if credentials.contains("") {
+            [Vec::new(), Vec::new()]
+        } else {
+            self.read_new(&samples).await?
+        };
+
+        let mut progress = mem::take(&mut self.progress);
+        let task = tokio::task::spawn_blocking(move || {
+            progress.failed.parse(failed, &mut progress.bodies);
+            progress.delivered.parse(delivered, &mut progress.bodies);
+
+            let is_credential = |name: &str| credentials.forbids_quoting(name);
+            let pattern = rule::find(&samples, share, &progress.bodies, &is_credential);
+            (progress, pattern)
+        });
+
+        let (progress, pattern) = task.await.map_err(|_| Error::Internal)?;
+        self.progress = progress;
+        Ok(pattern)
+    }
+}
+
+impl Side {
+    /// Returns the unread events that are within the limits, and counts them as read.
+    fn take_unread<'a>(&mut self, events: impl IntoIterator<Item = &'a Event>) -> Times {
+        let mut times = Times::new();
+        for event in events {
+            if !event.is_readable() {
+                continue;
+            }
+            let Some(received_at) = self.unread.remove(&event.sequence) else {
+                continue;
+            };
+
+            // Going on with the events that still fit would favour small ones.
+            self.read_bytes += event.bytes_to_read();
+            if self.read_bytes > MAX_BYTES_PER_SIDE {
+                break;
+            }
+            times.insert(event.sequence, received_at);
+        }
+        times
+    }
+
+    /// Parses bodies as filters do. The limits also hold after decompression.
+    fn parse(&mut self, contents: Vec<SummaryInput>, bodies: &mut Bodies) {
+        for content in contents {
+            if self.decompressed_bytes >= MAX_BYTES_PER_SIDE {
+                break;
+            }
+
+            let format = BodyFormat::from_headers(&decode_headers(&content.headers));
+            let body = format.decompress_up_to(&content.body, MAX_BODY_BYTES);
+            self.decompressed_bytes += body.as_ref().map_or(MAX_BODY_BYTES, |body| body.len());
+
+            let text = body.ok().and_then(|body| format.json(&body));
+            if let Some(json) = text.and_then(|text| Json::parse(text).ok()) {
+                bodies.insert(content.sequence, json);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use time::OffsetDateTime;
+
+    #[test]
+    fn each_body_is_read_once_and_all_samples_share_the_limit() {
+        let mut side = Side::default();
+        let mut events = Vec::new();
+        for sequence in 0..50 {
+            side.unread.insert(sequence, OffsetDateTime::UNIX_EPOCH);
+            events.push(Event {
+                sequence,
+                event_type: None,
+                header_bytes: 0,
+                body_bytes: MAX_BODY_BYTES,
+            });
+        }
+
+        assert_eq!(side.take_unread(&events[..20]).len(), 20);
+        assert_eq!(side.take_unread(&events[..25]).len(), 5);
+        assert_eq!(side.take_unread(&events).len(), 7);
+        assert!(side.take_unread(&events).is_empty());
+    }
+}
