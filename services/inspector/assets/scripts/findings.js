@@ -1,5 +1,5 @@
 // Loads what the failing events of a subscription have in common, after the page. Puts each finding
-// at its cause, and marks its field in the open payload.
+// at its group or its cause, and marks its field in the open payload.
 import { all, closest, find, findPart, required } from "./dom.js";
 import { clearFailure, showFailure } from "./failure-note.js";
 import { onRefreshed } from "./fresh.js";
@@ -15,22 +15,46 @@ const RETRY_MS = 10_000;
 let findings = [];
 let nextLoadAt = 0;
 
+/**
+ * Whether the page shows the search to which the finding links.
+ * @param {HTMLElement} finding
+ */
+function isSearchedFor({ dataset }) {
+  return new URLSearchParams(window.location.search).get("q") === dataset.search;
+}
+
+/**
+ * The slot of the finding's group if the page has one, or else that of its cause.
+ * @param {HTMLElement} finding
+ * @param {HTMLElement[]} slots
+ */
+function slotOf({ dataset: { group, cause } }, slots) {
+  const ofGroup = slots.find(({ dataset }) => dataset.findingOf === group);
+  return ofGroup ?? slots.find(({ dataset }) => dataset.findingOf === cause);
+}
+
 /** @param {Document} page */
 function placeAtCauses(page) {
-  for (const slot of all(page, "[data-finding-of]")) {
-    const finding = findings.find(({ dataset }) => dataset.cause === slot.dataset.findingOf);
-    if (!finding) slot.replaceChildren();
-    else if (!finding.isEqualNode(slot.firstChild)) slot.replaceChildren(finding.cloneNode(true));
+  const slots = all(page, "[data-finding-of]");
+  for (const slot of slots) {
+    let shown = findings.filter((finding) => slotOf(finding, slots) === slot);
+    // Above the events of one finding, the others would mislead.
+    if (shown.some(isSearchedFor)) shown = shown.filter(isSearchedFor);
+
+    const isCurrent =
+      shown.length === slot.children.length &&
+      shown.every((finding, index) => finding.isEqualNode(slot.children[index]));
+    if (!isCurrent) slot.replaceChildren(...shown.map((finding) => finding.cloneNode(true)));
   }
 }
 
-/** @param {HTMLElement} finding */
-function describesOpenEvent({ dataset }) {
+/** An event can have two bugs, so the finding that was searched for comes first. */
+function findingOfOpenEvent() {
   // The path can begin with that of `public_url`.
   const [source, sequence] = window.location.pathname.split("/").slice(-2);
-  const search = new URLSearchParams(window.location.search).get("q");
-  const isListed = dataset.sequences?.split(" ").includes(sequence) || search === dataset.search;
-  return source === dataset.source && isListed;
+  const ofSource = findings.filter(({ dataset }) => dataset.source === source);
+  const listing = ofSource.find(({ dataset }) => dataset.sequences?.split(" ").includes(sequence));
+  return ofSource.find(isSearchedFor) ?? listing;
 }
 
 /**
@@ -71,7 +95,7 @@ function mark(line, text) {
 }
 
 function markField() {
-  const finding = findings.find(describesOpenEvent);
+  const finding = findingOfOpenEvent();
   if (!finding || find(document, ".suspect")) return;
 
   const lines = linesOf(finding);
@@ -81,6 +105,11 @@ function markField() {
   if (lines.length === 0 || !payload || payload.scrollTop > 0) return;
   const below = lines[0].getBoundingClientRect().bottom - payload.getBoundingClientRect().bottom;
   if (below > 0) payload.scrollTop = below + payload.clientHeight / 2;
+}
+
+function showFindings() {
+  placeAtCauses(document);
+  markField();
 }
 
 /** @param {string} address */
@@ -99,8 +128,7 @@ async function load(address) {
 
   clearFailure("findings");
   findings = all(page, ".finding");
-  placeAtCauses(document);
-  markField();
+  showFindings();
 }
 
 /**
@@ -109,8 +137,8 @@ async function load(address) {
  */
 function update(page) {
   placeAtCauses(page);
-  // The address of an event changes after its part.
-  window.setTimeout(markField);
+  // The address changes after the parts.
+  window.setTimeout(showFindings);
 
   const link = page.getElementById("findings-from");
   if (link && Date.now() >= nextLoadAt) load(required(link.getAttribute("href")));
