@@ -81,7 +81,8 @@ create or replace function hooks_relay.waits_for_period(
 -- `cause` says why a delivery has failed or waits for a retry: a status or a kind of error. It is
 -- null for all others, and for replays from another source, which a subscription's pages do not
 -- list. If it is a status, `error_key` is that of the same attempt. Each of the two costs a
--- look-up, but only if it is read.
+-- look-up, but only if it is read. A join would need just one, but PostgreSQL may then make it for
+-- every row before it sorts and limits them.
 create or replace view hooks_relay.deliveries_with_cause as
 select
     delivery.id, delivery.subscription_id, delivery.source, delivery.sequence, delivery.received_at,

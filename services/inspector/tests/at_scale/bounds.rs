@@ -31,8 +31,8 @@ const HIGHER_LIMITS: &[(&str, i64)] = &[
     ("deliveries::FOR_SUBSCRIPTION", 3_000),
     // 500 rows per page, each with its subscription and its last attempt.
     ("deliveries::BY_IDS", 5_000),
-    // 2,000 deliveries, each with one look-up for its cause and one for the key of its error.
-    ("deliveries::FAILURES", 20_000),
+    // 2,000 deliveries, each with its last attempt.
+    ("deliveries::FAILURES", 11_000),
     // The 4,000 deliveries around the failures of a finding, and their events.
     ("store::DELIVERED_AROUND", 6_000),
     ("store::TYPES_AND_SIZES", 5_000),
@@ -160,11 +160,7 @@ pub fn broken_limits(request: &Request, failed: i64) -> Vec<String> {
 fn error(request: &Request, execution: &Execution, failed: i64) -> Option<String> {
     let name = execution.name.unwrap_or(&execution.text);
     let is_batch = request.label.starts_with("POST /api/events/replay ");
-    let is_for_group = request.label.starts_with("POST /deliveries/retry cause=");
     let bound = match name {
-        // The key of an error costs a second look-up for each delivery.
-        "statements::PLAN_RETRY" if is_for_group => DEFAULT_MAX + 10 * failed,
-        "statements::PICK_FAILED" if is_for_group => 13_000,
         "statements::PLAN_RETRY" => DEFAULT_MAX + 5 * failed,
         "statements::REPLAY_EVENT" if is_batch => MAX_PER_REPLAY_BATCH,
         name => HIGHER_LIMITS

@@ -53,7 +53,7 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
     -- These read a limited number of rows, but the small database has fewer, or gets another plan.
     ('(index::BLOCK_PARTS|entries::(LIST|NAMES)|statements::FORGET_DAY)', 300),
     ('inspector/deliveries::(FOR_SUBSCRIPTION|COUNT_PENDING)', 1500),
-    ('inspector/deliveries::FAILURES', 10000),
+    ('inspector/deliveries::FAILURES', 5000),
     ('inspector/store::TYPES_AND_SIZES', 100),
     -- A connection reads the catalog when it first runs a function, and chance decides which
     -- statement does that.

@@ -6,8 +6,9 @@ with
 batch as materialized (
     select id, subscription_id, source, sequence, received_at, state, matched_filter_id, key_hash,
         from_other_source,
-        ($cause::text is null or cause is not distinct from $cause)
-            and ($error_key::bigint is null or error_key is not distinct from $error_key)
+        -- The key comes first, because it excludes more.
+        ($error_key::bigint is null or error_key is not distinct from $error_key)
+            and ($cause::text is null or cause is not distinct from $cause)
             and ($excluded_keys::bigint[] is null or (error_key = any($excluded_keys)) is not true)
             as has_cause
     from hooks_relay.deliveries_with_cause

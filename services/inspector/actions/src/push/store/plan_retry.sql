@@ -22,8 +22,8 @@ from (
     from hooks_relay.deliveries_with_cause failed
     join hooks_relay.subscription_cursors cursor_row
         on cursor_row.subscription_id = failed.subscription_id and cursor_row.state <> 'deleted'
-    where failed.state = 'failed' and ($cause::text is null or failed.cause = $cause)
-        and ($error_key::bigint is null or failed.error_key = $error_key)
+    where failed.state = 'failed' and ($error_key::bigint is null or failed.error_key = $error_key)
+        and ($cause::text is null or failed.cause = $cause)
         and ($excluded_keys::bigint[] is null
             or (failed.error_key = any($excluded_keys)) is not true)
 
