@@ -4,13 +4,12 @@ use super::console::Console;
 use super::lines;
 use crate::client::Inspector;
 use crate::client::stream::{Frame, Parser};
-use crate::output::delivery::{error_headline, event_name, last_problem};
+use crate::output::delivery::{event_name, last_problem};
 use crate::output::{Mark, duration, hooksctl, printable, quoted, size};
 use anyhow::Result;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_inspector_api::events::EventSummary;
 use hooks_inspector_api::push::{Delivery, DeliveryQuery, LastOutcome};
-use hooks_outgoing::handler_error::is_error;
 use reqwest::Response;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -119,7 +118,7 @@ async fn watch_deliveries(
         if let Ok(Some(deliveries)) = page {
             let now = OffsetDateTime::now_utc();
 
-            show_changes(console, inspector, &deliveries, &last_progress, now).await;
+            show_changes(console, &deliveries, &last_progress, now);
             last_progress = progress_by_id(&deliveries);
 
             for delivery in &deliveries {
@@ -148,9 +147,8 @@ fn progress_by_id(deliveries: &[Delivery]) -> HashMap<DeliveryId, Progress> {
         .collect()
 }
 
-async fn show_changes(
+fn show_changes(
     console: Console,
-    inspector: &Inspector,
     deliveries: &[Delivery],
     last_progress: &HashMap<DeliveryId, Progress>,
     now: OffsetDateTime,
@@ -159,28 +157,9 @@ async fn show_changes(
         let progress = Progress::from(delivery);
         let previous = last_progress.get(&delivery.id).copied();
         if progress != previous.unwrap_or(Progress::Nothing) {
-            let headline = last_headline(inspector, delivery, progress).await;
             show_delivery(console, delivery, progress, now);
-            if let Some(headline) = headline {
-                lines::print_below(console, &printable(&headline));
-            }
         }
     }
-}
-
-/// Fetches the handler's error for a failing delivery, because the list has no responses.
-async fn last_headline(
-    inspector: &Inspector,
-    delivery: &Delivery,
-    progress: Progress,
-) -> Option<String> {
-    let is_failing = matches!(progress, Progress::Retrying | Progress::Failed);
-    if !is_failing || !delivery.last_status.is_some_and(is_error) {
-        return None;
-    }
-
-    let detail = inspector.delivery(&delivery.id).await.ok()?;
-    error_headline(detail.attempt_history.last()?)
 }
 
 /// How far a delivery has come. The feed prints a line whenever this changes.

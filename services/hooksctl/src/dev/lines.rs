@@ -38,13 +38,8 @@ pub fn print(
 
     if let Some(command) = command {
         let command = console.paint(Colour::Strong, command);
-        print_below(console, &command);
+        console.line(&format!("{:TIME_WIDTH$}  {command}", ""));
     }
-}
-
-/// Prints a text that belongs to the line above it.
-pub fn print_below(console: Console, text: &str) {
-    console.line(&format!("{:TIME_WIDTH$}  {text}", ""));
 }
 
 /// Puts the three parts of a line into their columns.
