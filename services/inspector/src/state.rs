@@ -15,6 +15,7 @@ use hooks_core::secrets::sealed::Keyring;
 use hooks_core::sources::{LiveSources, Snapshot};
 use hooks_http1::destination::{Policy, Resolver};
 use hooks_inspector_api::dev::Dev;
+use hooks_actions::push::cause::FailureGroup;
 use hooks_inspector_api::push::Finding;
 use hooks_subscribe_api::revision::LogRevision;
 use parking_lot::{Mutex, RwLock};
@@ -58,8 +59,8 @@ pub struct RecentFindings {
 pub struct KeptFinding {
     /// What the API shows.
     pub finding: Finding,
-    /// The key of the error that nearly all of its events have got.
-    pub error_key: Option<i64>,
+    /// The group that has nearly all of its events.
+    pub group: Option<FailureGroup>,
     /// Whether more of the examined events meet its condition than it lists.
     pub has_more_events: bool,
 }

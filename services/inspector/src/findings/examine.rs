@@ -7,7 +7,7 @@ use super::samples::{self, MAX_EVENTS};
 use super::store::{self, Times};
 use super::wording::{self, Failures};
 use crate::http::error::Error;
-use crate::push::cause::Cause;
+use crate::push::cause::{Cause, ErrorKeys, FailureGroup};
 use crate::push::store::deliveries::{FailureRow, failures};
 use crate::state::{KeptFinding, State};
 use hooks_inspector_api::push::{LastOutcome, Subscription};
@@ -40,8 +40,9 @@ pub async fn examine(
         };
 
         for pattern in patterns {
+            let keys = common_error_key(&rows, &pattern.events).map(ErrorKeys::Only);
             findings.push(KeptFinding {
-                error_key: common_error_key(&rows, &pattern.events),
+                group: keys.map(|keys| FailureGroup { cause, keys }),
                 has_more_events: pattern.has_more_events,
                 finding: wording::finding(failures, pattern),
             });

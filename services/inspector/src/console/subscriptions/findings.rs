@@ -35,9 +35,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
 
 fn render(subscription: &Subscription, kept: &KeptFinding) -> Markup {
     let finding = &kept.finding;
-    let group = kept
-        .error_key
-        .map(|key| format!("{}.{key:016x}", finding.cause));
+    let group = kept.group.as_ref().map(ToString::to_string);
 
     let list = ListAddress::of_subscription(&subscription.id)
         .with_tab(Tab::Failed)
