@@ -49,7 +49,8 @@ pub async fn deliver(deliverer: &Deliverer, mut job: Job) -> JobReport {
         .catch_unwind()
         .await;
     let result = match ending {
-        Ok(Ok(result) | Err(Halt::Fail(result))) => result,
+        Ok(Ok(result)) => result,
+        Ok(Err(Halt::Fail(failure))) => *failure,
         Ok(Err(Halt::Skip(reason))) => return JobReport::Skipped(reason, job.claim, job.slot),
         Err(_panic) => AttemptResult::without_response(
             Outcome::Unsendable,

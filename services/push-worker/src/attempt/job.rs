@@ -79,7 +79,7 @@ pub enum Halt {
     /// The job has no result, and uses up nothing of the retry schedule.
     Skip(SkipReason),
     /// The request cannot be built, or the destination cannot be used.
-    Fail(AttemptResult),
+    Fail(Box<AttemptResult>),
 }
 
 impl From<SkipReason> for Halt {
@@ -90,7 +90,7 @@ impl From<SkipReason> for Halt {
 
 impl From<AttemptResult> for Halt {
     fn from(failure: AttemptResult) -> Self {
-        Self::Fail(failure)
+        Self::Fail(Box::new(failure))
     }
 }
 

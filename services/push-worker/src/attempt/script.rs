@@ -81,7 +81,7 @@ fn finish_run(
         Err(Error::Script(error)) => {
             metrics.script_failures.inc();
             let message = without_url(&error.to_string(), url);
-            Err(Halt::Fail(AttemptResult {
+            Err(Halt::from(AttemptResult {
                 is_script_error: true,
                 ..AttemptResult::unsendable(format!("the script failed: {message}"))
             }))
@@ -98,7 +98,7 @@ fn finish_run(
 }
 
 fn unsendable(error: impl ToString) -> Halt {
-    Halt::Fail(AttemptResult::unsendable(error.to_string()))
+    Halt::from(AttemptResult::unsendable(error.to_string()))
 }
 
 /// Masks the path and query of the subscription's URL, which can be a credential. Members can read

@@ -133,7 +133,7 @@ async fn try_send(tester: &Tester, test: &Test) -> Result<(), StoreError> {
             }
             exchange(network, &subscription, &event, script_output).await
         }
-        Err(Halt::Fail(failure)) => failure,
+        Err(Halt::Fail(failure)) => *failure,
         Err(Halt::Skip(SkipReason::Cancelled)) => {
             AttemptResult::unsendable("the script cancelled the request")
         }
