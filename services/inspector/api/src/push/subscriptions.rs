@@ -261,7 +261,7 @@ pub struct SubscriptionTest {
     pub error: Option<String>,
     /// How long the request took, in milliseconds.
     pub duration_ms: Option<i32>,
-    /// The first 1,024 bytes of the response body.
+    /// Up to 1,024 bytes of the response body. Of a longer error, this is an extract.
     pub response: Option<ResponseText>,
     /// Whether the request had the signature of the source's provider.
     pub has_provider_signature: bool,
