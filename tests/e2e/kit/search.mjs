@@ -1,6 +1,5 @@
 // Helps to search what the relay stores and shows for secrets.
-import assert from "node:assert/strict";
-import { hooksctl } from "./relay.mjs";
+import { signIn } from "./console.mjs";
 
 export const hex = (value) => Buffer.from(value).toString("hex");
 export const contains = (text, value) =>
@@ -8,24 +7,10 @@ export const contains = (text, value) =>
 
 /** Signs in as an administrator, and returns these pages as one text. */
 export async function pages(paths) {
-  const link = new URL((await hooksctl("open")).match(/http\S+/)[0]);
-  const signedIn = await fetch(link.origin + link.pathname, {
-    method: "POST",
-    body: link.searchParams,
-    headers: { origin: link.origin },
-    redirect: "manual",
-  });
-  const cookie = signedIn.headers
-    .getSetCookie()
-    .map((header) => header.split(";")[0])
-    .join("; ");
+  const session = await signIn();
 
   // One at a time, because the inspector has few connections to the database.
   const texts = [];
-  for (const path of paths) {
-    const response = await fetch(link.origin + path, { headers: { cookie }, redirect: "manual" });
-    assert.equal(response.status, 200, path);
-    texts.push(await response.text());
-  }
+  for (const path of paths) texts.push(await session.page(path));
   return texts.join("\n");
 }
