@@ -1,5 +1,5 @@
 // Starts the applications in the folders next to this file. Each has one function `process`, which works for
-// WORK_SECONDS and then appends the event's id to the file PROCESSED.
+// WORK_SECONDS and then appends the event's id to the file PROCESSED. With BUGS, it fails for the ids of errors.mjs.
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, mkdirSync, symlinkSync } from "node:fs";

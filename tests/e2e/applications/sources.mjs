@@ -87,7 +87,10 @@ class Source {
     return shown;
   }
 
-  /** Runs `forward` until the test `t` ends. Returns once it is connected, because Paddle's signatures can't wait. */
+  /**
+   * Runs `forward` until the test `t` ends, and waits until it is connected, because Paddle's signatures can't wait.
+   * Returns a function that gives its output so far.
+   */
   async forward(t, url, ...flags) {
     const args = ["forward", this.name, "--after", "0", "--to", url, ...flags];
     const child = execFile(program, args, { cwd: folder });
@@ -100,6 +103,7 @@ class Source {
       assert.equal(child.exitCode, null, output);
       return output.includes("Ctrl-C to stop");
     });
+    return () => output;
   }
 }
 

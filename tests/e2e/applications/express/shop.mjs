@@ -6,7 +6,15 @@ import { ApiVersion, shopifyApi } from "@shopify/shopify-api";
 import express from "express";
 import twilio from "twilio";
 
+function throwBug(id) {
+  if (id.includes("shipping")) throw new Error(`no shipping address in ${id}`);
+  if (id.includes("coupon")) throw new Error(`no coupon code in ${id}`);
+  if (id.includes("amount")) throw new RangeError(`negative amount in ${id}`);
+}
+
 async function process(id) {
+  if (env.BUGS) throwBug(id);
+
   await sleep(env.WORK_SECONDS * 1000);
   appendFileSync(env.PROCESSED, `${id}\n`);
 }

@@ -5,11 +5,27 @@ from flask import Flask, request
 from paddle_billing.Entities.Notifications import NotificationEvent
 from paddle_billing.Notifications import Secret, Verifier
 from paddle_billing.Notifications.Entities.UndefinedEntity import UndefinedEntity
+from werkzeug.debug import DebuggedApplication
 
 app = Flask(__name__)
+if app.debug:
+    # `flask run` adds these error pages by itself, but gunicorn doesn't.
+    app.wsgi_app = DebuggedApplication(app.wsgi_app)
+
+
+def raise_bug(event_id):
+    if "shipping" in event_id:
+        raise LookupError(f"no shipping address in {event_id}")
+    if "coupon" in event_id:
+        raise LookupError(f"no coupon code in {event_id}")
+    if "amount" in event_id:
+        raise ValueError(f"negative amount in {event_id}")
 
 
 def process(event_id):
+    if "BUGS" in environ:
+        raise_bug(event_id)
+
     sleep(float(environ["WORK_SECONDS"]))
     with open(environ["PROCESSED"], "a") as file:
         file.write(f"{event_id}\n")

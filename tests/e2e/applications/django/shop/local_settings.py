@@ -4,6 +4,7 @@ from os import environ
 
 from .settings import *
 
+DEBUG = "PRODUCTION" not in environ
 INSTALLED_APPS += ["anymail", "shop"]
 ALLOWED_HOSTS += environ.get("ALLOWED_HOST", "").split()
 ANYMAIL = {

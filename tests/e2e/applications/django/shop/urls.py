@@ -12,7 +12,19 @@ from django.views.decorators.csrf import csrf_exempt
 from .models import Order
 
 
+def raise_bug(event_id):
+    if "shipping" in event_id:
+        raise LookupError(f"no shipping address in {event_id}")
+    if "coupon" in event_id:
+        raise LookupError(f"no coupon code in {event_id}")
+    if "amount" in event_id:
+        raise ValueError(f"negative amount in {event_id}")
+
+
 def process(event_id):
+    if "BUGS" in environ:
+        raise_bug(event_id)
+
     sleep(float(environ["WORK_SECONDS"]))
     with open(environ["PROCESSED"], "a") as file:
         file.write(f"{event_id}\n")
