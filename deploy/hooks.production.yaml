@@ -44,5 +44,5 @@ push:
   attempt_timeout: 30s
   # Private addresses are blocked. List the networks of your internal receivers here.
   # allow_destinations: [10.20.0.0/16]
-  # Store the first 1 KiB of error responses. Off by default, because they can contain personal data.
+  # Store up to 1 KiB of error responses. Off by default, because they can contain personal data.
   # record_error_responses: true

@@ -34,5 +34,5 @@ push:
   # Development only: allows push to host.docker.internal and to private networks. By default, push-workers send only to
   # public addresses, so that a subscription cannot attack internal services.
   allow_destinations: [private]
-  # Store the first 1 KiB of error responses. Off by default, because they can contain personal data.
+  # Store up to 1 KiB of error responses. Off by default, because they can contain personal data.
   record_error_responses: true

@@ -193,7 +193,7 @@ fn first_config() -> String {
          push:\n\
          \x20 # Allow push subscriptions to send to this machine and its network.\n\
          \x20 allow_destinations: [loopback, private]\n\
-         \x20 # Store the first 1 KiB of error responses. Off by default, because they can \
+         \x20 # Store up to 1 KiB of error responses. Off by default, because they can \
          contain personal data.\n\
          \x20 record_error_responses: true\n\
          \n\

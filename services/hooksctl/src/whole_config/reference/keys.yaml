@@ -498,7 +498,7 @@ sections:
         read_by: [push-worker, inspector, subscribe]
         in_place: true
         about: >-
-          Stores the first 1,024 bytes of each error response, for all subscriptions without their own
+          Stores up to 1,024 bytes of each error response, for all subscriptions without their own
           `record_response`, and for `hooksctl forward`. Responses can contain personal data.
       backlog_limit:
         type: duration
