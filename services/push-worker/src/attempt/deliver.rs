@@ -7,7 +7,7 @@ use crate::attempt::recheck::ErasureCheck;
 use crate::attempt::renewal::WaitForSecrets;
 use crate::attempt::request::{self, ReadyRequest};
 use crate::attempt::script::{self, Scripts};
-use crate::attempt::{outcome, recording, span};
+use crate::attempt::{outcome, span};
 use crate::limits::script_queue::Reservation;
 use crate::store::AttemptRecord;
 use crate::work::result::AttemptResult;
@@ -81,9 +81,9 @@ fn finish(
 
     // Keep only what the history may store.
     let response_bytes = if result.is_success() {
-        recording::success_bytes(&job.subscription)
+        job.subscription.stored_success_bytes()
     } else {
-        recording::failure_bytes(&job.subscription)
+        job.subscription.stored_failure_bytes()
     };
     result.response.truncate(response_bytes);
     result.admin_error = None;
@@ -260,7 +260,7 @@ async fn whole_event(
     Ok(event)
 }
 
-/// Returns how much of the lease is left beyond a whole attempt and its recording, or None if it
+/// Returns how much of the lease is left beyond a whole attempt and its or None if it
 /// does not cover these.
 fn spare_lease(job: &Job) -> Option<Duration> {
     let subscription = &job.subscription;

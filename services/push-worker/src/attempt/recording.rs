@@ -1,26 +1,10 @@
 //! Decides what is stored of a response.
 
-use crate::attempt::subscription::PreparedSubscription;
-use hooks_outgoing::SendReason;
 use hooks_outgoing::handler_error::{HandlerError, is_error};
 use hooks_verify::mask::Secrets;
 
 /// The most that is stored of a response. The schema has the same limit.
 pub const MAX_STORED_RESPONSE_BYTES: usize = 1024;
-
-/// How many bytes of a successful response an attempt stores.
-pub fn success_bytes(subscription: &PreparedSubscription) -> usize {
-    subscription.settings.record_response.max(0) as usize
-}
-
-/// How many bytes of any other response an attempt stores.
-pub fn failure_bytes(subscription: &PreparedSubscription) -> usize {
-    let setting = success_bytes(subscription);
-    if setting == 0 && subscription.config.push.delivery.record_error_responses {
-        return MAX_STORED_RESPONSE_BYTES;
-    }
-    setting
-}
 
 /// How a request records its handler's error.
 #[derive(Debug, Clone)]
@@ -30,20 +14,15 @@ pub struct ErrorRecording {
 }
 
 impl ErrorRecording {
-    /// Returns None if recording is off. A test always records, because its response is shown.
-    pub fn of(subscription: &PreparedSubscription, reason: &SendReason<'_>) -> Option<Self> {
-        let max_stored_bytes = if matches!(reason, SendReason::Test) {
-            MAX_STORED_RESPONSE_BYTES
-        } else {
-            failure_bytes(subscription)
-        };
+    /// Returns None if nothing may be stored, which means that recording is off.
+    pub fn new(max_stored_bytes: usize, success_statuses: &[u16]) -> Option<Self> {
         if max_stored_bytes == 0 {
             return None;
         }
 
         Some(Self {
             max_stored_bytes,
-            success_statuses: subscription.settings.success_statuses.clone(),
+            success_statuses: success_statuses.to_vec(),
         })
     }
 

@@ -106,11 +106,17 @@ pub async fn compose<'a>(
         .await
         .map_err(token_failure)?;
 
-    let error_recording = ErrorRecording::of(subscription, &label);
+    // A test always records, because its response is shown.
+    let stored_bytes = if matches!(label, SendReason::Test) {
+        MAX_STORED_RESPONSE_BYTES
+    } else {
+        subscription.stored_failure_bytes()
+    };
     let mut outgoing = template
         .finish(draft, token.as_deref(), event, label, network.clock.now())
         .map_err(|error| AttemptResult::unsendable(error.message))?;
-    outgoing.error_recording = error_recording;
+    outgoing.error_recording =
+        ErrorRecording::new(stored_bytes, &subscription.settings.success_statuses);
 
     Ok(ReadyRequest {
         outgoing,

@@ -2,6 +2,7 @@
 
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::outgoing::{RequestTemplate, without_query};
+use crate::attempt::recording::MAX_STORED_RESPONSE_BYTES;
 use crate::attempt::renewal::Renewal;
 use crate::store::StoredSubscription;
 use hooks_core::event::delivery::SubscriptionId;
@@ -66,6 +67,20 @@ impl PreparedSubscription {
             settings: decrypted.unwrap_or_else(|_| settings.clone()),
             config,
         }
+    }
+
+    /// How many bytes of a successful response an attempt stores.
+    pub fn stored_success_bytes(&self) -> usize {
+        self.settings.record_response.max(0) as usize
+    }
+
+    /// How many bytes of any other response an attempt stores.
+    pub fn stored_failure_bytes(&self) -> usize {
+        let setting = self.stored_success_bytes();
+        if setting == 0 && self.config.push.delivery.record_error_responses {
+            return MAX_STORED_RESPONSE_BYTES;
+        }
+        setting
     }
 }
 
