@@ -93,3 +93,34 @@ test("without scripts, a link leads to the findings", async ({ exchange, newPage
   await plain.getByRole("link", { name: "What do the failed events have in common?" }).click();
   await see(plain, MESSAGE);
 });
+
+test("each bug behind one status has its finding beneath its error", async ({
+  page,
+  relay,
+  newReceiver,
+}) => {
+  const shop = await newReceiver((body) => (/jpy|gift/.test(body) ? 500 : 200));
+  shop.text = (body) =>
+    `LookupError at /webhooks/: no ${body.includes("jpy") ? "exchange rate" : "price list"}`;
+  const flags = ["--record-response", "1024", "--retry", "none"];
+  const id = await relay.subscribe("shop", "orders", shop.url, ...flags);
+
+  for (let n = 0; n < 96; n += 1) {
+    const currency = n % 8 === 1 ? "jpy" : "eur";
+    const plan = n % 8 === 5 ? "gift" : "basic";
+    await relay.send("orders", "order.paid", { id: `order_${n}`, currency, plan });
+  }
+  await relay.untilDeliveries(24, "failed");
+  await relay.untilDeliveries(72, "delivered");
+
+  await page.goto(`/events?subscription=${id}&push=failed`);
+  const beneath = (error) => page.locator(`.cause:has-text("${error}") + li`);
+  await expect(beneath("no exchange rate")).toContainText("currency = jpy");
+  await expect(beneath("no price list")).toContainText("plan = gift");
+
+  await switchToPhone(page);
+  await page.getByText("no price list").click();
+  await expect(rows(page)).toHaveCount(12);
+  await expect(page.locator(".finding")).toHaveCount(2);
+  await checkView(page, "error-groups-phone");
+});

@@ -146,7 +146,7 @@ async fn tabs_list_and_count_one_row_for_each_subscription() {
         &[
             "Failed 3",
             "Pending 2",
-            "503 {\"error\":\"maintenance\"} 2",
+            "503 maintenance 2",
             "3 failed · 2 still retrying",
         ],
     );

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 export class Receiver {
   /** The bodies of all requests so far. */
   bodies = [];
-  /** The body of the response. */
+  /** The body of the response, or a function that chooses one for the body of a request. */
   text = "";
 
   #server = createServer((request, response) => {
@@ -16,7 +16,8 @@ export class Receiver {
       if (request.method !== "OPTIONS") this.bodies.push(body);
 
       const status = typeof this.status === "function" ? this.status(body) : this.status;
-      response.writeHead(status).end(this.text);
+      const text = typeof this.text === "function" ? this.text(body) : this.text;
+      response.writeHead(status).end(text);
     });
   });
 
