@@ -12,6 +12,7 @@ const BEGINNINGS: [&str; 4] = ["", "<!doctype html>", "{\"message\":\"", "[{"];
 const PIECES: &str = "<h1>|</h1>|<p>|<pre>|</pre>|<br>|<b>|<table>|<svg>|</svg>|<title>|</title>|\
     <script type=application/json>|</script>|<!--|-->|&lt;|&#0;|&nbsp;|\"error\":|\"|\\\"|\\n|\\|\
     \n|\r\n| |:| {|KeyError|Message|Not Found|cus_aB|\u{1b}[2J|\
+    <td>|<dd>|\"env\":|[|}|\
     open/sesame|open\\/sesame|open&sol;sesame|open/<i>sesame";
 
 pub fn run(random: &mut Random) {

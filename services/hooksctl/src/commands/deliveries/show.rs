@@ -277,9 +277,10 @@ fn print_response(attempt: &Attempt) -> Result<()> {
         return Ok(());
     }
 
+    let words: Vec<&str> = text.split_whitespace().collect();
     line("Last response:")?;
     if let Some(headline) = error_headline(attempt)
-        && !text.starts_with(&headline)
+        && !words.join(" ").starts_with(&headline)
     {
         line(&format!("  {}", printable(&headline)))?;
     }

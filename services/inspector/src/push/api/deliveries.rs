@@ -18,6 +18,7 @@ use hooks_inspector_api::push::{
     Attempt, BulkCancel, BulkCancelResult, BulkRetry, BulkRetryResult, Delivery, DeliveryDetail,
     DeliveryQuery, Subscription,
 };
+use hooks_outgoing::handler_error::mask_stored;
 use hooks_push_api::encrypted::EncryptedSetting;
 use hooks_push_api::{Outcome, RemovedCredential, SubscriptionState};
 use hooks_verify::mask::Secrets;
@@ -254,8 +255,8 @@ fn redact_attempt(attempt: &mut Attempt, signatures: &Secrets) {
         let mut url_secrets = Secrets::default();
         url_secrets.add_target(path_and_query(&attempt.url));
 
-        let without_signatures = signatures.mask(&response.0);
-        response.0 = url_secrets.mask(&without_signatures);
+        let mask = |text: &str| url_secrets.mask(&signatures.mask(text));
+        response.0 = mask_stored(&response.0, &mask);
     }
 
     attempt.url = origin(&attempt.url);

@@ -3,7 +3,7 @@
 use super::json;
 use super::lines::{self, BlockKind, Line};
 use super::markup::Page;
-use super::text::one_line;
+use super::text::{one_line, trimmed};
 
 /// How a body is written. Only its text can tell, because no content type is stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -15,7 +15,9 @@ pub(super) enum Format {
 
 impl Format {
     pub fn of(body: &str) -> Self {
-        let mut visible = body.chars().filter(|character| !character.is_whitespace());
+        let mut visible = trimmed(body)
+            .chars()
+            .filter(|character| !character.is_whitespace());
         match (visible.next(), visible.next()) {
             (Some('{'), Some('"')) | (Some('['), Some('"' | '{')) => Self::Json,
             (Some('<'), _) if body.contains("</") || body.contains("<!") => Self::Markup,
@@ -54,8 +56,14 @@ impl Extract {
         }
     }
 
+    pub fn text(&self) -> String {
+        format!("{}\n{}", self.message, self.details)
+            .trim()
+            .to_owned()
+    }
+
     fn read(body: &str) -> Self {
-        let body = body.trim();
+        let body = trimmed(body);
         match Format::of(body) {
             Format::Json => Self::without_details(json::message(body).as_deref().unwrap_or(body)),
             Format::Markup => Self::read_page(body),

@@ -1,5 +1,6 @@
 //! Finds the message in JSON. It scans the strings instead of parsing, because the body may be cut off.
 
+use super::dumps::is_dump_name;
 use super::pattern::is_filler;
 
 /// The members in which frameworks say what went wrong, and where.
@@ -30,7 +31,10 @@ pub(super) fn message(json: &str) -> Option<String> {
         && let Some((escaped, after)) = next_string(rest)
     {
         rest = after.trim_start();
-        if rest.starts_with(':') {
+        if let Some(value) = rest.strip_prefix(':') {
+            if is_dump_name(escaped) {
+                rest = after_container(value);
+            }
             is_in_message = MESSAGE_NAMES
                 .iter()
                 .any(|name| name.eq_ignore_ascii_case(escaped));
@@ -50,6 +54,30 @@ pub(super) fn message(json: &str) -> Option<String> {
         return first_filler;
     }
     Some(parts.join(": "))
+}
+
+/// Skips the object or array that a text begins with, if it begins with one.
+fn after_container(json: &str) -> &str {
+    let mut rest = json.trim_start();
+    if !rest.starts_with(['{', '[']) {
+        return rest;
+    }
+
+    let mut depth = 0;
+    while let Some(at) = rest.find(['{', '[', '}', ']', '"']) {
+        let mut after = &rest[at + 1..];
+        match rest.as_bytes()[at] {
+            b'{' | b'[' => depth += 1,
+            b'}' | b']' => depth -= 1,
+            _ => (_, after) = next_string(rest).unwrap_or_default(),
+        }
+
+        if depth == 0 {
+            return after;
+        }
+        rest = after;
+    }
+    ""
 }
 
 /// The content of the next string, whose closing quote may be missing, and the text after it.

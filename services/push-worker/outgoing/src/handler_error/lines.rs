@@ -37,6 +37,13 @@ impl Line {
         }
     }
 
+    /// Whether the line only announces the message, as the first cell of a row does.
+    pub fn is_message_label(&self) -> bool {
+        self.text
+            .trim_end_matches(':')
+            .eq_ignore_ascii_case("message")
+    }
+
     fn is_candidate(&self) -> bool {
         let is_indented = self.text.starts_with(char::is_whitespace);
         !is_indented && !self.text.ends_with(':') && !is_filler(&self.text)

@@ -1,5 +1,6 @@
-//! Reads the visible text of a page, up to where its tables begin.
+//! Reads the visible text of a page, up to where it begins to list data.
 
+use super::dumps::is_dump_name;
 use super::lines::{BlockKind, Line};
 use super::pattern::is_filler;
 use super::text::one_line;
@@ -10,8 +11,9 @@ const SKIPPED_ELEMENTS: [&str; 7] = [
     "script", "style", "svg", "nav", "title", "noscript", "iframe",
 ];
 /// Elements that do not begin a block.
-const INLINE_ELEMENTS: [&str; 12] = [
-    "a", "abbr", "b", "br", "cite", "code", "em", "i", "small", "span", "strong", "tt",
+const INLINE_ELEMENTS: [&str; 26] = [
+    "a", "abbr", "b", "bdi", "br", "cite", "code", "del", "em", "font", "i", "ins", "kbd", "mark",
+    "q", "s", "samp", "small", "span", "strong", "sub", "sup", "tt", "u", "var", "wbr",
 ];
 
 /// The parts of a page that can contain its message.
@@ -64,6 +66,8 @@ struct Reader {
     skipped: Option<Skipped>,
     /// Whether any line so far is more than filler.
     has_content: bool,
+    /// Whether the current row of a table has a cell already.
+    row_has_cell: bool,
     is_done: bool,
 }
 
@@ -94,9 +98,21 @@ impl Reader {
         } else if !INLINE_ELEMENTS.contains(&name.as_str()) {
             self.end_block();
             self.block_kind = block_kind(&name);
-            // Tables after the message list source code, variables and headers.
-            self.is_done = name == "table" && self.has_content;
+            self.is_done |= self.has_content && self.begins_data(&name);
+
+            if matches!(name.as_str(), "tr" | "th" | "td") {
+                self.row_has_cell = name != "tr";
+            }
         }
+    }
+
+    /// Whether an element that follows text may list source code, variables or headers.
+    ///
+    /// The message can itself be in a table, but a value beside any other name is not the message.
+    fn begins_data(&self, element: &str) -> bool {
+        let is_value = element == "dd" || (element == "td" && self.row_has_cell);
+        let is_message = self.page.lines.last().is_some_and(Line::is_message_label);
+        element == "table" || (is_value && !is_message)
     }
 
     fn close(&mut self, name: &str) {
@@ -125,6 +141,11 @@ impl Reader {
         let text = std::mem::take(&mut self.block_text);
         let kind = std::mem::take(&mut self.block_kind);
         let block = self.page.lines.len();
+
+        if is_dump_name(&text) && (self.has_content || kind == BlockKind::Heading) {
+            self.is_done = true;
+            return;
+        }
 
         for line in block_lines(&text, kind) {
             if !line.trim().is_empty() {

@@ -3,6 +3,7 @@
 //! Every step takes linear time, and none is recursive. The results are as untrusted as the
 //! response, so they must be escaped wherever they are shown.
 
+mod dumps;
 mod extract;
 mod json;
 mod lines;
@@ -63,6 +64,17 @@ pub fn headline(stored: &str) -> String {
     cut_between_words(&extract.message, MAX_HEADLINE_BYTES).to_owned()
 }
 
+/// Masks further secrets in a stored response. If its markup hides one from `mask`, only its
+/// message and the lines that belong to it remain.
+pub fn mask_stored(stored: &str, mask: &dyn Fn(&str) -> String) -> String {
+    let masked = mask(stored);
+    let extract = Extract::of(&masked).masked(mask);
+    if extract == Extract::of(&masked) {
+        return masked;
+    }
+    extract.text()
+}
+
 /// A stored response for people to read. A page that was stored whole gives its message and the
 /// lines that belong to it, and any other response is only trimmed.
 pub fn without_markup(stored: &str) -> String {
@@ -70,8 +82,7 @@ pub fn without_markup(stored: &str) -> String {
         return stored.trim().to_owned();
     }
 
-    let Extract { message, details } = Extract::of(stored);
-    format!("{message}\n{details}").trim().to_owned()
+    Extract::of(stored).text()
 }
 
 /// Whether a response with this status reports an error, unlike a success or a redirect.

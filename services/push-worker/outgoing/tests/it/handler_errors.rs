@@ -1,6 +1,8 @@
 //! The headline, the stored text and the key of a handler's error.
 
-use hooks_outgoing::handler_error::{HandlerError, MAX_HEADLINE_BYTES, MAX_READ_BYTES, headline};
+use hooks_outgoing::handler_error::{
+    HandlerError, MAX_HEADLINE_BYTES, MAX_READ_BYTES, headline, mask_stored,
+};
 use hooks_verify::mask::Secrets;
 
 const MAX_STORED_BYTES: usize = 1024;
@@ -42,6 +44,10 @@ fn headline_is_the_same_whether_or_not_the_body_fits() {
         ("{\n  \"ok\": false\n}", "{ \"ok\": false }"),
         ("<p>Oops</p><pre>no id<br> &nbsp;at f</pre>", "no id"),
         ("<title>no id (500)</title><p>Docs<p>no id", "no id"),
+        ("\u{feff}<!DOCTYPE html>\n<p>no id", "no id"),
+        ("<table><tr><th>Message:<td>no id</table>", "no id"),
+        ("<h1>Missing headers</h1>", "Missing headers"),
+        (r#"{"env":{"path":["}"]},"msg":"odd"}"#, "odd"),
         ("<h1>KeyError</h1><p>KeyError: 'a'", "KeyError: 'a'"),
         ("<svg><svg></svg>icon</svg><svg/><!-- c --><p>odd", "odd"),
         (
@@ -84,6 +90,28 @@ fn debug_page_is_reduced_to_its_message() {
 }
 
 #[test]
+fn variables_beyond_the_limit_are_not_stored() {
+    for body in [
+        "<!x>PADDING<h1>Internal Server Error</h1><table><tr><td>DB_PASS<td>MARKED",
+        "<!x>PADDING<h1>Could not save</h1><dl><dt>DB_PASS<dd>MARKED",
+        "<!x>PADDING<h1>Server Error</h1><h2>Environment variables</h2><pre>DB_PASS=MARKED",
+        "<!x>PADDING<p>Could not save<p>Request headers:<ul><li>Cookie: MARKED",
+        r#"{"message":"down",PADDING"request":{"env":{"PATH":"MARKED"}}}"#,
+    ] {
+        let error = find(body.replace("PADDING", &" ".repeat(MAX_STORED_BYTES)));
+        assert!(!error.stored.contains("MARKED"), "{error:?}");
+    }
+}
+
+#[test]
+fn stored_page_is_reduced_only_if_its_markup_hides_a_secret() {
+    let mask = |text: &str| text.replace("sesame", "***");
+
+    assert_eq!(mask_stored("<p>no sesame</p>", &mask), "<p>no ***</p>");
+    assert_eq!(mask_stored("<p>no se<b>same</b></p>", &mask), "no ***");
+}
+
+#[test]
 fn key_ignores_what_varies_between_events() {
     let key = |body: &str| find(body).key;
 
@@ -99,6 +127,7 @@ fn escaped_secret_is_masked() {
         r#"{"message":"got \u005aq\/open-s\u00e9same"}"#,
         "<p>got Zq&sol;open-s&eacute;same</p>",
         "<p>got Zq/<b>open</b>-sésame</p>",
+        "<p>got Zq/op<wbr>en-sésame</p>",
         "<pre>got ***\n  Zq&sol;open-sésame</pre>",
     ] {
         assert_eq!(find(body).headline, "got ***");
