@@ -1,7 +1,6 @@
 //! Decides what is stored of a response.
 
 use hooks_outgoing::handler_error::{HandlerError, is_error};
-use hooks_verify::mask::Secrets;
 
 /// The most that is stored of a response. The schema has the same limit.
 pub const MAX_STORED_RESPONSE_BYTES: usize = 1024;
@@ -32,29 +31,12 @@ impl ErrorRecording {
     }
 
     /// Finds the error in a body. `mask` removes the request's credentials from a text.
-    ///
-    /// The stored text keeps the URL's `path`, which administrators may see. The key does not
-    /// depend on it, because members see the key, and could use it to check their guesses.
     pub fn extract(
         &self,
         body: &[u8],
         is_cut_off: bool,
-        path: &str,
         mask: &dyn Fn(&str) -> String,
     ) -> HandlerError {
-        let limit = self.max_stored_bytes;
-        let mut error = HandlerError::find(body, is_cut_off, limit, mask);
-
-        let mut path_secrets = Secrets::default();
-        path_secrets.add_target(path);
-        let quotes_path = |text: &str| path_secrets.mask(text) != text;
-
-        if error.stored.is_empty() {
-            error.key = None;
-        } else if quotes_path(&error.stored) || quotes_path(&String::from_utf8_lossy(body)) {
-            let mask_with_path = |text: &str| path_secrets.mask(&mask(text));
-            error.key = HandlerError::find(body, is_cut_off, limit, &mask_with_path).key;
-        }
-        error
+        HandlerError::find(body, is_cut_off, self.max_stored_bytes, mask)
     }
 }

@@ -19,6 +19,7 @@ use hooks_core::net::{redirect, retry_after};
 use hooks_http1::destination::{Blocked, ResolveError};
 use hooks_outgoing::{Draft, SendReason};
 use hooks_push_api::{ErrorKind, Outcome};
+use hooks_verify::mask::Secrets;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::time::{Instant, timeout_at};
@@ -216,10 +217,13 @@ impl ReadyRequest<'_> {
         if let Some(recording) = error_recording
             && recording.covers(response.status)
         {
-            let path = self.template.plan.url.path();
-            let error = recording.extract(&response.body, response.is_cut_off, path, &mask_all);
+            let error = recording.extract(&response.body, response.is_cut_off, &mask_all);
+
+            // Administrators may see the URL's path in the response, but members see the key.
+            let mut path = Secrets::default();
+            path.add_target(self.template.plan.url.path());
+            result.error_key = error.key(&path);
             result.response = error.stored.into_bytes();
-            result.error_key = error.key;
         } else if response.location.is_none() {
             // A redirect's body is not stored, because it often repeats the target with its query.
             result.response = mask_beginning(&response.body);

@@ -12,6 +12,7 @@ mod pattern;
 mod text;
 
 use extract::{Extract, Format};
+use hooks_verify::mask::Secrets;
 use text::{cut, cut_between_words, indented, one_line, without_last_word};
 
 /// How much of an error to read. Symfony's message follows 21 KiB of styles and icons.
@@ -26,15 +27,15 @@ pub struct HandlerError {
     pub headline: String,
     /// The text to store: the body if it fits, and otherwise an extract.
     pub stored: String,
-    /// What the errors of one bug share, whichever event caused them. `None` if there is no text.
-    pub key: Option<i64>,
+    /// The headline before it was cut.
+    message: String,
 }
 
 impl HandlerError {
     /// Finds the error in the first [`MAX_READ_BYTES`] of a body. `is_cut_off` says that the body
     /// was not read to its end.
     ///
-    /// Like [`hooks_verify::mask::Secrets::mask`], `mask` must also find a secret that is escaped,
+    /// Like [`Secrets::mask`], `mask` must also find a secret that is escaped,
     /// and the beginning of a secret at the end of a text.
     pub fn find(
         body: &[u8],
@@ -53,8 +54,18 @@ impl HandlerError {
         Self {
             headline: headline(&stored),
             stored,
-            key: pattern::key(&extract.message),
+            message: extract.message,
         }
+    }
+
+    /// What the errors of one bug share, whichever event caused them. `None` if nothing is stored.
+    ///
+    /// Whoever sees a key can check guesses with it, so it doesn't depend on the `hidden` texts.
+    pub fn key(&self, hidden: &Secrets) -> Option<i64> {
+        if self.stored.is_empty() {
+            return None;
+        }
+        pattern::key(&hidden.mask(&self.message))
     }
 }
 

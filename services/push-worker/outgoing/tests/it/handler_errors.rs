@@ -61,7 +61,9 @@ fn headline_is_the_same_whether_or_not_the_body_fits() {
 
         let long = find(format!("{body}{}", " ".repeat(MAX_STORED_BYTES + 1)));
         assert_eq!(long.headline, expected);
-        assert_eq!(long.key, short.key);
+
+        let nothing = Secrets::default();
+        assert_eq!(long.key(&nothing), short.key(&nothing));
     }
 }
 
@@ -113,7 +115,7 @@ fn stored_page_is_reduced_only_if_its_markup_hides_a_secret() {
 
 #[test]
 fn key_ignores_what_varies_between_events() {
-    let key = |body: &str| find(body).key;
+    let key = |body: &str| find(body).key(&Secrets::default());
 
     assert_eq!(key("no order 1, 2, 3"), key("no order ord_aBc"));
     assert_eq!(key("no user a@b.example {a}"), key("no user 7 {b}"));
