@@ -130,7 +130,7 @@ test("two clicks show why an event did not arrive, and one more sends it again, 
   await expectOnScreen(page.getByText("Not delivered to warehouse"));
   await expectOnScreen(page.getByText("It responded with 503."));
   await expectOnScreen(page.locator("#replay summary"));
-  await expectOnScreen(page.getByText('{"error":"maintenance"}').first());
+  await expectOnScreen(page.getByText("maintenance", { exact: true }).first());
   for (const colorScheme of ["dark", "light"]) {
     await page.emulateMedia({ colorScheme });
     await checkView(page, `event-failed-${colorScheme}`);

@@ -6,8 +6,9 @@ import { WIDE, checkView, link, markPage, rows, switchToPhone } from "./support/
 import { sendOrder } from "./support/samples.mjs";
 import { clickOnScreen, expectOnScreen } from "./support/users.mjs";
 
+const headline = "TypeError: Cannot read properties of undefined (reading 'customer')";
 const crash = JSON.stringify({
-  error: "TypeError: Cannot read properties of undefined (reading 'customer')",
+  error: headline,
   stack: "at bookInvoice (/srv/ledger/src/webhooks/invoices.js:42:18)",
 });
 
@@ -53,11 +54,11 @@ test("failures are grouped by cause, and are retried by a key or by their cause"
 }) => {
   const overview = `/push/${ledger.id}`;
 
-  await test.step("a cause has its whole error, and equal attempts share a line", async () => {
+  await test.step("a cause has its error, and equal attempts share a line", async () => {
     await page.goto(overview);
     await see(page, "500 × 3 · failed");
     await see(page, "422 × 2 · failed");
-    await expectOnScreen(page.getByText(crash));
+    await expectOnScreen(page.getByText(headline, { exact: true }));
     await checkBothSizes(page, "failures");
 
     await clickOnScreen(link(page, "500 × 3"));
@@ -65,7 +66,12 @@ test("failures are grouped by cause, and are retried by a key or by their cause"
     await checkView(page, "failures-list");
 
     await clickOnScreen(rows(page).first());
-    await expectOnScreen(page.locator("#result").getByText(crash));
+    const result = page.locator("#result");
+    await expectOnScreen(result.getByText(headline, { exact: true }));
+    await clickOnScreen(result.getByText("Show all"));
+    await expectOnScreen(result.getByText(crash));
+    await result.getByText("Show all").click();
+
     await page.keyboard.press("2");
     await expectOnScreen(page.locator("#timeline").getByText("× 2"));
     await expect(rows(page)).toHaveCount(3);
