@@ -11,6 +11,11 @@ document.addEventListener(
   { capture: true },
 );
 
+// A browser can focus an invalid field before it has read the rest of the page. It then can't scroll
+// far enough to show the error below that field.
+const invalidField = find(document, "[autofocus]:is([aria-invalid], fieldset, summary)");
+invalidField?.scrollIntoView({ block: "center" });
+
 // A click outside an open menu closes it.
 document.addEventListener("click", (event) => {
   for (const menu of all(document, "details.menu[open]", HTMLDetailsElement)) {
