@@ -4,6 +4,7 @@
 
 pub mod assets;
 pub mod body;
+pub mod confirm;
 pub mod fields;
 pub mod form_errors;
 pub mod icons;

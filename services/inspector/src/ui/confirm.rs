@@ -1,0 +1,65 @@
+//! The one way in which the console asks before it acts.
+//!
+//! A [`link`] leads to a page with one [`Confirmation`]. With scripts, `confirm.js` shows that page's
+//! form in a dialog instead. Opening the page changes nothing, and the form is an ordinary POST.
+
+use super::layout::{csrf, full_page};
+use crate::http::{RequestContext, Response};
+use maud::{Markup, Render, html};
+
+/// A question, its consequence, the facts, and a button that repeats the verb.
+#[derive(Debug, Default)]
+pub struct Confirmation {
+    /// The heading, such as "Delete the source stripe?".
+    pub question: String,
+    /// One or two sentences that say what will happen.
+    pub consequence: Markup,
+    /// Why the last submission was rejected, if it was.
+    pub error: Markup,
+    /// Rows of a name and a value.
+    pub facts: Vec<(&'static str, Markup)>,
+    /// Fields, hidden ones too, and hints.
+    pub fields: Markup,
+    /// Where the form is sent.
+    pub action: String,
+    /// Where "Back" leads, unless it can close a dialog.
+    pub back: String,
+    /// The text of the button, such as "Delete stripe". None if there is nothing to confirm.
+    pub button: Option<String>,
+    /// A button for a lesser action. It follows in the markup, because Enter presses the first.
+    pub second_button: Markup,
+    /// Makes the button red, and starts with the focus on "Back".
+    pub loses_data: bool,
+}
+
+impl Confirmation {
+    pub fn respond(&self, context: &RequestContext) -> Response {
+        let main = html! { main.page.narrow id="main" { div.card { (self.form(context)) } } };
+        full_page(context, &self.question, main)
+    }
+
+    fn form(&self, context: &RequestContext) -> Markup {
+        let button_class = if self.loses_data { "danger" } else { "primary" };
+
+        html! { form.confirm method="post" action=(self.action) {
+            header { h1 id="question" { (self.question) } p { (self.consequence) } }
+            (self.error)
+            @if !self.facts.is_empty() {
+                dl.facts { @for (name, value) in &self.facts { dt { (name) } dd { (value) } } }
+            }
+            (csrf(&context.caller))
+            (self.fields)
+            div.buttons {
+                a.button.large href=(self.back) data-close autofocus[self.loses_data] { "Back" }
+                @if let Some(text) = &self.button { button.large.(button_class) { (text) } }
+                (self.second_button)
+            }
+        } }
+    }
+}
+
+/// A link to a page with a [`Confirmation`]. `text` gets the "…" that announces a question, and
+/// `class` is, for example, `button danger`.
+pub fn link(path: &str, text: impl Render, class: &str) -> Markup {
+    html! { a class=(class) href=(path) data-dialog { (text) "…" } }
+}
