@@ -45,6 +45,16 @@ pub enum Unreadable {
     TooLarge,
 }
 
+/// A body that filters can read.
+#[derive(Debug)]
+pub enum BodyContent {
+    /// One JSON value. JSON lines become a list.
+    Json(Json),
+    /// The names and values of a form, in the order in which they were sent. The value of a file is
+    /// its name.
+    Form(Vec<(String, String)>),
+}
+
 /// What the headers of a request say about its body.
 #[derive(Debug, Clone)]
 pub struct BodyFormat {
@@ -142,7 +152,13 @@ impl BodyFormat {
         Encoding::for_label(label.as_bytes()).unwrap_or(encoding_rs::UTF_8)
     }
 
-    fn media_type(&self) -> String {
+    /// Whether the body is a multipart form, which can hold files.
+    pub fn is_multipart(&self) -> bool {
+        self.media_type() == "multipart/form-data"
+    }
+
+    /// The content type in lower case, without parameters.
+    pub fn media_type(&self) -> String {
         self.content_type
             .split(';')
             .next()
@@ -164,15 +180,30 @@ impl BodyFormat {
 
     /// Parses a decompressed body. None if it is empty.
     pub(crate) fn parse(&self, body: &Bytes) -> Result<Option<Json>, Unreadable> {
-        let media_type = self.media_type();
-        if media_type == "multipart/form-data" {
-            return self
-                .multipart(body)
-                .and_then(|fields| to_json(&fields))
-                .map(Some)
-                .ok_or(Unreadable::BrokenForm);
+        let pairs = match self.read(body)? {
+            None => return Ok(None),
+            Some(BodyContent::Json(json)) => return Ok(Some(json)),
+            Some(BodyContent::Form(pairs)) => pairs,
+        };
+
+        let mut fields = Fields::new();
+        for (name, value) in pairs {
+            add_form_field(&mut fields, name, value);
+        }
+        to_json(&fields).map(Some).ok_or(Unreadable::BrokenForm)
+    }
+
+    /// Reads a decompressed body as JSON or as a form. None if it is empty.
+    ///
+    /// # Errors
+    /// The body has another format, or is broken.
+    pub fn read(&self, body: &Bytes) -> Result<Option<BodyContent>, Unreadable> {
+        if self.is_multipart() {
+            let fields = self.multipart(body).ok_or(Unreadable::BrokenForm)?;
+            return Ok(Some(BodyContent::Form(fields)));
         }
 
+        let media_type = self.media_type();
         let text = self.text(body);
         if body.trim_ascii().is_empty() {
             return Ok(None);
@@ -183,7 +214,7 @@ impl BodyFormat {
             let items = lines.collect::<Result<Vec<_>, _>>().ok();
             return items
                 .and_then(|items| to_json(&items))
-                .map(Some)
+                .map(|json| Some(BodyContent::Json(json)))
                 .ok_or(Unreadable::BrokenJson);
         }
 
@@ -191,15 +222,12 @@ impl BodyFormat {
         let first_byte = text.trim_ascii_start().first();
         let claims_json = media_type.contains("json") || matches!(first_byte, Some(b'{' | b'['));
         if claims_json && let Ok(json) = Json::parse(text.clone()) {
-            return Ok(Some(json));
+            return Ok(Some(BodyContent::Json(json)));
         }
 
         if media_type == "application/x-www-form-urlencoded" {
-            return self
-                .form(&text)
-                .and_then(|fields| to_json(&fields))
-                .map(Some)
-                .ok_or(Unreadable::BrokenForm);
+            let fields = self.form(&text).ok_or(Unreadable::BrokenForm)?;
+            return Ok(Some(BodyContent::Form(fields)));
         }
 
         if claims_json {
@@ -209,12 +237,12 @@ impl BodyFormat {
     }
 
     /// Parses a URL-encoded form. None if it has too many fields.
-    fn form(&self, text: &[u8]) -> Option<Fields<'static>> {
+    fn form(&self, text: &[u8]) -> Option<Vec<(String, String)>> {
         let pairs = text
             .split(|byte| *byte == b'&')
             .filter(|pair| !pair.is_empty());
 
-        let mut fields = Fields::new();
+        let mut fields = Vec::new();
         for (number, pair) in pairs.enumerate() {
             if number == MAX_FIELDS {
                 return None;
@@ -223,19 +251,19 @@ impl BodyFormat {
             let mut parts = pair.splitn(2, |byte| *byte == b'=');
             let name = self.decode_form_text(parts.next().unwrap_or_default());
             let value = self.decode_form_text(parts.next().unwrap_or_default());
-            add_form_field(&mut fields, name, value);
+            fields.push((name, value));
         }
         Some(fields)
     }
 
     /// Parses a multipart form. For a file, the field's value is the file's name.
-    fn multipart(&self, body: &Bytes) -> Option<Fields<'static>> {
+    fn multipart(&self, body: &Bytes) -> Option<Vec<(String, String)>> {
         let boundary = multer::parse_boundary(&self.content_type).ok()?;
         let mut parts =
             multer::Multipart::new(stream::iter([Ok::<_, Infallible>(body.clone())]), boundary);
 
         let read = async {
-            let mut fields = Fields::new();
+            let mut fields = Vec::new();
             for _ in 0..=MAX_FIELDS {
                 let Some(part) = parts.next_field().await.ok()? else {
                     return Some(fields);
@@ -246,7 +274,7 @@ impl BodyFormat {
                     Some(file) => file.to_owned(),
                     None => part.text().await.ok()?,
                 };
-                add_form_field(&mut fields, name, value);
+                fields.push((name, value));
             }
             None
         };

@@ -95,7 +95,8 @@ impl Json {
         })
     }
 
-    pub(crate) fn into_text(self) -> Bytes {
+    /// The text that was parsed.
+    pub fn into_text(self) -> Bytes {
         self.text
     }
 

@@ -18,7 +18,7 @@ mod setting;
 mod short;
 mod types;
 
-pub use body::{BodyFormat, Unreadable};
+pub use body::{BodyContent, BodyFormat, Unreadable};
 pub use document::{Document, EventParts, NotJson, WalkLimits, split_types};
 pub use error::{FilterError, FilterErrors};
 pub use field::Field;

@@ -75,6 +75,12 @@ impl Locations {
         self.in_body().next().is_some()
     }
 
+    /// Whether events have the source's credential in the form field with this name.
+    pub fn is_credential_form_field(&self, name: &str) -> bool {
+        self.in_body()
+            .any(|selector| matches!(selector, Selector::Form(field) if field == name))
+    }
+
     /// The body for display, with the source's credential masked. None if it has none.
     pub fn masked_body(&self, headers: &[Header], body: &[u8]) -> Option<Vec<u8>> {
         let selectors: Vec<Selector> = self.in_body().collect();
