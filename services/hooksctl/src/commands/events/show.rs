@@ -12,11 +12,16 @@ use crate::output::{
 };
 use crate::platform::shell::PAGER;
 use anyhow::Result;
+use bytes::Bytes;
 use hooks_core::Timestamp;
+use hooks_filter::BodyFormat;
 use hooks_subscribe_api::{EventDetail, ListQuery};
 use hooks_verify::Header;
 use serde_json::Value;
 use std::borrow::Cow;
+
+/// The most that a compressed body may grow to, as in the console.
+const MAX_DECOMPRESSED_BYTES: usize = 1 << 20;
 
 /// Show the headers and the body of an event
 ///
@@ -201,12 +206,28 @@ async fn request_lines(endpoint: &Endpoint, message: &Message) -> Result<Vec<Str
 
     match &message.body {
         MessageBody::Reference { .. } => lines.push("(a large body: --body prints it)".to_owned()),
-        MessageBody::Inline(_) => match std::str::from_utf8(&endpoint.body(message).await?) {
-            Ok(text) => lines.extend(pretty_print(text).lines().map(printable)),
-            Err(_) => lines.push("(not text: --body prints it)".to_owned()),
-        },
+        MessageBody::Inline(_) => {
+            let body = endpoint.body(message).await?;
+            match body_text(&message.headers, &body) {
+                Some(text) => lines.extend(pretty_print(&text).lines().map(printable)),
+                None => lines.push("(not text: --body prints it)".to_owned()),
+            }
+        }
     }
     Ok(lines)
+}
+
+/// The body decompressed and in UTF-8. A form with a binary file becomes the JSON that filters see.
+fn body_text(headers: &[Header], body: &Bytes) -> Option<String> {
+    let format = BodyFormat::from_headers(headers);
+    let plain = format.decompress_up_to(body, MAX_DECOMPRESSED_BYTES).ok()?;
+
+    let text = if format.is_multipart() && std::str::from_utf8(&plain).is_err() {
+        format.json(&plain)?
+    } else {
+        format.text(&plain)
+    };
+    String::from_utf8(text.to_vec()).ok()
 }
 
 /// Pretty-prints JSON for a terminal. Everything else is unchanged.
