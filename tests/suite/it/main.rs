@@ -37,6 +37,7 @@ mod matching;
 mod migrations;
 mod missing_webhooks;
 mod package_dependencies;
+mod payload_views;
 mod private_logs;
 mod privileges;
 mod problems;

@@ -57,7 +57,7 @@ async fn key_for(relay: &Relay, token: &str) -> Value {
 }
 
 /// Signs in, and returns the value for `Cookie`.
-async fn cookie_of_ada(relay: &Relay) -> String {
+pub async fn cookie_of_ada(relay: &Relay) -> String {
     let login = json!({"email": "ada@example.com", "password": "a long enough phrase"});
     let signed_in = relay.call(ADMIN, "POST", "/api/auth/login", login).await;
 

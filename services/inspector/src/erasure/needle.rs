@@ -2,12 +2,11 @@
 //! fields, in broken JSON, and in JSON or URLs inside of strings. Values in Base64 are decoded
 //! too, and so are signed tokens.
 
+use crate::event_log::encoded::{decode_base64, decode_claims};
 use crate::http::error::Error;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
 use bytes::Bytes;
 use hooks_filter::{BodyFormat, fold_case};
-use hooks_verify::{Header, JwtParts};
+use hooks_verify::Header;
 use percent_encoding::percent_decode_str;
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
@@ -140,31 +139,6 @@ fn values(text: &str) -> impl Iterator<Item = &str> {
         .flat_map(|text| text.split(['"', '&', '=']))
 }
 
-/// Decodes Base64 without padding, in either alphabet, and with any line breaks.
-fn decode_base64(value: &str) -> Option<Vec<u8>> {
-    let mut symbols = Vec::with_capacity(value.len());
-    for byte in value.bytes() {
-        match byte {
-            b'\r' | b'\n' => {}
-            b'-' => symbols.push(b'+'),
-            b'_' => symbols.push(b'/'),
-            _ => symbols.push(byte),
-        }
-    }
-    STANDARD_NO_PAD.decode(symbols).ok()
-}
-
-/// The claims of a compact JSON Web Signature (RFC 7515). Its header has only keys and algorithms.
-fn decode_claims(value: &str) -> Option<Vec<u8>> {
-    let parts = JwtParts::split_leniently(value)?;
-
-    // A JSON object in Base64 begins with this letter.
-    if !parts.header.starts_with('e') {
-        return None;
-    }
-    decode_base64(parts.claims)
-}
-
 /// The body without its compression and character set. None if it cannot be decompressed.
 fn body_text(headers: &[Header], body: &Bytes) -> Option<Bytes> {
     let format = BodyFormat::from_headers(headers);
@@ -260,6 +234,7 @@ fn unicode_escape(after: &str) -> Option<(char, usize)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use base64::Engine as _;
 
     fn search(text: &str, headers: &[(&str, &str)], body: &[u8]) -> SearchOutcome {
         let headers: Vec<Header> = headers

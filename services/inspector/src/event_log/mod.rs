@@ -1,6 +1,7 @@
 //! Stored events as every feature reads them: rows, positions in the log, and the masking of
 //! credentials.
 
+pub mod encoded;
 pub mod position;
 pub mod preview_row;
 pub mod titles;

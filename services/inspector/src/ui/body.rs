@@ -1,7 +1,9 @@
 //! Shows a body. Its content is untrusted, so it is always escaped.
 
 use bytes::Bytes;
-use hooks_filter::{Json, Node};
+use hooks_filter::{BodyContent, BodyFormat, Json, Node};
+use hooks_verify::mask::MASK;
+use hooks_verify::{Header, Locations};
 use maud::{Markup, html};
 use serde_json::Value;
 use std::fmt::Write as _;
@@ -16,7 +18,7 @@ const HEX_BYTES_PER_LINE: usize = 16;
 /// How many fields of a form are shown.
 const MAX_FORM_FIELDS: usize = 1_000;
 /// Deeper JSON is shown as text, because the pages recurse. `serde_json` has the same limit.
-const MAX_JSON_DEPTH: usize = 128;
+pub const MAX_JSON_DEPTH: usize = 128;
 
 /// Whether this is a type of image that browsers decode without running anything.
 pub fn is_image(content_type: &str) -> bool {
@@ -30,6 +32,8 @@ pub fn is_image(content_type: &str) -> bool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum View {
     Json,
+    /// JSON in which encoded values are replaced by their content.
+    Decoded,
     Form,
     Image,
     Text,
@@ -41,6 +45,7 @@ impl View {
     pub fn name(self) -> &'static str {
         match self {
             View::Json => "json",
+            View::Decoded => "decoded",
             View::Form => "form",
             View::Image => "image",
             View::Text => "text",
@@ -49,53 +54,149 @@ impl View {
     }
 }
 
-/// The available views of this body, the most useful first.
-pub fn views(content_type: &str, body: &[u8]) -> Vec<View> {
-    let mut views = Vec::new();
-    if is_image(content_type) {
-        views.push(View::Image);
+/// A body as filters read it, with the source's credential masked.
+pub struct Body {
+    pub format: BodyFormat,
+    pub json: Option<Json>,
+    /// The names and values of a form, in the order in which they were sent.
+    pub fields: Option<Vec<(String, String)>>,
+    /// The content of the view [`View::Decoded`], if the page offers it.
+    pub decoded: Option<Json>,
+    pub decompressed_bytes: Option<usize>,
+    /// The body in UTF-8. None if it is binary, or has a credential that only `fields` masks.
+    text: Option<String>,
+    /// None if they have a credential that could be found only after converting them.
+    stored: Option<Bytes>,
+}
+
+impl Body {
+    /// Reads a body whose `stored` bytes are masked already.
+    ///
+    /// Masking sees only bytes, so it misses a credential in UTF-16, for example. The result of each
+    /// conversion is therefore masked again, and if that finds something, its input is not shown.
+    pub fn read(
+        headers: &[Header],
+        stored: &Bytes,
+        decompressed: Option<&Bytes>,
+        locations: &Locations,
+    ) -> Self {
+        let format = BodyFormat::from_headers(headers);
+        let plain = decompressed.unwrap_or(stored);
+        let content = format.read(plain).ok().flatten();
+        let text = format.text(plain);
+        let mut body = Self {
+            format,
+            json: None,
+            fields: None,
+            decoded: None,
+            decompressed_bytes: decompressed.map(Bytes::len),
+            text: String::from_utf8(text.to_vec()).ok(),
+            stored: Some(stored.clone()),
+        };
+
+        if let Some(masked) = locations.masked_body(headers, &text) {
+            body.text = Some(String::from_utf8_lossy(&masked).into_owned());
+            body.stored = None;
+        }
+
+        match content {
+            Some(BodyContent::Json(json)) => {
+                let json = json.into_text();
+                let masked = locations.masked_body(&[], &json);
+                body.json = read_json(masked.as_deref().unwrap_or(&json[..]));
+            }
+            // curl declares even a binary file as a URL-encoded form.
+            Some(BodyContent::Form(mut fields))
+                if body.text.is_some() || body.format.is_multipart() =>
+            {
+                if mask_fields(&mut fields, locations) {
+                    body.text = None;
+                    body.stored = None;
+                }
+                body.fields = Some(fields);
+            }
+            _ => {}
+        }
+        body
     }
 
-    if let Ok(text) = std::str::from_utf8(body) {
-        let looks_like_json =
-            content_type.contains("json") || text.trim_start().starts_with(['{', '[']);
-        // JSON first: curl sends it as a form unless told otherwise.
-        if looks_like_json && read_json(body).is_some() {
+    /// Whether converting has uncovered a credential that the stored bytes don't mask.
+    pub fn is_masked_again(&self) -> bool {
+        self.stored.is_none()
+    }
+
+    /// Whether the stored bytes are the text that is shown.
+    pub fn is_stored_as_text(&self) -> bool {
+        match (&self.text, &self.stored) {
+            (Some(text), Some(stored)) => text.as_bytes() == &stored[..],
+            _ => false,
+        }
+    }
+
+    /// The available views, the most useful first. There is at least one.
+    pub fn views(&self) -> Vec<View> {
+        let mut views = Vec::new();
+        // The browser loads the stored bytes, so they must not be compressed.
+        if is_image(&self.format.media_type()) && self.decompressed_bytes.is_none() {
+            views.push(View::Image);
+        }
+        if self.json.is_some() {
             views.push(View::Json);
-        } else if content_type.contains("x-www-form-urlencoded") {
+        }
+        if self.decoded.is_some() {
+            views.push(View::Decoded);
+        }
+        if self.fields.is_some() {
             views.push(View::Form);
         }
 
-        if !text.chars().any(|c| c.is_control() && !c.is_whitespace()) {
-            views.push(View::Text);
+        if let Some(text) = &self.text {
+            let is_printable = !text.chars().any(|c| c.is_control() && !c.is_whitespace());
+            if is_printable || self.stored.is_none() {
+                views.push(View::Text);
+            }
         }
+        if self.stored.is_some() {
+            views.push(View::Hex);
+        }
+        views
     }
 
-    views.push(View::Hex);
-    views
+    /// The body in one of its views. A view that is not available is empty.
+    pub fn show(&self, view: View, image_address: &str) -> Markup {
+        if self.text.as_deref() == Some("") && view != View::Hex {
+            return html! { p.quiet { "The body is empty." } };
+        }
+
+        let markup = match view {
+            View::Image => Some(html! { img.body src=(image_address) alt="The body, an image"; }),
+            View::Json => self.json.as_ref().map(json_block),
+            View::Decoded => self.decoded.as_ref().map(json_block),
+            View::Form => self.fields.as_deref().map(form),
+            View::Text => self.text.as_deref().map(text_block),
+            View::Hex => self.stored.as_deref().map(hex),
+        };
+        markup.unwrap_or_else(|| html! {})
+    }
 }
 
-/// The body in one of its views.
-pub fn show(view: View, body: &[u8], image_address: &str) -> Markup {
-    if body.is_empty() {
-        return html! { p.quiet { "The body is empty." } };
-    }
+/// Masks the fields that are the credential or hold it in JSON. Returns whether any has changed.
+fn mask_fields(fields: &mut [(String, String)], locations: &Locations) -> bool {
+    let mut has_changed = false;
+    for (name, value) in fields {
+        if value.is_empty() || value.as_str() == MASK {
+            continue;
+        }
 
-    let text = String::from_utf8_lossy(body);
-    match view {
-        View::Image => html! { img.body src=(image_address) alt="The body, an image"; },
-        View::Form => form(&text),
-        View::Json => match read_json(body) {
-            Some(json) => {
-                let mut indented = String::new();
-                write_indented(&mut indented, json.root(), 0);
-                text_block(&indented)
-            }
-            None => text_block(&text),
-        },
-        View::Text => text_block(&text),
-        View::Hex => hex(body),
+        if locations.is_credential_form_field(name) {
+            *value = MASK.to_owned();
+            has_changed = true;
+        } else if let Some(masked) = locations.masked_body(&[], value.as_bytes()) {
+            *value = String::from_utf8_lossy(&masked).into_owned();
+            has_changed = true;
+        }
     }
+    has_changed
 }
 
 /// The body as JSON, if the pages can show it as such. Filters use the same reader.
@@ -153,6 +254,12 @@ fn write_indented(out: &mut String, value: Node<'_>, depth: usize) {
     out.push(if value.is_object() { '}' } else { ']' });
 }
 
+fn json_block(json: &Json) -> Markup {
+    let mut indented = String::new();
+    write_indented(&mut indented, json.root(), 0);
+    text_block(&indented)
+}
+
 fn text_block(text: &str) -> Markup {
     let end = boundary(text, MAX_TEXT_BYTES);
     html! {
@@ -187,19 +294,18 @@ fn boundary(text: &str, max: usize) -> usize {
         .unwrap_or(0)
 }
 
-fn form(text: &str) -> Markup {
-    let pairs: Vec<_> = url::form_urlencoded::parse(text.as_bytes())
-        .take(MAX_FORM_FIELDS)
-        .collect();
-
-    html! { div.scroll tabindex="0" { table.records id="body" {
-        thead { tr { th { "Field" } th { "Value" } } }
-        tbody {
-            @for (name, value) in &pairs {
-                tr { td.lead { code { (name) } } td.wrap { code { (value) } } }
+fn form(fields: &[(String, String)]) -> Markup {
+    html! {
+        div.scroll tabindex="0" { table.records id="body" {
+            thead { tr { th { "Field" } th { "Value" } } }
+            tbody {
+                @for (name, value) in fields.iter().take(MAX_FORM_FIELDS) {
+                    tr { td.lead { code { (name) } } td.wrap { code { (value) } } }
+                }
             }
-        }
-    } } }
+        } }
+        @if fields.len() > MAX_FORM_FIELDS { p.quiet { "Only the beginning is shown." } }
+    }
 }
 
 fn hex(body: &[u8]) -> Markup {
@@ -236,10 +342,117 @@ fn hex(body: &[u8]) -> Markup {
 mod tests {
     use super::*;
 
+    const FORM: &str = "application/x-www-form-urlencoded";
+    const MULTIPART: &str = "multipart/form-data; boundary=xYzZY";
+
+    /// Reads a body of a source that has its credential in the field `pin`.
+    fn read(content_type: &str, body: &[u8]) -> Body {
+        let headers: [Header; 1] = [("Content-Type".into(), content_type.into())];
+        let locations = Locations {
+            credentials: vec!["json:/pin".to_owned(), "form:pin".to_owned()],
+            scheme_headers: Vec::new(),
+        };
+
+        let stored = locations
+            .masked_body(&headers, body)
+            .unwrap_or(body.to_vec());
+        Body::read(&headers, &Bytes::from(stored), None, &locations)
+    }
+
+    fn views(content_type: &str, body: &[u8]) -> Vec<View> {
+        read(content_type, body).views()
+    }
+
+    fn shown(content_type: &str, body: &[u8]) -> String {
+        let body = read(content_type, body);
+        body.show(body.views()[0], "/x").into_string()
+    }
+
+    fn utf16(text: &str) -> Vec<u8> {
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+    }
+
+    /// A mail with a photo and one more part. `head` continues that part's `Content-Disposition`.
+    fn mail(head: &str, value: &[u8]) -> Vec<u8> {
+        let start = "--xYzZY\r\nContent-Disposition: form-data;";
+        let mut body = format!("{start} {head}\r\n\r\n").into_bytes();
+        body.extend_from_slice(value);
+        body.extend(format!("\r\n{start} name=\"file\"; filename=\"cat.jpg\"\r\n\r\n").bytes());
+        body.extend_from_slice(b"\xff\xd8\xff\xe0\x00\x10JFIF\r\n--xYzZY--\r\n");
+        body
+    }
+
+    #[test]
+    fn mail_with_a_photo_is_shown_as_a_form() {
+        let body = mail("name=\"from\"", b"ada@example.com");
+
+        assert_eq!(views(MULTIPART, &body), [View::Form, View::Hex]);
+        let html = shown(MULTIPART, &body);
+        assert!(html.contains("ada@example.com") && html.contains("cat.jpg"));
+    }
+
+    #[test]
+    fn json_is_read_in_its_character_set() {
+        let with_mark = "\u{feff}[\"Zoë\"]";
+        for (content_type, bytes) in [
+            (
+                "application/json; charset=ISO-8859-1",
+                b"[\"Zo\xeb\"]".to_vec(),
+            ),
+            ("application/json", with_mark.as_bytes().to_vec()),
+            ("application/json", utf16(with_mark)),
+        ] {
+            let body = read(content_type, &bytes);
+
+            assert_eq!(body.views(), [View::Json, View::Text, View::Hex]);
+            assert!(shown(content_type, &bytes).contains("Zoë"));
+            assert!(!body.is_stored_as_text());
+        }
+    }
+
+    #[test]
+    fn form_keeps_its_order_and_repeated_names() {
+        let body = read(
+            &format!("{FORM}; charset=windows-1252"),
+            b"z=1.10&a=Zo%EB&z=2",
+        );
+
+        let expected = [("z", "1.10"), ("a", "Zoë"), ("z", "2")];
+        let expected = expected.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        assert_eq!(body.fields.expect("a form"), expected);
+    }
+
+    #[test]
+    fn no_view_has_a_credential_that_converting_uncovers() {
+        let json = r#"{"pin":"hunter2"}"#;
+        let wide_part = "name=\"payload\"\r\nContent-Type: text/plain; charset=utf-16le";
+        let long_head = format!("name=\"pin\"\r\nX-Padding: {}", "x".repeat(600));
+
+        for (content_type, bytes) in [
+            ("application/json; charset=utf-16le", utf16(json)),
+            ("application/json", utf16("\u{feff}{\"pin\":\"hunter2\u{1}")),
+            (FORM, utf16("\u{feff}a=1&pin=hunter2")),
+            (FORM, "\u{feff}pin=hunter2".as_bytes().to_vec()),
+            (FORM, b"payload=%7B%22pin%22:%22hunter2%22%7D".to_vec()),
+            (MULTIPART, mail(wide_part, &utf16(json))),
+            (MULTIPART, mail(&long_head, b"hunter2")),
+        ] {
+            let body = read(content_type, &bytes);
+            let views = body.views();
+            assert!(
+                !views.is_empty() && !views.contains(&View::Hex),
+                "{bytes:?}"
+            );
+
+            for view in views {
+                let html = body.show(view, "").into_string();
+                assert!(html.contains(MASK) && !html.contains("hunter2"), "{html}");
+            }
+        }
+    }
+
     #[test]
     fn a_body_is_shown_by_what_it_is() {
-        let shown = |kind: &str, body: &[u8]| show(views(kind, body)[0], body, "/x").into_string();
-
         assert!(shown("application/json", b"{\"a\":1}").contains("{\n  &quot;a&quot;: 1\n}"));
         assert!(shown("application/x-www-form-urlencoded", b"a=%3Cb%3E").contains("&lt;b&gt;"));
         assert!(shown("text/html", b"<script>alert(1)</script>").contains("&lt;script&gt;"));
@@ -273,8 +486,8 @@ mod tests {
             views("text/plain", b"[1]"),
             [View::Json, View::Text, View::Hex]
         );
-        let form = "application/x-www-form-urlencoded";
-        assert_eq!(views(form, b"{\"hello\":\"world\"}")[0], View::Json);
-        assert_eq!(views(form, b"{a=1")[0], View::Form);
+        assert_eq!(views(FORM, b"\xff\x00"), [View::Hex]);
+        assert_eq!(views(FORM, b"{\"hello\":\"world\"}")[0], View::Json);
+        assert_eq!(views(FORM, b"{a=1")[0], View::Form);
     }
 }

@@ -1,14 +1,15 @@
 //! Compares two events field by field.
 
 use super::detail_data::MAX_BODY_BYTES;
+use super::payload::read_body;
 use crate::console::replay::chosen::chosen_events;
 use crate::event_log::store::events::ListPosition;
-use crate::events::api::{content_type, find, find_one};
+use crate::events::api::{find, find_one};
 use crate::events::search::Search;
 use crate::events::{EventFilter, list};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
-use crate::ui::body::{leaf_json, read_json};
+use crate::ui::body::leaf_json;
 use crate::ui::layout::detail;
 use crate::ui::links::{event_name, event_path};
 use crate::ui::phrases::{counted, grouped};
@@ -121,23 +122,33 @@ fn flatten(path: &str, value: Node<'_>, out: &mut Payload) {
 }
 
 /// The fields of a JSON body or a form. Of any other body, its size and its hash.
-fn payload(event: &Event, body_bytes: i64) -> Payload {
-    let is_form = content_type(event) == "application/x-www-form-urlencoded";
+async fn payload(
+    context: &RequestContext,
+    event: &Event,
+    body_bytes: i64,
+) -> Result<Payload, Error> {
+    let body = read_body(context, event).await?;
 
     let mut payload = Payload::default();
-    if let Some(json) = read_json(&event.body) {
+    if let Some(json) = &body.json {
         flatten("", json.root(), &mut payload);
-    } else if is_form && body_bytes <= MAX_BODY_BYTES {
-        let mut pairs = url::form_urlencoded::parse(&event.body).into_owned();
-        payload.fields.extend(pairs.by_ref().take(MAX_FIELDS));
-        payload.is_partial = pairs.next().is_some();
-    } else {
+        return Ok(payload);
+    }
+
+    if let Some(fields) = &body.fields {
+        payload
+            .fields
+            .extend(fields.iter().take(MAX_FIELDS).cloned());
+        payload.is_partial = fields.len() > MAX_FIELDS;
+    }
+    // The files of two multipart forms can differ although their names are the same.
+    if body.fields.is_none() || body.format.is_multipart() {
         payload.fields.extend([
             ("size".to_owned(), format!("{} bytes", grouped(body_bytes))),
             ("SHA-256".to_owned(), hex::encode(&event.body_sha256)),
         ]);
     }
-    payload
+    Ok(payload)
 }
 
 fn headers(context: &RequestContext, event: &Event) -> Vec<NamedValue> {
@@ -219,7 +230,10 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
             let (mut old, old_bytes) =
                 find_one(&context, &other.source, other.sequence, MAX_BODY_BYTES).await?;
             context.state.schemes.mask_body(&mut old);
-            differences(&context, &event, body_bytes, &old, old_bytes)
+
+            let before = payload(&context, &old, old_bytes).await?;
+            let after = payload(&context, &event, body_bytes).await?;
+            differences(&context, &event, &old, compare_payloads(before, after))
         }
         None => html! { p { "There is no earlier event of this type." } },
     };
@@ -244,11 +258,9 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
 fn differences(
     context: &RequestContext,
     event: &Event,
-    body_bytes: i64,
     old: &Event,
-    old_bytes: i64,
+    payloads: Comparison,
 ) -> Markup {
-    let payloads = compare_payloads(payload(old, old_bytes), payload(event, body_bytes));
     let headers = compare(headers(context, old), headers(context, event));
     let different_fields = payloads.different.len() + headers.different.len();
     let same_fields = payloads.same.len() + headers.same.len();
@@ -349,6 +361,7 @@ pub async fn pick(context: RequestContext) -> Result<Response, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ui::body::read_json;
 
     fn fields(value: serde_json::Value) -> Payload {
         let text = value.to_string();

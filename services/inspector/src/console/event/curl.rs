@@ -20,8 +20,8 @@ const AUTOMATIC_HEADERS: [&str; 5] = [
 ];
 
 /// Shows the command. A body that cannot be part of it has to be downloaded.
-pub fn show(context: &RequestContext, data: &EventData) -> Markup {
-    let body = inline_body(data);
+pub fn show(context: &RequestContext, data: &EventData, is_masked: bool) -> Markup {
+    let body = inline_body(data, is_masked);
     let (headers, omitted_headers): (Vec<_>, Vec<_>) = header_lines(context, &data.event)
         .into_iter()
         .partition(|line| can_quote(line));
@@ -42,9 +42,9 @@ pub fn show(context: &RequestContext, data: &EventData) -> Markup {
 }
 
 /// The body, if it is short and plain enough to be part of the command.
-fn inline_body(data: &EventData) -> Option<&str> {
+fn inline_body(data: &EventData, is_masked: bool) -> Option<&str> {
     // Large bodies were not loaded, and a masked one is not what was received.
-    if data.event.body.len() as i64 != data.body_bytes || data.is_body_masked {
+    if data.event.body.len() as i64 != data.body_bytes || is_masked {
         return None;
     }
 

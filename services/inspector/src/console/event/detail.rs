@@ -19,6 +19,7 @@ use crate::ui::links::{event_path, with_query};
 use crate::ui::list_address::ListAddress;
 use crate::ui::words::{date_and_age, date_and_age_or, recent_time, sentence_case};
 use hooks_core::config::SYSTEM_SOURCE;
+use hooks_filter::BodyFormat;
 use maud::{Markup, html};
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
@@ -221,7 +222,7 @@ pub async fn raw(context: RequestContext) -> Result<Response, Error> {
     }
 
     let (event, _) = find(&context, MAX_BODY_BYTES).await?;
-    let media_type = crate::events::api::content_type(&event);
+    let media_type = BodyFormat::from_headers(&event.headers).media_type();
     if !crate::ui::body::is_image(&media_type) {
         return crate::events::api::body(context).await;
     }

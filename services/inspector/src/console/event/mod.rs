@@ -2,6 +2,7 @@
 
 pub mod compare;
 mod curl;
+mod decoded;
 pub mod detail;
 mod detail_data;
 pub mod erase;

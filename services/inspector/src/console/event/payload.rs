@@ -1,13 +1,12 @@
 //! The payload of an event in several views, its headers, and the request as a command.
 
-use super::curl;
 use super::detail_data::{EventData, MAX_BODY_BYTES};
+use super::{curl, decoded};
 use crate::console::parts::tree;
-use crate::events::api::content_type;
 use crate::events::search::search_for;
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::ui::body::{self, View};
+use crate::ui::body::{Body, View};
 use crate::ui::fields::copy_icon;
 use crate::ui::icons::icon;
 use crate::ui::links::{event_path, with_query};
@@ -23,8 +22,7 @@ use maud::{Markup, html};
 pub struct Payload<'a> {
     context: &'a RequestContext,
     data: &'a EventData,
-    /// The content of a compressed body. Only the view Hex shows the compressed bytes.
-    decompressed: Option<Bytes>,
+    body: Body,
     /// The views that suit the body, the best first. An empty or a large body has none.
     views: Vec<View>,
     /// The view that the address names, or else the best one.
@@ -35,17 +33,15 @@ pub struct Payload<'a> {
 impl<'a> Payload<'a> {
     pub async fn read(context: &'a RequestContext, data: &'a EventData) -> Result<Self, Error> {
         let event = &data.event;
-        let mut decompressed = None;
+        let mut body = read_body(context, event).await?;
+        if may_unwrap(context, event) {
+            body.decoded = body.json.as_ref().and_then(decoded::decode);
+        }
+
         let mut views = Vec::new();
         if (1..=MAX_BODY_BYTES).contains(&data.body_bytes) {
-            decompressed = decompress(context, event).await?;
-            views = body::views(
-                &content_type(event),
-                decompressed.as_ref().unwrap_or(&event.body),
-            );
+            views = body.views();
         }
-        // The browser would load the compressed bytes.
-        views.retain(|view| *view != View::Image || decompressed.is_none());
 
         let requested_name = context.query.get("view");
         let shows_curl = requested_name == Some("curl");
@@ -57,7 +53,7 @@ impl<'a> Payload<'a> {
         Ok(Self {
             context,
             data,
-            decompressed,
+            body,
             views,
             view,
             shows_curl,
@@ -68,11 +64,35 @@ impl<'a> Payload<'a> {
         event_path(&self.data.event.source, self.data.event.sequence, "")
     }
 
+    /// The address of a view, with the list that is beside the event now.
+    fn view_path(&self, view: View) -> String {
+        let list = ListAddress::of(&self.context.query);
+        with_query(&self.path(), list.query().with("view", Some(view.name())))
+    }
+
+    fn is_masked(&self) -> bool {
+        self.data.is_body_masked || self.body.is_masked_again()
+    }
+
+    fn shows_json(&self) -> bool {
+        matches!(self.view, Some(View::Json | View::Decoded))
+    }
+
+    /// The current view as a tree, if it is JSON and not too large.
+    fn tree(&self) -> Option<Markup> {
+        let sent = self.body.json.as_ref()?.root();
+        match self.view? {
+            View::Json => tree::show(sent),
+            View::Decoded => tree::show_decoded(self.body.decoded.as_ref()?.root(), sent),
+            _ => None,
+        }
+    }
+
     /// Whether the clipboard gets the stored bytes. It can hold only text, and must not get a
     /// credential that the page masks.
     fn can_copy_bytes(&self) -> bool {
         let is_readable = matches!(self.view, Some(View::Json | View::Form | View::Text));
-        is_readable && self.decompressed.is_none() && !self.data.is_body_masked
+        is_readable && self.body.is_stored_as_text() && !self.is_masked()
     }
 
     /// The controls beside the tabs. They all need scripts.
@@ -88,7 +108,7 @@ impl<'a> Payload<'a> {
                     output {}
                 }
             }
-            @if self.view == Some(View::Json) {
+            @if self.shows_json() {
                 button.plain.square.wide id="fold-all" type="button" aria-label="Fold all" title="Fold all" hidden {
                     (icon("fold"))
                 }
@@ -106,22 +126,29 @@ impl<'a> Payload<'a> {
 
     pub fn panel(&self) -> Markup {
         let data = self.data;
-        let shown = match (&self.decompressed, self.view) {
-            (Some(decompressed), Some(view)) if view != View::Hex => decompressed,
-            _ => &data.event.body,
-        };
-        let tree = match self.view {
-            Some(View::Json) => body::read_json(shown).and_then(|json| tree::show(json.root())),
-            _ => None,
-        };
-        let is_plain_json = self.view == Some(View::Json) && tree.is_none();
-        let claims_json = content_type(&data.event).contains("json");
+        let tree = self.tree();
+        let is_plain_json = self.shows_json() && tree.is_none();
+        let claims_json = self.body.format.media_type().contains("json");
         let here = self.path();
 
         html! {
             div.panel.json[tree.is_some()] id="payload" tabindex="0" role="group" aria-label="Payload" {
-                @if data.is_body_masked {
+                @if self.is_masked() {
                     p.hint { "The credential in the body is masked. The download has it." }
+                }
+                @if self.view == Some(View::Decoded) {
+                    p.hint {
+                        "This view is decoded, up to " (decoded::MAX_LAYERS) " layers deep, and doesn’t check the signatures of tokens. "
+                        "Your handler gets the encoded values, and a filter can’t name the fields inside them."
+                    }
+                } @else if self.shows_json() && self.body.decoded.is_some() {
+                    p.hint {
+                        "Some values hold encoded JSON. "
+                        a.link href=(self.view_path(View::Decoded)) { "Show them decoded" } "."
+                    }
+                }
+                @if self.view == Some(View::Form) && self.body.format.is_multipart() {
+                    p.hint { "Files are shown by their names. The download has their content." }
                 }
                 @if is_plain_json {
                     p.hint { "This payload has too many values to fold. Find still searches all that is shown." }
@@ -131,8 +158,8 @@ impl<'a> Payload<'a> {
                 }
                 @match (tree, self.view) {
                     (Some(tree), _) => { div id="body" { (tree) } (self.line_tools()) },
-                    (None, Some(view)) => (body::show(view, shown, &format!("{here}/body?inline=1"))),
-                    _ if self.shows_curl => (curl::show(self.context, data)),
+                    (None, Some(view)) => (self.body.show(view, &format!("{here}/body?inline=1"))),
+                    _ if self.shows_curl => (curl::show(self.context, data, self.is_masked())),
                     _ if data.body_bytes == 0 => p.quiet { "The body is empty." },
                     _ => p.quiet {
                         "The body is too large to show (" (size(data.body_bytes.unsigned_abs())) "). "
@@ -158,17 +185,15 @@ impl<'a> Payload<'a> {
 
     /// The line below the payload, with the current path, the size and the views.
     pub fn foot(&self) -> Markup {
-        let list = ListAddress::of(&self.context.query);
-
         html! { div.foot {
             code.cut id="current-path" {}
             span.cut.wide id="path-remark" {}
             span.end {
                 (size(self.data.body_bytes.unsigned_abs()))
-                @if let Some(body) = &self.decompressed { ", decompressed " (size(body.len() as u64)) }
+                @if let Some(bytes) = self.body.decompressed_bytes { ", decompressed " (size(bytes as u64)) }
             }
             nav.views aria-label="Format" { @for view in &self.views {
-                a href=(with_query(&self.path(), list.query().with("view", Some(view.name()))))
+                a href=(self.view_path(*view))
                     aria-current=[(self.view == Some(*view)).then_some("true")]
                 {
                     (title(*view))
@@ -178,12 +203,29 @@ impl<'a> Payload<'a> {
     }
 }
 
-/// Decompresses a body, unless the result is too large to show or would reveal a credential, which
-/// is masked only in plain bodies.
+/// Reads the body of an event for a page. Its stored bytes must be masked already.
+pub async fn read_body(context: &RequestContext, event: &Event) -> Result<Body, Error> {
+    let decompressed = decompress(context, event).await?;
+    let locations = context.state.schemes.locations(&event.source);
+    Ok(Body::read(
+        &event.headers,
+        &event.body,
+        decompressed.as_ref(),
+        &locations,
+    ))
+}
+
+/// Whether a page may decompress the body or decode its values. If the source has its credential in
+/// the body, either could reveal a copy that masking doesn't find.
+fn may_unwrap(context: &RequestContext, event: &Event) -> bool {
+    let locations = context.state.schemes.locations(&event.source);
+    !locations.has_credential_in_body()
+}
+
+/// Decompresses a body, unless the result is too large to show or could reveal a credential.
 async fn decompress(context: &RequestContext, event: &Event) -> Result<Option<Bytes>, Error> {
     let format = BodyFormat::from_headers(&event.headers);
-    let locations = context.state.schemes.locations(&event.source);
-    if !format.is_compressed() || locations.has_credential_in_body() {
+    if !format.is_compressed() || !may_unwrap(context, event) {
         return Ok(None);
     }
 
@@ -197,6 +239,7 @@ async fn decompress(context: &RequestContext, event: &Event) -> Result<Option<By
 fn title(view: View) -> &'static str {
     match view {
         View::Json => "JSON",
+        View::Decoded => "Decoded",
         View::Form => "Form",
         View::Image => "Image",
         View::Text => "Text",

@@ -39,6 +39,12 @@ const TIME_WORDS: &str = "after anchor arrival at attempt before created date da
 
 /// Renders JSON, or returns None if it is too large for a tree.
 pub fn show(root: Node<'_>) -> Option<Markup> {
+    show_decoded(root, root)
+}
+
+/// As [`show`], for JSON in which some strings of `sent` are replaced by their content. Filters
+/// can't look into those strings, so the lines within them have no path.
+pub fn show_decoded<'a>(root: Node<'a>, sent: Node<'a>) -> Option<Markup> {
     if count_values(root) > MAX_VALUES {
         return None;
     }
@@ -46,6 +52,7 @@ pub fn show(root: Node<'_>) -> Option<Markup> {
     let line = Line {
         name: None,
         value: root,
+        sent: Some(sent),
         depth: 0,
         is_last: true,
         is_replaced: false,
@@ -57,6 +64,8 @@ pub fn show(root: Node<'_>) -> Option<Markup> {
 struct Line<'a> {
     name: Option<String>,
     value: Node<'a>,
+    /// The value as filters see it. None within a decoded string.
+    sent: Option<Node<'a>>,
     depth: usize,
     is_last: bool,
     /// Whether a later member has the same name as this one or a parent. Filters see only that.
@@ -77,9 +86,11 @@ impl<'a> Line<'a> {
             .map(|(index, (name, _))| (name, index))
             .collect();
 
+        let sent_values: Vec<_> = self.sent.into_iter().flat_map(values_in).collect();
         let child = |(index, (name, value)): (usize, &(Option<String>, Node<'a>))| Self {
             name: name.clone(),
             value: *value,
+            sent: sent_values.get(index).copied(),
             depth: self.depth + 1,
             is_last: index + 1 == values.len(),
             is_replaced: self.is_replaced || (name.is_some() && last_index_by_name[name] != index),
@@ -131,13 +142,16 @@ impl Tree {
         } else {
             ('[', ']', "item", 0)
         };
-        let is_folded = line.depth > always_open_depth
+        // Decoded objects are what the reader has asked to see.
+        let is_decoded_object = line.value.is_object() && line.sent.is_none_or(Node::is_string);
+        let is_folded = !is_decoded_object
+            && line.depth > always_open_depth
             && (children.len() > MAX_MEMBERS || line.depth == MAX_DEPTH);
 
         // The style sheet shows what stands for the folded members.
         let count = counted(children.len() as i64, noun);
         html! { details open[!is_folded] {
-            summary data-path=[self.path()] {
+            summary data-path=[self.path(line)] {
                 (line.start()) (open)
                 span.folded data-count=(count) data-end={ (close) (line.comma()) } {}
                 "\n"
@@ -156,7 +170,7 @@ impl Tree {
             _ => "w",
         };
 
-        let path = self.path();
+        let path = self.path(line);
         let text = line.value.text();
         let search = match (&path, &text) {
             (Some(path), Some(text)) if !line.is_replaced && is_searchable(text) => {
@@ -178,8 +192,9 @@ impl Tree {
     }
 
     /// The current path, if it works both in a filter and as an ordering key.
-    fn path(&mut self) -> Option<String> {
-        if self.members.iter().map(String::len).sum::<usize>() > MAX_PATH_BYTES {
+    fn path(&mut self, line: &Line<'_>) -> Option<String> {
+        let path_bytes: usize = self.members.iter().map(String::len).sum();
+        if line.sent.is_none() || path_bytes > MAX_PATH_BYTES {
             return None;
         }
         if let Some(path) = self.paths.get(&self.members) {
@@ -248,11 +263,13 @@ fn date(at: OffsetDateTime) -> Markup {
 }
 
 fn count_values(value: Node<'_>) -> usize {
+    1 + values_in(value).map(count_values).sum::<usize>()
+}
+
+/// The values directly inside a list or an object.
+fn values_in(value: Node<'_>) -> impl Iterator<Item = Node<'_>> {
     let members = value.members().map(|(_, member)| member);
-    1 + members
-        .chain(value.elements())
-        .map(count_values)
-        .sum::<usize>()
+    members.chain(value.elements())
 }
 
 #[cfg(test)]

@@ -7,16 +7,16 @@ use crate::problems::store::rejections;
 use crate::sources::managed::{SecretUse, secret_use};
 use crate::sources::store;
 use crate::sources::store::rejected::{Cause, RequestContent};
-use crate::ui::body;
+use crate::ui::body::{Body, View};
 use crate::ui::fields::copyable;
 use crate::ui::layout::{detail, finding, sentence};
 use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::phrases::counted;
 use crate::ui::words::{Tone, date_and_age, prose, sentence_case, size, time_ago};
 use hooks_core::config::Source;
-use hooks_core::event::header;
 use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::sources::RejectedRequest;
+use hooks_verify::Locations;
 use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
@@ -331,13 +331,16 @@ fn headers(context: &RequestContext, source: &str, request: &RequestContent) -> 
 /// Images are shown as bytes, because rejected requests have no address from which a page could
 /// load one.
 fn body_card(rejection: &RejectedRequest, request: &RequestContent) -> Markup {
-    let content_type = header(&request.headers, "content-type").unwrap_or_default();
-    let content_type = String::from_utf8_lossy(content_type).to_ascii_lowercase();
-    let views = body::views(&content_type, &request.body);
-    let view = views
-        .into_iter()
-        .find(|view| *view != body::View::Image)
-        .unwrap_or(body::View::Hex);
+    let stored = bytes::Bytes::copy_from_slice(&request.body);
+    let body = Body::read(&request.headers, &stored, None, &Locations::default());
+
+    // Ingest has masked the secrets that it found in the bytes, which this page can't repeat. So it
+    // doesn't decompress or decode, and doesn't convert what may be UTF-16.
+    let may_be_utf16 = stored.contains(&0);
+    let view = match body.views().into_iter().find(|view| *view != View::Image) {
+        Some(view) if !may_be_utf16 => view,
+        _ => View::Hex,
+    };
     let stored_bytes = request.body.len() as i64;
 
     html! { div.card {
@@ -347,6 +350,6 @@ fn body_card(rejection: &RejectedRequest, request: &RequestContent) -> Markup {
                 (size(rejection.body_bytes.unsigned_abs())) "."
             }
         }
-        (body::show(view, &request.body, ""))
+        (body.show(view, ""))
     } }
 }

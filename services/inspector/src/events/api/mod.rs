@@ -15,7 +15,7 @@ use base64::engine::general_purpose::STANDARD;
 use hooks_core::Timestamp;
 use hooks_core::api::{Page, SearchPage};
 use hooks_core::db::{Connection, StoreError};
-use hooks_core::event::{Event, header, stored_body};
+use hooks_core::event::{Event, stored_body};
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::events::{
     CompletionQuery, Completions, EventDetail, EventSummary, ExcludedSubscription, Header,
@@ -373,13 +373,6 @@ pub async fn body(context: RequestContext) -> Result<Response, Error> {
 fn file_name(source: &str) -> String {
     let is_unsafe = |c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c);
     source.replace(is_unsafe, "_")
-}
-
-/// The media type of the body in lower case, without parameters.
-pub fn content_type(event: &Event) -> String {
-    let value = header(&event.headers, "content-type").unwrap_or_default();
-    let text = String::from_utf8_lossy(value).to_ascii_lowercase();
-    text.split(';').next().unwrap_or_default().trim().to_owned()
 }
 
 pub async fn replay(

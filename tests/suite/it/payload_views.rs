@@ -1,0 +1,116 @@
+//! The console and hooksctl show the bodies that search can read, and pages keep their masks.
+
+use crate::reusable_credentials::cookie_of_ada;
+use crate::support::{KEY, store_event, whole_relay};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use hooks_testkit::http::{RawResponse, get};
+use hooks_testkit::relay::{Program, Relay};
+use serde_json::json;
+use std::io::Write as _;
+
+const GZIP: (&str, &str) = ("Content-Encoding", "gzip");
+
+/// A relay with the source `door`, and a member who is signed in.
+struct Console {
+    relay: Relay,
+    cookie: String,
+}
+
+impl Console {
+    async fn start(verifier: &str) -> Self {
+        let relay = whole_relay(&format!("  door: {{verifier: {verifier}, secret: KEY}}")).await;
+        relay.user("ada", "member", &["door"]).await;
+        let cookie = cookie_of_ada(&relay).await;
+        Self { relay, cookie }
+    }
+
+    async fn open(&self, event: &str) -> RawResponse {
+        let address = self.relay.address(Program::Inspector);
+        let path = format!("/events/door/{event}");
+
+        let page = get(address, &path, &[("Cookie", &self.cookie)]).await;
+        assert_eq!(page.status, 200, "{path}");
+        page
+    }
+}
+
+fn gzip(text: &str) -> Vec<u8> {
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
+    encoder.write_all(text.as_bytes()).expect("memory");
+    encoder.finish().expect("memory")
+}
+
+fn utf16(text: &str) -> Vec<u8> {
+    let units = std::iter::once(0xfeff).chain(text.encode_utf16());
+    units.flat_map(u16::to_le_bytes).collect()
+}
+
+#[tokio::test]
+async fn converted_bodies_are_shown_and_compared_but_downloaded_exactly() {
+    let console = Console::start("generic_api_key").await;
+    let wide = utf16(r#"{"name":"Zoë"}"#);
+    store_event(&console.relay, "door", &[], &wide).await;
+    store_event(&console.relay, "door", &[GZIP], &gzip(r#"{"name":"René"}"#)).await;
+
+    let page = console.open("1").await.text();
+    assert!(page.contains(r#"data-path="name""#), "{page}");
+    assert_eq!(console.open("1/body").await.body, wide);
+
+    let comparison = console.open("2/compare?with=1").await.text();
+    for (event, name) in [("door/1", "Zoë"), ("door/2", "René")] {
+        assert!(comparison.contains(name), "{comparison}");
+
+        let output = console.relay.ctl(&["events", "show", event]).await;
+        assert!(output.stdout.contains(name), "{event}");
+    }
+}
+
+#[tokio::test]
+async fn decoded_view_has_only_the_paths_that_filters_can_use() {
+    let console = Console::start("generic_api_key").await;
+    let data = STANDARD.encode(r#"{"emailAddress":"zoe@example.com","historyId":9876543210}"#);
+    let body = json!({"message": {"data": data, "messageId": "2070443601311540"}});
+    store_event(&console.relay, "door", &[], body.to_string().as_bytes()).await;
+
+    let sent = console.open("1").await.text();
+    assert!(sent.contains("view=decoded") && !sent.contains("zoe@example.com"));
+
+    let decoded = console.open("1?view=decoded").await.text();
+    assert!(decoded.contains("This view is decoded") && decoded.contains("zoe@example.com"));
+    assert!(decoded.contains(r#"data-path="message.messageId""#));
+    assert!(!decoded.contains("data.emailAddress"), "{decoded}");
+}
+
+#[tokio::test]
+async fn no_encoding_gets_a_credential_onto_a_page() {
+    // The header admits the requests whose body ingest can't read.
+    let verifier = "{combine: any, of: [generic_api_key, {type: token, from: 'json:/pin'}]}";
+    let console = Console::start(verifier).await;
+    let plain = json!({"pin": KEY, "copy": KEY, "padding": " ".repeat(1_000)}).to_string();
+    let with_copy = json!({"pin": KEY, "data": STANDARD.encode(&plain)}).to_string();
+
+    let relay = &console.relay;
+    store_event(relay, "door", &[], &utf16(&with_copy)).await;
+    store_event(relay, "door", &[], with_copy.as_bytes()).await;
+    store_event(relay, "door", &[GZIP], &gzip(&plain)).await;
+
+    for sequence in 1..=3 {
+        for view in [
+            "",
+            "?view=text",
+            "?view=decoded",
+            "?view=curl",
+            "/compare?with=1",
+        ] {
+            let page = console.open(&format!("{sequence}{view}")).await.text();
+            assert!(
+                !page.contains(KEY) && !page.contains("exact-body"),
+                "{sequence}{view}: {page}"
+            );
+        }
+    }
+
+    let page = console.open("1?view=hex").await.text();
+    assert!(page.contains("in the body is masked") && !page.contains(r#"class="hex""#));
+}
