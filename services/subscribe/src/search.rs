@@ -10,7 +10,7 @@ use hooks_core::db::Connection;
 use hooks_core::event::Event;
 use hooks_core::event::body_memory;
 use hooks_core::timing::day::Day;
-use hooks_filter::{Document, EventSearch, Filter, Hint, Sample, SearchableEvent};
+use hooks_filter::{Document, EventSearch, Filter, Hint, RecentEvents, Sample, SearchableEvent};
 use hooks_subscribe_api::ListQuery;
 use hooks_subscribe_api::export::{OpenLine, open_line};
 use hooks_verify::Locations;
@@ -143,19 +143,28 @@ impl<'a> Scan<'a> {
             return Ok(Vec::new());
         }
 
-        let events = self.samples().await?;
+        let newest = ListQuery {
+            limit: Some(ListQuery::MAX_LIMIT),
+            ..ListQuery::default()
+        };
+        let listed = store::list(self.connection, self.source, &newest).await?;
+        let mut recent = RecentEvents::default();
+        for event in &listed.events {
+            recent.add_type(event.event_type.as_deref());
+        }
+
+        let events = self.samples(listed.events).await?;
         let conditions = self.conditions.clone();
         let locations = self.locations.clone();
         let hints = tokio::task::spawn_blocking(move || {
-            let sample = |event: &Event| {
+            for event in &events {
                 let fields = locations.credential_fields();
-                Sample {
+                recent.add_sample(Sample {
                     document: masked_document(event, &locations),
                     is_credential: Box::new(move |name| fields.contains(name)),
-                }
-            };
-            let samples: Vec<_> = events.iter().map(sample).collect();
-            conditions.search.hints(&samples)
+                });
+            }
+            conditions.search.hints(&recent)
         });
 
         let hints = hints.await.unwrap_or_default().into_iter();
@@ -167,16 +176,8 @@ impl<'a> Scan<'a> {
             .collect())
     }
 
-    /// Reads the newest small event of each recent type.
-    async fn samples(&self) -> Result<Vec<Event>, Error> {
-        let newest = ListQuery {
-            limit: Some(ListQuery::MAX_LIMIT),
-            ..ListQuery::default()
-        };
-        let mut listed = store::list(self.connection, self.source, &newest)
-            .await?
-            .events;
-
+    /// Reads the first small event of each type in the list.
+    async fn samples(&self, mut listed: Vec<ListedEvent>) -> Result<Vec<Event>, Error> {
         let mut types = HashSet::new();
         listed.retain(|event| {
             !is_large_body(event.body_bytes) && types.insert(event.event_type.clone())

@@ -6,7 +6,7 @@ use crate::condition::Condition;
 use crate::document::{Document, Value};
 use crate::error::FilterErrors;
 use crate::json::{Json, Node};
-use crate::json_string::{self, JsonString};
+use crate::shadow::shadowed_field;
 use crate::short::Search;
 use crate::types;
 use std::fmt;
@@ -19,6 +19,8 @@ use std::str::FromStr;
 #[display("{text}")]
 pub struct Filter {
     text: String,
+    /// The short form, if the filter was read from one. Hints suggest changes to it.
+    short_form: Option<Box<str>>,
     subject: Subject,
     condition: Condition,
 }
@@ -43,7 +45,9 @@ impl Filter {
 
         let search = Search::parse(text)
             .map_err(|error| FilterErrors::single("where", error.to_string()))?;
-        Self::parse(&search.to_json()?)
+        let mut filter = Self::parse(&search.to_json()?)?;
+        filter.short_form = Some(text.into());
+        Ok(filter)
     }
 
     /// Parses a filter for [`Document::json`]. It may use any names and need not be an object.
@@ -58,6 +62,7 @@ impl Filter {
         let (json, condition) = compile(text, subject)?;
         Ok(Self {
             text: json.root().to_string(),
+            short_form: None,
             subject,
             condition,
         })
@@ -88,18 +93,8 @@ impl Filter {
             exclusion.unreadable = document.unreadable();
         }
 
-        let mut names = exclusion
-            .path
-            .split('.')
-            .filter(|name| !name.starts_with('$'));
-        exclusion.may_mean_body_type = names.next() == Some("type") && has_only_body_type(document);
+        exclusion.shadowed_field = shadowed_field(&exclusion.path, document);
         Some(exclusion)
-    }
-
-    /// The first field of the event's body that the filter treats as an object, but that is a
-    /// string with JSON.
-    pub fn json_string(&self, document: &Document) -> Option<JsonString> {
-        json_string::find(&self.condition, document.root(), &[])
     }
 
     /// The event types that the filter asks for, but that are not among `types`. A prefix ends with
@@ -112,6 +107,11 @@ impl Filter {
 
     pub(crate) fn condition(&self) -> &Condition {
         &self.condition
+    }
+
+    /// The short form from which the filter was read, or else its JSON.
+    pub fn as_written(&self) -> &str {
+        self.short_form.as_deref().unwrap_or(&self.text)
     }
 
     /// The filter as compact JSON.
@@ -130,8 +130,8 @@ pub struct Exclusion {
     pub condition: String,
     /// Set if the condition fails only because the body cannot be read.
     pub unreadable: Option<Unreadable>,
-    /// Whether it asks for the type of an event that has none, although its body has such a field.
-    pub may_mean_body_type: bool,
+    /// The field of the body that the condition may have meant, such as `body.method` for `method`.
+    pub shadowed_field: Option<String>,
 }
 
 impl Exclusion {
@@ -140,32 +140,23 @@ impl Exclusion {
             path: path.to_owned(),
             condition: condition.to_string(),
             unreadable: None,
-            may_mean_body_type: false,
+            shadowed_field: None,
         }
     }
 }
 
 impl fmt::Display for Exclusion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.unreadable {
-            Some(reason) => write!(f, "the body cannot be read: {reason}"),
-            None if self.may_mean_body_type => write!(
-                f,
-                "{}: {} (this event has no type; for the field in its body, write body.type)",
-                self.path, self.condition
-            ),
-            None => write!(f, "{}: {}", self.path, self.condition),
+        if let Some(reason) = self.unreadable {
+            return write!(f, "the body cannot be read: {reason}");
         }
+
+        write!(f, "{}: {}", self.path, self.condition)?;
+        if let Some(field) = &self.shadowed_field {
+            write!(f, " (for the field in the body, write {field})")?;
+        }
+        Ok(())
     }
-}
-
-/// Whether an event has no type, although its body has a field of that name.
-fn has_only_body_type(document: &Document) -> bool {
-    let event = document.root();
-    let has_type = matches!(event.member("type"), Some(Value::Json(node)) if node.is_string());
-    let body_type = || event.member("body")?.member("type");
-
-    matches!(event, Value::Event(_)) && !has_type && body_type().is_some()
 }
 
 /// Finds the innermost condition that excludes the value. Inside an array, conditions depend on one

@@ -62,7 +62,14 @@ fn values_of_test(test: &Test) -> Vec<WantedType<'_>> {
 }
 
 fn exact<'a>(scalar: &'a Scalar<'_>) -> Option<WantedType<'a>> {
-    crate::json_string::as_text(scalar).map(WantedType::Exact)
+    as_text(scalar).map(WantedType::Exact)
+}
+
+pub(crate) fn as_text<'a>(scalar: &'a Scalar<'_>) -> Option<&'a str> {
+    match scalar {
+        Scalar::String(bytes) => std::str::from_utf8(bytes).ok(),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use crate::receiver_outage::arrivals;
 use crate::remedies::{code, explanation, follow, submit};
 use crate::support::{KEY, push_relay, store_event, whole_relay, with_sources};
+use hooks_testkit::events::NewEvent;
 use hooks_testkit::receiver::{Request, Script};
 use hooks_testkit::relay::{ADMIN, Relay};
 use hooks_testkit::{TIMEOUT, sign, until};
@@ -254,10 +255,14 @@ async fn status_410_for_one_event_names_the_setting_that_lets_the_others_arrive(
 }
 
 #[tokio::test]
-async fn search_in_pub_sub_messages_names_unwrapping() {
+async fn pub_sub_messages_get_advice_on_unwrapping_and_a_search_that_decodes() {
     let verifier = "{preset: google_pubsub, audience: a, service_account: a@example.com}";
     let relay = whole_relay(&format!("  mail: {{verifier: {verifier}}}\n{SHOP}")).await;
     let advice = "Enable payload unwrapping";
+    // The data is {"to":"ada@example.com"}.
+    let wrapped = r#"{"message": {"data": "eyJ0byI6ImFkYUBleGFtcGxlLmNvbSJ9"}}"#;
+    let mail = NewEvent::of("mail");
+    relay.db.append_bodies(&mail, &[wrapped]).await;
 
     for (source, is_encoded) in [("mail", true), ("shop", false)] {
         let listed = relay
@@ -268,8 +273,65 @@ async fn search_in_pub_sub_messages_names_unwrapping() {
 
         for text in [listed.stderr, page] {
             assert_eq!(text.contains(advice), is_encoded, "{text}");
-            assert_eq!(text.contains("--containing"), !is_encoded, "{text}");
+            assert!(text.contains("--containing"), "{text}");
         }
+    }
+
+    let listed = relay
+        .ctl(&["events", "list", "mail", "ada@example.com"])
+        .await;
+    let found = follow(&relay, &listed.stderr, "a text anywhere").await;
+    assert!(found.stdout.contains("mail/1"), "{found:?}");
+
+    let try_filter = async |filter: &str| {
+        relay
+            .ctl(&["filters", "try", "mail", "--where", filter])
+            .await
+    };
+    for filter in ["to=ada@example.com", "message.data.to=ada@example.com"] {
+        let tried = try_filter(filter).await.stderr;
+        assert!(tried.contains(advice), "{tried}");
+        assert!(!tried.contains("spelling"), "{tried}");
+    }
+
+    let unwrapped = r#"{"to": "ada@example.com"}"#;
+    relay.db.append_bodies(&mail, &[unwrapped]).await;
+    let tried = try_filter("to=ada@example.com").await;
+    assert!(tried.stdout.starts_with("1 of"), "{tried:?}");
+    assert_eq!(tried.stderr, "");
+}
+
+#[tokio::test]
+async fn search_filter_and_form_suggest_the_same_field() {
+    let relay = whole_relay(SHOP).await;
+    let body = br#"{"method": "card", "data": {"kind": "card"}}"#;
+    store_event(&relay, "shop", &JSON, body).await;
+
+    for (name, field) in [("method", "body.method"), ("kind", "data.kind")] {
+        let filter = format!("{name}=card");
+        let tried = relay
+            .ctl(&["filters", "try", "shop", "--where", &filter])
+            .await;
+        let advice = code(&tried.stderr, field);
+
+        let listed = relay.ctl(&["events", "list", "shop", &filter]).await;
+        let wrong = format!("wrong-{name}");
+        let added = relay.push_add("shop", &wrong, &["--where", &filter]).await;
+        for output in [listed, added] {
+            assert_eq!(code(&output.stderr, field), advice);
+        }
+
+        let form = submit(&relay, "/push/new", &format!("source=shop&where={filter}")).await;
+        let list = relay.get(ADMIN, &format!("/events?q={filter}")).await;
+        for page in [form, list.text()] {
+            assert!(page.contains(&format!("<code>{advice}</code>")), "{page}");
+        }
+
+        let better = format!("{}=card", advice.trim_end_matches("=card"));
+        relay
+            .push_add("shop", name, &["--where", &better, "--after", "0"])
+            .await;
+        arrivals(&relay, &format!("/{name}"), 1).await;
     }
 }
 

@@ -307,10 +307,11 @@ async fn path_into_a_string_with_json_gets_a_filter_that_matches() {
         assert_eq!(better.stderr, "");
     }
 
-    // An excluded value is never suggested, and other strings get no advice.
+    // An excluded value is never suggested, and other strings are not taken for JSON.
     let negated = try_filter("Message.bounce.bounceType!=Permanent").await;
     assert!(negated.stderr.contains("*=TEXT`"), "{negated:?}");
-    assert_eq!(try_filter("Subject.a=1").await.stderr, "");
+    let other = try_filter("Subject.a=1").await.stderr;
+    assert!(other.contains("has no field `Subject.a`"), "{other}");
 
     let added = relay.push_add("ses", "wrong", &["--where", path]).await;
     let advice = code(&added.stderr, "body.Message*=");

@@ -2,6 +2,7 @@
 //! credentials.
 
 pub mod encoded;
+pub mod hint_samples;
 pub mod position;
 pub mod preview_row;
 pub mod titles;

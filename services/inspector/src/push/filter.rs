@@ -1,6 +1,7 @@
 //! Applies filters to stored events.
 
 use crate::event_log::filter_input;
+use crate::event_log::hint_samples::{encoding_advice, sample};
 use crate::event_log::preview_row::PreviewRow;
 use crate::event_log::store::{days, events};
 use crate::http::RequestContext;
@@ -9,7 +10,7 @@ use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::{Event, body_memory};
-use hooks_filter::{Document, Exclusion, Filter, split_types};
+use hooks_filter::{Document, Exclusion, Filter, RecentEvents, split_types};
 use hooks_inspector_api::push::{ExampleEvent, ExcludedBy, FilterPreview, Subscription};
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
@@ -25,11 +26,10 @@ const BATCH: i64 = 100;
 const MAX_EXAMPLES: usize = 2;
 /// How many of the matching events a form lists.
 const MAX_ROWS: usize = 13;
-/// How alike two types must be, from 0 to 1, for one to be suggested instead of the other.
-const MIN_LIKENESS: f64 = 0.6;
-
-const NO_TYPES: &str = "These events have no type, because their source is not set to read one, so \
-    `type` matches nothing. To match the field of that name in the body, write `body.type` instead.";
+/// How many of the newest events hints read, besides the newest one of each type.
+const NEWEST_SAMPLES: i64 = 20;
+/// The largest body that hints read. A larger one would leave no room for other samples.
+const MAX_SAMPLE_BODY: usize = 1 << 20;
 
 /// Finds the subscriptions whose filter excludes the event, each with the condition that does.
 pub async fn exclusions(event: Event, all: &[Subscription]) -> HashMap<SubscriptionId, Exclusion> {
@@ -104,10 +104,6 @@ fn count_event(preview: &mut FilterPreview, filter: &Filter, event: &Event) -> b
             &mut preview.examples
         }
         Some(exclusion) => {
-            if preview.hint.is_none() {
-                preview.hint = filter.json_string(&document).map(|found| found.to_string());
-            }
-
             let group = group_for(&mut preview.excluded, exclusion);
             group.events += 1;
             &mut group.examples
@@ -191,47 +187,50 @@ pub async fn try_filter(
 ) -> Result<Trial, Error> {
     let schemes = context.state.schemes.clone();
     let applied = filter.clone();
-    let visit = move |trial: &mut Trial, event: Event| {
+    let recent = RecentEvents::new(encoding_advice(&schemes, source));
+    let visit = move |(trial, recent): &mut (Trial, RecentEvents), event: Event| {
         let is_match = count_event(&mut trial.preview, &applied, &event);
         if is_match && trial.rows.len() < MAX_ROWS {
             trial.rows.push(PreviewRow::of(&schemes, &event));
         }
 
+        let known_types = trial.types.len();
         for name in event.event_type.iter().flat_map(|text| split_types(text)) {
             *trial.types.entry(name.to_owned()).or_default() += 1;
         }
         trial.oldest_at = Some(event.received_at);
+
+        recent.add_type(event.event_type.as_deref());
+        let is_sample = trial.preview.checked <= NEWEST_SAMPLES || trial.types.len() > known_types;
+        if is_sample && event.body.len() <= MAX_SAMPLE_BODY {
+            recent.add_sample(sample(&schemes, &event.source, &filter_input(&event)));
+        }
         ControlFlow::Continue(())
     };
-    let mut trial = fold_newest(context, source, last, Trial::default(), visit).await?;
+    let start = (Trial::default(), recent);
+    let (mut trial, recent) = fold_newest(context, source, last, start, visit).await?;
+    trial.preview.excluded.sort_by_key(|group| -group.events);
 
-    let preview = &mut trial.preview;
-    if preview.matching < preview.checked
-        && let Some(hint) = type_hint(&filter, &trial.types)
-    {
-        preview.hint = Some(hint);
-    }
-    preview.excluded.sort_by_key(|excluded| -excluded.events);
-    Ok(trial)
+    // Hints parse the bodies of their samples, which must not hold up other requests.
+    let task = tokio::task::spawn_blocking(move || {
+        trial.preview.hint = hint(&filter, &trial.preview, &recent);
+        trial
+    });
+    task.await.map_err(|_| Error::Internal)
 }
 
-/// Points out a type that the filter asks for and no event has, if that looks like a mistake.
-fn type_hint(filter: &Filter, counts: &BTreeMap<String, i64>) -> Option<String> {
-    let seen: Vec<String> = counts.keys().cloned().collect();
-    let missing = filter.types_outside(&seen);
-    if seen.is_empty() && !missing.is_empty() {
-        return Some(NO_TYPES.to_owned());
+/// Advice on the likely mistakes in a filter that has excluded events.
+fn hint(filter: &Filter, preview: &FilterPreview, recent: &RecentEvents) -> Option<String> {
+    if preview.matching == preview.checked {
+        return None;
+    }
+    if preview.matching > 0 {
+        return filter.unmatched_part(recent).map(|hint| hint.text);
     }
 
-    missing.iter().find_map(|wanted| {
-        let likeness = |name: &&String| strsim::normalized_damerau_levenshtein(wanted, name);
-        let nearest = seen
-            .iter()
-            .max_by(|a, b| likeness(a).total_cmp(&likeness(b)))?;
-        (likeness(&nearest) >= MIN_LIKENESS).then(|| {
-            format!("No recent event has the type `{wanted}`. The nearest one is `{nearest}`.")
-        })
-    })
+    let hints = filter.hints(recent);
+    let texts: Vec<String> = hints.into_iter().map(|hint| hint.text).collect();
+    (!texts.is_empty()).then(|| texts.join(" "))
 }
 
 /// Finds up to `limit` events that match a filter, among the newest [`DEFAULT_EVENTS`]. Newest
@@ -248,8 +247,7 @@ pub async fn newest_matching(
         DEFAULT_EVENTS,
         Vec::new(),
         move |matches, event| {
-            let exclusion = filter.explain(&Document::event(&filter_input(&event)));
-            if exclusion.is_none() {
+            if filter.matches(&Document::event(&filter_input(&event))) {
                 matches.push(event);
             }
 

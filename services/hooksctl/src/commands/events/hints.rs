@@ -4,7 +4,7 @@ use crate::args::Global;
 use crate::output::printable;
 use anyhow::Result;
 use hooks_core::api::SearchHint;
-use hooks_filter::EventSearch;
+use hooks_filter::{EventSearch, RecentEvents};
 
 /// The hints for a search, ready to print. If no service has any, they are those that the text
 /// alone allows.
@@ -32,7 +32,8 @@ pub async fn search_hints(
             .collect();
     }
 
-    let hints = EventSearch::parse(text).unwrap_or_default().hints(&[]);
+    let search = EventSearch::parse(text).unwrap_or_default();
+    let hints = search.hints(&RecentEvents::default());
     hints
         .iter()
         .map(|hint| printable(&hint.text).to_string())

@@ -39,7 +39,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     }
 
     let query = FilterPreviewQuery {
-        filter: Some(args.filter.as_str().to_owned()),
+        filter: Some(args.filter.as_written().to_owned()),
         last: Some(args.limit),
     };
     let preview = global

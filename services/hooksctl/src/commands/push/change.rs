@@ -218,7 +218,7 @@ fn report_alert_format(subscription: &Subscription) {
 
 /// Says how many recent events the filter matches, because one that matches none is usually a
 /// mistake.
-async fn report_matches(inspector: &Inspector, source: &str, filter: &str) {
+pub(super) async fn report_matches(inspector: &Inspector, source: &str, filter: &str) {
     let query = FilterPreviewQuery {
         filter: Some(filter.to_owned()),
         last: None,

@@ -1,7 +1,9 @@
 //! `hooksctl push preview`: what a script does with stored events.
 
+use super::change::report_matches;
 use crate::args::{Global, value};
 use crate::error::{CommandError, Exit};
+use crate::output::delivery::filter_text;
 use crate::output::fields::json_line;
 use crate::output::{Colour, Mark, Paint, is_unicode, line, note, printable, size};
 use anyhow::Result;
@@ -39,7 +41,8 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         .transpose()?;
     let inspector = global.inspector()?;
     let id = inspector.subscription_id(&args.subscription).await?;
-    let source = printable(&inspector.subscription(&id).await?.source);
+    let subscription = inspector.subscription(&id).await?;
+    let source = printable(&subscription.source);
 
     let request = ScriptPreviewRequest {
         transform,
@@ -51,6 +54,9 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         note(&format!(
             "{source} has no recent events for this subscription on which to try the script."
         ));
+        if let Some(filter) = filter_text(&subscription.settings) {
+            report_matches(&inspector, &source, &filter).await;
+        }
     }
     for event in &events {
         if global.json {

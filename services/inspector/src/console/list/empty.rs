@@ -4,8 +4,8 @@ use super::page::ListPage;
 use super::query_bar::subscribe_link;
 use super::view::View;
 use crate::console::parts::guide::test_command;
+use crate::event_log::hint_samples::encoding_advice;
 use crate::event_log::store::events::ListPosition;
-use crate::events::search::hints::encoding_advice;
 use crate::http::error::Error;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::words::{prose, time_ago};
@@ -114,7 +114,7 @@ pub(super) fn search_advice(view: &View<'_>, page: &ListPage) -> Markup {
                 " " a href=(view.path_with(Param::Search, Some(search))) { "Try this search" }
             }
         } }
-        @if is_empty && page.hints.is_empty() { (general_advice(view)) }
+        @if is_empty { (general_advice(view)) }
         @if !is_empty && !search.values().is_empty() { p.hint.advice {
             "Search and export find whole values only. For all of a person's data, an \
              administrator runs "
@@ -130,12 +130,14 @@ fn general_advice(view: &View<'_>) -> Markup {
     let encoded = heads
         .iter()
         .find_map(|head| encoding_advice(schemes, &head.source));
+    // The hints of a single source include this advice.
+    let has_several_sources = view.chosen.is_none() && heads.len() > 1;
 
     html! { p.hint.advice {
         "A value must be complete. To compare a field, use " code { "FIELD=VALUE" } " or "
         code { "headers.NAME=VALUE" } ", and for a part of one, " code { "FIELD*=TEXT" }
         ". To find a text anywhere, an administrator runs "
         code { "hooksctl events list --containing TEXT" } "."
-        @if view.chosen.is_none() && let Some(advice) = encoded { " " (prose(advice)) }
+        @if has_several_sources && let Some(advice) = encoded { " " (prose(advice)) }
     } }
 }

@@ -27,7 +27,7 @@ const SAMPLES_PER_TYPE: usize = 2;
 /// How many events are read for their fields in all. This bounds the work for one keystroke.
 const MAX_SAMPLES: usize = 60;
 /// The total size of their bodies.
-pub const MAX_SAMPLE_BYTES: usize = 2 << 20;
+const MAX_SAMPLE_BYTES: usize = 2 << 20;
 /// How many paths are tested on their event. Each costs a pass over it.
 const MAX_TESTED_PATHS: usize = 200;
 

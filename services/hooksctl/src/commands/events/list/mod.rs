@@ -12,7 +12,7 @@ use crate::args::when::{Bounds, Period};
 use crate::client::Endpoint;
 use crate::error::CommandError;
 use crate::output::fields::List;
-use crate::output::{Hint, hooksctl, note, printable, quoted, with_commands};
+use crate::output::{Hint, hooksctl, note, printable, quoted, step, with_commands};
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_inspector_api::Role;
@@ -191,8 +191,8 @@ pub async fn run(global: &Global, args: ListArgs) -> Result<()> {
         Remainder::More => note("There are more. Show them with --limit."),
         Remainder::Nothing | Remainder::NotSearched => {}
     }
-    for hint in hints {
-        note(&hint);
+    for hint in &hints {
+        note(hint);
     }
 
     // A shell would remove the quotes that the hint suggests.
@@ -203,6 +203,12 @@ pub async fn run(global: &Global, args: ListArgs) -> Result<()> {
         note(&format!(
             "In a shell, a value with spaces is written as {argument}."
         ));
+    }
+
+    // Without hints, the message about the empty list has named this command.
+    if !hints.is_empty() && selection.search.needs_body() {
+        let command = list_containing(&selection);
+        note(&step("To find a text anywhere", &command));
     }
     Ok(())
 }

@@ -1,15 +1,25 @@
-//! Explains why a search may have found nothing. Pages, APIs and commands all give these hints.
+//! Explains why a search or a filter may have found nothing. Pages, APIs and commands all give these
+//! hints.
 
-use crate::document::{Document, WalkLimits};
+mod built_in;
+mod json_string;
+
+use crate::document::{Document, WalkLimits, split_types};
 use crate::field::Field;
 use crate::filter::Filter;
 use crate::search::{EventSearch, fold_case};
+use crate::shadow::is_built_in;
 use crate::short::{Operator, Term, Test, write_value};
+use std::collections::BTreeSet;
 
 /// How many conditions of a search are checked. Each costs a pass over all samples.
 const MAX_CONDITIONS: usize = 4;
+/// How many events hints read.
+const MAX_SAMPLES: usize = 60;
+/// The total size of their bodies, after decompression.
+const MAX_SAMPLE_BYTES: usize = 2 << 20;
 
-/// Advice on a search that has found nothing.
+/// Advice on a search or a filter that has found nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hint {
     /// One or two sentences, with code in backticks.
@@ -18,12 +28,65 @@ pub struct Hint {
     pub search: Option<String>,
 }
 
-/// A recent event of a searched source. Hints read only its body.
+impl Hint {
+    fn plain(text: impl Into<String>) -> Self {
+        Self {
+            text: text.into(),
+            search: None,
+        }
+    }
+}
+
+/// What hints know about the searched sources. Without any events, they can only judge the text.
+#[derive(Debug, Default)]
+pub struct RecentEvents {
+    encoding_advice: Option<&'static str>,
+    types: BTreeSet<String>,
+    samples: Vec<Sample>,
+    sample_bytes: usize,
+}
+
+impl RecentEvents {
+    /// Starts without events. `encoding_advice` is what to say if the provider encodes its data.
+    pub fn new(encoding_advice: Option<&'static str>) -> Self {
+        Self {
+            encoding_advice,
+            ..Self::default()
+        }
+    }
+
+    /// Notes the stored type of a recent event, whether or not that event is a sample.
+    pub fn add_type(&mut self, event_type: Option<&str>) {
+        let names = event_type.into_iter().flat_map(split_types);
+        self.types.extend(names.map(str::to_owned));
+    }
+
+    /// Keeps an event, unless there are enough already. This may decompress its body.
+    pub fn add_sample(&mut self, sample: Sample) {
+        if self.samples.len() == MAX_SAMPLES || self.sample_bytes > MAX_SAMPLE_BYTES {
+            return;
+        }
+
+        self.sample_bytes += sample.document.body_bytes();
+        if self.sample_bytes <= MAX_SAMPLE_BYTES {
+            self.samples.push(sample);
+        }
+    }
+}
+
+/// A recent event of a searched source.
 pub struct Sample {
-    /// The event's content.
+    /// The event's content. The caller must have masked the credentials in headers and target.
     pub document: Document,
     /// Whether a field holds a credential, by its name. The body itself has the empty name.
-    pub is_credential: Box<dyn Fn(&str) -> bool>,
+    pub is_credential: Box<dyn Fn(&str) -> bool + Send>,
+}
+
+impl Sample {
+    /// Whether this path leads to a credential, or into one.
+    fn hides(&self, path: &[String]) -> bool {
+        (self.is_credential)("") || path.iter().any(|name| (self.is_credential)(name))
+    }
 }
 
 impl std::fmt::Debug for Sample {
@@ -39,6 +102,8 @@ enum Relation {
     Satisfies,
     /// The field's path ends with the searched one, and it has the searched value.
     HasValueAtLongerPath,
+    /// The searched path leads to JSON in Base64, or into it.
+    IsEncoded,
     /// The field is the searched one, but has another value.
     HasOtherValue,
     HasLongerPath,
@@ -48,21 +113,52 @@ enum Relation {
     HoldsJson,
 }
 
+impl Filter {
+    /// Gives advice for the case that the filter matches no event, as for the same search.
+    pub fn hints(&self, recent: &RecentEvents) -> Vec<Hint> {
+        let search = EventSearch::parse(self.as_written()).unwrap_or_default();
+        search.hints(recent)
+    }
+
+    /// Points out a part that matches nothing, which is a mistake even if other parts find events.
+    pub fn unmatched_part(&self, recent: &RecentEvents) -> Option<Hint> {
+        built_in::type_hint(self, recent).or_else(|| json_string::hint(self, &recent.samples))
+    }
+}
+
 impl EventSearch {
-    /// Gives advice for the case that the search has found nothing. Without samples, it can only
-    /// judge the text.
-    pub fn hints(&self, samples: &[Sample]) -> Vec<Hint> {
+    /// Gives advice for the case that the search has found nothing.
+    pub fn hints(&self, recent: &RecentEvents) -> Vec<Hint> {
         if let Some(mistake) = self.mistake() {
-            let text = mistake.to_owned();
-            return vec![Hint { text, search: None }];
+            return vec![Hint::plain(mistake)];
         }
 
-        let conditions = self.conditions().iter().take(MAX_CONDITIONS);
-        let mut hints: Vec<Hint> = conditions
-            .filter_map(|condition| self.field_hint(condition, samples))
-            .collect();
+        let mut hints = self.condition_hints(recent);
         hints.extend(self.phrase_hint());
-        hints.extend(self.value_hint(samples));
+        hints.extend(self.value_hint(&recent.samples));
+
+        // Encoding can hide the type too, as in a wrapped message of Pub/Sub.
+        if self.needs_body() || recent.types.is_empty() {
+            hints.extend(recent.encoding_advice.map(Hint::plain));
+        }
+        hints
+    }
+
+    /// The hints about conditions. One mistake can look like several, so the most specific wins.
+    fn condition_hints(&self, recent: &RecentEvents) -> Vec<Hint> {
+        let conditions = self.conditions().iter().take(MAX_CONDITIONS);
+        let specific = conditions
+            .clone()
+            .find_map(|condition| built_in::shadow_hint(self.text(), condition, recent))
+            .or_else(|| self.filter()?.unmatched_part(recent));
+        if let Some(hint) = specific {
+            return vec![hint];
+        }
+
+        let mut hints: Vec<Hint> = conditions
+            .filter_map(|condition| self.field_hint(condition, recent))
+            .collect();
+        hints.dedup();
         hints
     }
 
@@ -100,16 +196,22 @@ impl EventSearch {
     }
 
     /// Suggests the whole path of a field of which the condition names only the end.
-    fn field_hint(&self, condition: &Term, samples: &[Sample]) -> Option<Hint> {
+    fn field_hint(&self, condition: &Term, recent: &RecentEvents) -> Option<Hint> {
         let Term::Field { name, path, test } = condition else {
             return None;
         };
-        let searched_path = path.strip_prefix(&["body".to_owned()])?.join(".");
+        if is_built_in(path) || *test == Test::Exists(false) {
+            return None;
+        }
+
+        let samples = &recent.samples;
+        let searched_path = path.get(1..)?.join(".");
         let ending = fold_case(&format!(".{searched_path}"));
         let searched_value = match test {
             Test::Compare(Operator::Equal, value) => Some(value.text.as_str()),
             _ => None,
         };
+        let searches_for_part = matches!(test, Test::Compare(Operator::Contains, _));
 
         let closest = closest_field(samples, |path, value| {
             let has_value = searched_value.is_none() || searched_value == value;
@@ -117,17 +219,25 @@ impl EventSearch {
             let leads_into_it = searched_path
                 .strip_prefix(path)
                 .is_some_and(|rest| rest.starts_with('.'));
+            let is_encoded = value.is_some_and(is_encoded_json);
 
             match (path == searched_path, is_longer) {
+                (true, _) if is_encoded && searches_for_part => Some(Relation::IsEncoded),
                 (true, _) if has_value => Some(Relation::Satisfies),
                 (true, _) => Some(Relation::HasOtherValue),
                 (_, true) if has_value => Some(Relation::HasValueAtLongerPath),
                 (_, true) => Some(Relation::HasLongerPath),
-                _ if leads_into_it && value.is_some_and(is_json) => Some(Relation::HoldsJson),
+                _ if leads_into_it && is_encoded => Some(Relation::IsEncoded),
                 _ => None,
             }
         });
+
+        // The provider's own advice explains a missing or encoded field better.
+        let has_advice = recent.encoding_advice.is_some();
         let Some((relation, field)) = closest else {
+            if has_advice {
+                return None;
+            }
             return missing_field_hint(name, path, samples);
         };
 
@@ -139,7 +249,9 @@ impl EventSearch {
                     search: Some(search),
                 })
             }
-            Relation::HoldsJson => Some(json_hint(&field, searched_value?)),
+            Relation::IsEncoded if !has_advice => Some(Hint::plain(format!(
+                "The field `{field}` holds JSON in Base64, which filters and search cannot read."
+            ))),
             _ => None,
         }
     }
@@ -160,7 +272,7 @@ impl EventSearch {
 
         match relation {
             Relation::ContainsValue => {
-                let search = part_search(&field, &text);
+                let search = format!("{field}*={}", write_value(&text));
                 Some(Hint {
                     text: format!(
                         "A value must be complete. For a part of one, search for `{search}`."
@@ -168,7 +280,7 @@ impl EventSearch {
                     search: Some(search),
                 })
             }
-            Relation::HoldsJson => Some(json_hint(&field, &text)),
+            Relation::HoldsJson => Some(json_string::advice(&field, Some(&write_value(&text)))),
             _ => None,
         }
     }
@@ -274,37 +386,24 @@ fn replace_name(text: &str, name: &str, new_name: &str) -> Option<String> {
 
 fn missing_field_hint(name: &str, path: &[String], samples: &[Sample]) -> Option<Hint> {
     // Hints never look at a credential, so they can't tell whether it exists.
-    let hides_it = |sample: &Sample| {
-        (sample.is_credential)("") || path.iter().any(|name| (sample.is_credential)(name))
-    };
     let exists = Filter::read(&format!("{name}?")).ok()?;
-    let may_have_it = |sample: &Sample| hides_it(sample) || exists.matches(&sample.document);
+    let may_have_it = |sample: &Sample| sample.hides(path) || exists.matches(&sample.document);
     if samples.is_empty() || samples.iter().any(may_have_it) {
         return None;
     }
 
-    Some(Hint {
-        text: format!("A sample of recent events has no field `{name}`. Check its spelling."),
-        search: None,
-    })
+    Some(Hint::plain(format!(
+        "A sample of recent events has no field `{name}`. Check its spelling."
+    )))
+}
+
+/// Whether the value begins as a JSON object does in Base64, with or without a line break.
+fn is_encoded_json(value: &str) -> bool {
+    value.starts_with("eyJ") || value.starts_with("ewog")
 }
 
 fn is_json(value: &str) -> bool {
     value.starts_with("{\"") && value.ends_with('}')
-}
-
-fn part_search(field: &str, text: &str) -> String {
-    format!("{field}*={}", write_value(text))
-}
-
-fn json_hint(field: &str, text: &str) -> Hint {
-    let search = part_search(field, text);
-    Hint {
-        text: format!(
-            "The field `{field}` has JSON inside a string. To look into it, search for `{search}`."
-        ),
-        search: Some(search),
-    }
 }
 
 #[cfg(test)]
@@ -316,20 +415,75 @@ mod tests {
         "id": "in_1", "currency": "eur", "name": "Ada Lovelace", "lines": [{"currency": "usd"}]}}}"#;
     const BOUNCE: &str = r#"{"Message": "{\"bounce\":{\"kind\":\"Transient\"}}"}"#;
 
-    fn suggestions(text: &str, body: &str) -> Vec<String> {
-        let sample = Sample {
+    fn recent(event_type: Option<&str>, body: &str) -> RecentEvents {
+        let mut recent = RecentEvents::default();
+        recent.add_type(event_type);
+        recent.add_sample(Sample {
             document: Document::event(&EventParts {
-                event_type: None,
+                event_type,
                 method: "POST",
                 target: b"/",
                 headers: &[],
                 body: body.to_owned().into(),
             }),
             is_credential: Box::new(|name| name == "token"),
-        };
+        });
+        recent
+    }
 
-        let hints = EventSearch::parse(text).expect(text).hints(&[sample]);
+    fn suggestions(text: &str, body: &str) -> Vec<String> {
+        let search = EventSearch::parse(text).expect(text);
+        let hints = search.hints(&recent(Some("a"), body));
         hints.into_iter().filter_map(|hint| hint.search).collect()
+    }
+
+    #[test]
+    fn every_shadowed_field_gets_a_filter_that_matches() {
+        let body = r#"{"type": "x", "method": "x", "path": "x", "body": "x", "query": {"q": "x"},
+            "headers": {"To": "x"}, "header": {"id": "x"}}"#;
+
+        for event_type in [None, Some("a")] {
+            let recent = recent(event_type, body);
+            for name in "type method path body query.q headers.To header.id".split(' ') {
+                let filter = Filter::read(&format!("{name}=x")).expect(name);
+                let hint = filter.hints(&recent).pop().expect(name);
+                assert!(hint.text.contains(&format!("`body.{name}`")), "{hint:?}");
+
+                let better = Filter::read(&hint.search.expect(name)).expect(name);
+                assert!(better.matches(&recent.samples[0].document), "{name}");
+            }
+        }
+    }
+
+    #[test]
+    fn built_in_name_that_is_meant_gets_no_hint() {
+        let body = r#"{"type": "a", "method": "card", "n": 1, "query": {"token": "x"}}"#;
+        for text in ["type=b", "method=POST n=2", "path=/b", "query.token=x"] {
+            assert_eq!(suggestions(text, body), [""; 0], "{text}");
+        }
+    }
+
+    #[test]
+    fn exclusion_names_the_shadowed_field() {
+        let recent = recent(Some("a"), r#"{"type": "a", "method": "card"}"#);
+        for (text, field) in [
+            (r#"{"method": "card"}"#, Some("body.method")),
+            ("type=b", None),
+            ("path=b", None),
+        ] {
+            let filter = Filter::read(text).expect(text);
+            let exclusion = filter.explain(&recent.samples[0].document).expect(text);
+            assert_eq!(exclusion.shadowed_field.as_deref(), field, "{text}");
+        }
+    }
+
+    #[test]
+    fn encoded_field_is_recognised_without_a_preset() {
+        let recent = recent(None, r#"{"message": {"data": "eyJuIjoxfQ=="}}"#);
+        for text in ["message.data.n=1", "message.data*=ada"] {
+            let hints = Filter::read(text).expect(text).hints(&recent);
+            assert!(hints[0].text.contains("Base64"), "{hints:?}");
+        }
     }
 
     #[test]
@@ -349,7 +503,7 @@ mod tests {
             (
                 "Message.bounce.kind=Permanent",
                 BOUNCE,
-                "Message*=Permanent",
+                "body.Message*=Permanent",
             ),
         ] {
             assert_eq!(suggestions(text, body), [expected], "{text}");

@@ -1,38 +1,50 @@
 //! Finds a filter's path that leads into a string with JSON, such as the `Message` of Amazon SNS.
 //! Filters do not parse such a string, so the path matches nothing.
 
+use super::{Hint, Sample};
 use crate::condition::{Condition, Literal, Member, Test};
 use crate::document::Value;
-use crate::scalar::Scalar;
+use crate::filter::Filter;
+use crate::types::as_text;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
-use std::fmt;
 
-/// A field of the body that is a string with JSON, but that a filter treats as an object. It
-/// displays advice, which quotes only the filter and nothing of the event.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct JsonString {
-    /// The field in the short form, such as `body.Message`.
-    field: String,
+/// A field of the body that is a string with JSON, but that a filter treats as an object.
+struct JsonString {
+    /// The members that lead to the field, such as `["body", "Message"]`.
+    path: Vec<String>,
     /// A value that the filter expects inside it, in the short form.
     value: Option<String>,
 }
 
-impl fmt::Display for JsonString {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let field = &self.field;
-        let value = self.value.as_deref().unwrap_or("TEXT");
-        write!(
-            f,
-            "`{field}` is a string that holds JSON, and a path cannot lead into it. To match a \
-             text anywhere in that string, use `{field}*={value}`."
-        )
+/// Advice on the first such path of a filter. It quotes only the filter and nothing of an event.
+pub(super) fn hint(filter: &Filter, samples: &[Sample]) -> Option<Hint> {
+    samples.iter().find_map(|sample| {
+        let JsonString { path, value } = find(filter.condition(), sample.document.root(), &[])?;
+        if sample.hides(&path) {
+            return None;
+        }
+
+        let names: Vec<Cow<'_, str>> = path.iter().map(|name| quoted(name, "_-")).collect();
+        Some(advice(&names.join("."), value.as_deref()))
+    })
+}
+
+/// Says how to look for a value in a string with JSON. Both arguments are in the short form.
+pub(super) fn advice(field: &str, value: Option<&str>) -> Hint {
+    let search = format!("{field}*={}", value.unwrap_or("TEXT"));
+    Hint {
+        text: format!(
+            "`{field}` is a string that holds JSON, so it counts as one value without fields. To \
+             match a text anywhere in that string, use `{search}`."
+        ),
+        search: value.is_some().then_some(search),
     }
 }
 
 /// Follows the condition's paths through the value, which is at `path` in the event. The filter's
 /// limit of 16 levels bounds the recursion.
-pub(crate) fn find(condition: &Condition, value: Value<'_>, path: &[&str]) -> Option<JsonString> {
+fn find(condition: &Condition, value: Value<'_>, path: &[&str]) -> Option<JsonString> {
     match condition {
         Condition::Object(members, others) => value.with_elements().find_map(|element| {
             find_in_members(members, element, path)
@@ -56,9 +68,8 @@ pub(crate) fn find(condition: &Condition, value: Value<'_>, path: &[&str]) -> Op
 fn find_in_members(members: &[Member], value: Value<'_>, path: &[&str]) -> Option<JsonString> {
     let is_in_body = path.first() == Some(&"body");
     if is_in_body && !members.is_empty() && holds_json(value) {
-        let names: Vec<Cow<'_, str>> = path.iter().map(|name| quoted(name, "_-")).collect();
         return Some(JsonString {
-            field: names.join("."),
+            path: path.iter().copied().map(str::to_owned).collect(),
             value: expected_in_members(members),
         });
     }
@@ -116,13 +127,6 @@ fn expected_by_test(test: &Test) -> Option<String> {
         return None;
     }
     Some(quoted(text, "_-.@").into_owned())
-}
-
-pub(crate) fn as_text<'a>(scalar: &'a Scalar<'_>) -> Option<&'a str> {
-    match scalar {
-        Scalar::String(bytes) => std::str::from_utf8(bytes).ok(),
-        _ => None,
-    }
 }
 
 /// Adds double quotes, unless the text has only letters, digits and these `plain` characters.
