@@ -283,7 +283,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations:
-              summary: 15000 events wait for delivery, and the number is growing
+              summary: 15000 events are in the backlog, and the number is growing
               action: "Run hooksctl push list to see which subscriptions they wait for."
       - eval_time: 45m
         alertname: HooksClaimsSuperseded
@@ -297,7 +297,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page}
             exp_annotations:
-              summary: A delivery failed because every worker that claimed it died
+              summary: A delivery was given up because every worker that claimed it died
               action: Run hooksctl deliveries list --state failed. The event is still stored.
 
   - name: the database's standby, queue and disk

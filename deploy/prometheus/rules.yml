@@ -116,7 +116,7 @@ groups:
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} events wait for delivery, and the number is growing"
+          summary: "{{ $value }} events are in the backlog, and the number is growing"
           action: "Run hooksctl push list to see which subscriptions they wait for."
 
       - alert: HooksClaimsSuperseded
@@ -132,7 +132,7 @@ groups:
         expr: sum(increase(hooks_push_lost_to_ceiling_total[1h])) > 0
         labels: {severity: page}
         annotations:
-          summary: "A delivery failed because every worker that claimed it died"
+          summary: "A delivery was given up because every worker that claimed it died"
           action: "Run hooksctl deliveries list --state failed. The event is still stored."
 
       - alert: HooksMaintenanceLate

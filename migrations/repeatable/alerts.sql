@@ -74,9 +74,9 @@ create or replace function hooks_relay.stuck_text(data jsonb)
             ', and ',
             hooks_relay.pluralize_up_to(blocked_keys, 20, 'key is', 'keys are') || ' still blocked',
             hooks_relay.pluralize_up_to(retrying, 1000, 'delivery is', 'deliveries are')
-                || ' still being retried',
+                || ' still retrying',
             hooks_relay.pluralize_up_to(failed, 1000, 'delivery has', 'deliveries have')
-                || ' failed for good'
+                || ' been given up'
         ),
         ''
     )
@@ -173,8 +173,8 @@ create or replace function hooks_relay.problem_text(occurrences int, data jsonb)
                 'The alert about %s is closed without a repair, because deliveries were '
                 'cancelled. Replay their events if you still need them. The alert was: %s'
             when 'failed' then
-                'The alert about %s is closed without a repair, because deliveries have failed '
-                'for good. Retry them once you have fixed the receiver. The alert was: %s'
+                'The alert about %s is closed without a repair, because deliveries were '
+                'given up. Retry them once you have fixed the receiver. The alert was: %s'
             when 'expired' then
                 'The alert about %s has expired, but hooks has seen no repair, so check that '
                 'yourself. The alert was: %s'
@@ -215,7 +215,8 @@ create or replace function hooks_relay.system_event_text(
                 span
             )
             when 'subscription.failing' then format(
-                'Subscription %s has been failing for %s: %s. %s waiting. hooks keeps retrying, '
+                'Subscription %s has been failing for %s: %s. %s in the backlog. '
+                'hooks keeps retrying, '
                 'so %s.',
                 name,
                 span,
@@ -306,7 +307,7 @@ create or replace function hooks_relay.system_event_text(
                 hooks_relay.name_or_id(name, data->>'subscription_id')
             )
             when 'delivery.failed' then format(
-                '%s to subscription %s failed for good: %s.%s',
+                'hooks has given up on %s to subscription %s: %s.%s',
                 hooks_relay.pluralize(occurrences, 'delivery', 'deliveries'),
                 name,
                 coalesce(

@@ -165,7 +165,7 @@ fn subscriptions_api() -> Vec<Route> {
             ),
         route!(Delete "/api/push-subscriptions/{id}" Admin api::subscriptions::remove).about(
             "deletePushSubscription",
-            "Delete a push subscription and cancel its pending deliveries",
+            "Delete a push subscription and cancel its backlog",
         ),
         route!(Post "/api/push-subscriptions/{id}/pause" Operator api::subscriptions::pause).about(
             "pausePushSubscription",
@@ -209,20 +209,20 @@ fn deliveries_api() -> Vec<Route> {
             .about("listDeliveries", "List deliveries, newest first"),
         route!(Post "/api/deliveries/retry" Operator api::deliveries::bulk_retry).about(
             "retryDeliveries",
-            "Retry failed and waiting deliveries that match a filter; `dry_run` only counts them",
+            "Retry `failed` and `pending` deliveries that match a filter; `dry_run` only counts them",
         ),
         route!(Post "/api/deliveries/cancel" Operator api::deliveries::bulk_cancel).about(
             "cancelDeliveries",
-            "Cancel pending or failed deliveries of a subscription; `dry_run` only counts them",
+            "Cancel `pending` or `failed` deliveries of a subscription; `dry_run` only counts them",
         ),
         route!(Get "/api/deliveries/{id}" Reader api::deliveries::show).about(
             "getDelivery",
             "Show a delivery with its status and its attempts",
         ),
         route!(Post "/api/deliveries/{id}/retry" Operator api::deliveries::retry)
-            .about("retryDelivery", "Send a failed or pending delivery now"),
+            .about("retryDelivery", "Send a `failed` or `pending` delivery now"),
         route!(Post "/api/deliveries/{id}/cancel" Operator api::deliveries::cancel)
-            .about("cancelDelivery", "Cancel a pending or failed delivery"),
+            .about("cancelDelivery", "Cancel a `pending` or `failed` delivery"),
     ]
 }
 

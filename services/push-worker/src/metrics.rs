@@ -188,7 +188,7 @@ hooks_core::metrics! {
         given_back: Counter;
         "Results that were not recorded because the delivery no longer exists"
         dropped_results: Counter;
-        "Deliveries failed after too many lost claims"
+        "Deliveries given up after too many lost claims"
         lost_to_ceiling: Counter;
         "Results by outcome; blocked and unsendable deliveries had no request"
         attempts: Family<OutcomeLabel, Counter> = every_outcome();

@@ -49,7 +49,7 @@ class Source {
   /** Retries all deliveries now, unless the relay has already done so. */
   async retry() {
     await hooksctl("deliveries", "retry", "--subscription", this.name, "--yes").catch((error) =>
-      assert.match(error.stderr, /no failed or waiting deliveries/),
+      assert.match(error.stderr, /no matching delivery/),
     );
   }
 

@@ -32,7 +32,7 @@ test("a live row shows which subscription failed, and what it answered", async (
   const row = page.locator(".row", { hasText: "to_be_pushed_1" });
   await row.getByRole("checkbox").check();
   await relay.run("push", "resume", "warehouse");
-  await expect(row.getByText("Failed: warehouse · 500")).toBeVisible();
+  await expect(row.getByText("Given up: warehouse · 500")).toBeVisible();
   await expect(
     row.locator("input:checked:focus"),
     "the row stays selected and keeps the focus",
@@ -88,12 +88,12 @@ test("a paused subscription explains why events wait, and its page follows once 
 
   await page.goto("/events");
   await expect(
-    rows(page).filter({ hasText: "held_2" }).getByText("Pending: warehouse"),
+    rows(page).filter({ hasText: "held_2" }).getByText("Waiting: warehouse"),
   ).toBeVisible();
   await page.goto("/events?push=pending");
   await expect(rows(page).locator(".type")).toHaveText(["held_2", "held_1"]);
   await rows(page).first().click();
-  await see(page, "Pending for warehouse");
+  await see(page, "Waiting for warehouse");
   await checkView(page, "event-pending");
 
   await page.goto(`/push/${warehouse.id}`);
@@ -125,7 +125,7 @@ test("two clicks show why an event did not arrive, and one more sends it again, 
   await expect(page.getByRole("heading", { name: "Overview" })).toBeVisible();
 
   await clickOnScreen(link(page, "Events"));
-  await expect(rows(page).getByText("Failed: warehouse")).toHaveCount(2);
+  await expect(rows(page).getByText("Given up: warehouse")).toHaveCount(2);
   await clickOnScreen(rows(page).filter({ hasText: "charge.succeeded" }).first());
   await expectOnScreen(page.getByText("Not delivered to warehouse"));
   await expectOnScreen(page.getByText("It responded with 503."));

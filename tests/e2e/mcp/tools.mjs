@@ -210,7 +210,7 @@ export async function explanationNamesFailingExcludingAndPausedSubscriptions() {
     [subscription, attempt.status, attempt.untrusted.response],
     ["failing", 500, "out of stock"],
   );
-  assert.match(untrusted.status_message, /Failed after 1 attempt/);
+  assert.match(untrusted.status_message, /Given up after 1 attempt/);
   for (const name of ["failing", "large", "paused"]) await hooksctl("push", "rm", name, "--yes");
   await client.close();
 }

@@ -180,7 +180,7 @@ async fn keys_keep_their_order_and_a_blocked_one_stalls_nothing() {
 
     let command = replay(&relay, "shop/1..600");
     assert_eq!(command.wait_exit(TIMEOUT * 4).await.code(), Some(1));
-    let counts = "480 delivered, 1 being retried, 119 still queued";
+    let counts = "480 delivered, 1 retrying, 119 waiting";
     assert!(command.logs().contains(counts), "{}", command.logs());
     relay.db.wait_for(DELIVERED, "480").await;
 
@@ -204,7 +204,7 @@ async fn paused_subscription_stops_the_replay_and_pending_events_are_left_alone(
 
     for plan in [
         "Left alone: 1 that",
-        "Left alone: 500 already pending, 1 that",
+        "Left alone: 500 already in the backlog, 1 that",
     ] {
         let command = replay(&relay, "shop --since 1h");
         assert_eq!(command.wait_exit(TIMEOUT).await.code(), Some(4));
@@ -351,7 +351,7 @@ async fn replay_into_a_failing_handler_stops_and_its_advice_delivers_everything(
     let messages = command.logs();
     for part in [
         "500 events of shop to ledger: 0 delivered",
-        "being retried",
+        "retrying",
         "most of a batch",
     ] {
         assert!(messages.contains(part), "{messages}");
@@ -384,7 +384,7 @@ async fn single_replay_fails_if_its_first_attempt_does() {
         .await;
         assert_eq!(output.code(), 1, "{output:?}");
         assert!(
-            output.stderr.contains("0 delivered, 1 failed"),
+            output.stderr.contains("0 delivered, 1 given up"),
             "{output:?}"
         );
 
@@ -458,7 +458,7 @@ async fn replay_selects_by_state_and_search() {
     });
     relay.start(&[Program::PushWorker]).await;
     let all = run(&relay, "replay shop/1..9 --subscription ledger --yes").await;
-    assert!(all.stderr.contains("7 delivered, 2 failed"), "{all:?}");
+    assert!(all.stderr.contains("7 delivered, 2 given up"), "{all:?}");
 
     for (selection, events) in [
         ("shop --state failed", "2,7"),

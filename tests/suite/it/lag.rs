@@ -56,13 +56,13 @@ async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
 
     let doctor = relay.try_ctl_with(&["doctor"], &[]).await.stdout;
     assert!(
-        doctor.contains("Lagging, because the receiver does not keep up. 40 deliveries"),
+        doctor.contains("40 events are waiting. It is lagging, because the receiver"),
         "{doctor}"
     );
 
     let overview = relay.get(ADMIN, "/").await.text();
     assert!(
-        overview.contains("keep up. 40 deliveries are pending, the longest for 6 h."),
+        overview.contains("keep up. The longest wait is 6 h."),
         "{overview}"
     );
 

@@ -331,7 +331,7 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
     system_events(&relay, "subscription.failing").await;
     let failing = arrivals(&relay, "/chat", 1).await[0].json();
     let text = "Subscription shop has been failing for 6 minutes: the receiver responded with \
-        status 500. 2 events are waiting.";
+        status 500. 2 events are in the backlog.";
     assert_text(&failing, text);
     assert_eq!(failing["source"], json!("door"));
     assert_eq!(failing["data"]["status"], json!(500));
@@ -433,7 +433,7 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
     let output = relay
         .ctl(&advice.split(' ').chain(["--yes"]).collect::<Vec<_>>())
         .await;
-    assert!(output.stderr.contains("7 pending deliveries"));
+    assert!(output.stderr.contains("7 deliveries in the backlog"));
     relay.db.wait_for(cycles, "14 7").await;
 
     relay.ctl(&["push", "pause", "shop"]).await;
@@ -481,7 +481,7 @@ async fn cancelling_everything_includes_the_backlog_and_ends_the_failure() {
         .await
         .stderr;
     assert!(
-        stderr.contains("4 pending deliveries") && stderr.contains("cancelled 4"),
+        stderr.contains("4 deliveries in the backlog") && stderr.contains("cancelled 4"),
         "{stderr}"
     );
     relay

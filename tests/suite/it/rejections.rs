@@ -141,9 +141,8 @@ async fn doctor_shows_every_rejection_and_unknown_sources() {
         .await;
     let doctor = relay.try_ctl_on_database(&["doctor"]).await.stdout;
     for part in [
-        "door: Rejecting: too large",
+        "door: 1 request was rejected: too large",
         "body_size_limit",
-        "1 request rejected",
         " dor (2)",
     ] {
         assert!(doctor.contains(part), "{part}: {doctor}");

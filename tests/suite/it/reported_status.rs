@@ -114,7 +114,11 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
     let rejecting = "Rejecting: too large";
     assert_has(
         &page(&relay, "/").await,
-        &["1 thing needs attention", "151 rejected", rejecting],
+        &[
+            "1 thing needs attention",
+            "151 rejected",
+            "was rejected: too large",
+        ],
     );
     assert_has(
         &page(&relay, "/sources").await,
@@ -127,7 +131,7 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
 
     let results = [
         "150 requests rejected in the last hour, with details for 1.",
-        "door: Rejecting: too large. 1 request rejected",
+        "door: 1 request was rejected: too large.",
     ];
     assert_has(&output(&relay, "doctor").await, &results);
     for list in [
@@ -156,7 +160,7 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
 
     assert_has(
         &output(&relay, "doctor").await,
-        &["3 requests rejected", "door: Rejecting: too large"],
+        &["door: 3 requests were rejected: too large"],
     );
     assert_has(&page(&relay, "/sources").await, &["3 without details"]);
 
@@ -313,7 +317,7 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
         output(&relay, "push show shop").await,
     ] {
         assert!(
-            text.contains("3 deliveries failed.") && !text.contains("up to date"),
+            text.contains("3 deliveries were given up.") && !text.contains("up to date"),
             "{text}"
         );
     }
@@ -335,11 +339,11 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
 
     assert_has(
         &page(&relay, "/").await,
-        &["shop 1,000+ deliveries failed.", "1,000+ failed"],
+        &["shop 1,000+ deliveries were given up.", "1,000+ failed"],
     );
     assert_has(
         &output(&relay, "doctor").await,
-        &["shop: 1,000+ deliveries failed."],
+        &["shop: 1,000+ deliveries were given up."],
     );
 }
 
@@ -399,7 +403,7 @@ async fn every_try_of_a_failing_script_is_listed_until_the_event_is_erased() {
         .db
         .wait_for("select state from deliveries", "failed")
         .await;
-    assert_has(&page(&relay, path).await, &["Failed after 4 attempts."]);
+    assert_has(&page(&relay, path).await, &["Given up after 4 attempts."]);
 
     relay.ctl(&["events", "erase", "door/1", "--yes"]).await;
     relay
@@ -419,21 +423,21 @@ async fn subscription_of_a_paused_source_is_not_sending() {
     store(&relay, 2).await;
 
     let overview = page(&relay, "/").await;
-    assert_has(&overview, &["2 deliveries are pending.", "Source paused"]);
+    assert_has(&overview, &["2 events are in the backlog", "Source paused"]);
     assert!(!overview.contains("Sending"), "{overview}");
     for text in [
         subscription_page(&relay).await,
         output(&relay, "push show shop").await,
     ] {
         assert!(
-            text.contains("Its source is paused. 2 deliveries are pending.")
+            text.contains("2 events are in the backlog: its source is paused.")
                 && !text.contains("Sending"),
             "{text}"
         );
     }
     assert_has(
         &output(&relay, "doctor").await,
-        &["shop: Its source is paused. 2 deliveries are pending."],
+        &["shop: 2 events are in the backlog: its source is paused."],
     );
     assert_has(&output(&relay, "sources list").await, &["door paused"]);
 }

@@ -2,15 +2,16 @@
 
 use super::fields::{optional, time};
 use super::{
-    Hint, Mark, Paint, counted, hooksctl, is_unicode, printable, quoted, shortened, with_commands,
+    Hint, Mark, Paint, counted, grouped, hooksctl, is_unicode, printable, quoted, shortened,
+    with_commands,
 };
 use crate::platform::shell;
-use hooks_core::event::delivery::DeliveryState;
 use hooks_core::service::dev::COMPOSE_HOST;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::events::PushState;
 use hooks_inspector_api::push::{
-    Attempt, Delivery, DeliveryDetail, LastOutcome, MAX_COUNTED, Subscription, SubscriptionTest,
+    Attempt, Delivery, DeliveryDetail, LastOutcome, MAX_COUNTED, StateWord, Subscription,
+    SubscriptionTest,
 };
 use hooks_outgoing::handler_error::{headline, is_error};
 use hooks_push_api::settings::SubscriptionSettings;
@@ -18,25 +19,12 @@ use hooks_push_api::{BlockedKey, ErrorKind, Lag, SubscriptionState};
 use reqwest::StatusCode;
 use std::fmt;
 
-/// How many events wait, for a table: `1204`, `1 before filtering` or `up to 49000`.
-pub fn pending_count(lag: &Lag) -> String {
+/// The backlog, for a table: `1,204`, `1 before filtering` or `up to 49,000`.
+pub fn backlog_count(lag: &Lag) -> String {
+    let number = grouped(lag.events);
     match lag.note() {
-        Some(note) => format!("{} {note}", lag.events),
-        None => format!("{}{}", lag.qualifier(), lag.events),
-    }
-}
-
-/// How many events wait, for a sentence: `1204 pending`.
-pub fn pending(lag: &Lag) -> String {
-    lag.as_pending(&lag.events.to_string())
-}
-
-/// How many deliveries have failed: `53`, or `>1000`.
-pub fn failed(subscription: &Subscription) -> String {
-    if subscription.failed > MAX_COUNTED {
-        format!(">{MAX_COUNTED}")
-    } else {
-        subscription.failed.to_string()
+        Some(note) => format!("{number} {note}"),
+        None => format!("{}{number}", lag.qualifier()),
     }
 }
 
@@ -75,7 +63,7 @@ fn describe_failing_key(subscription: &Subscription, key: &BlockedKey) -> String
         (None, None) => "Requests".to_owned(),
     };
 
-    format!("{event} is pending. {requests} have been failing since {since}")
+    format!("{event} is in the backlog. {requests} have been failing since {since}")
 }
 
 /// The filter as it was written: in the short form or as JSON.
@@ -168,22 +156,16 @@ pub fn is_stopped(state: SubscriptionState) -> bool {
 /// The state with its symbol: `✓ Delivered`.
 pub fn state(paint: Paint, delivery: &Delivery) -> String {
     let label = printable(&delivery.state_label());
-    let mark = match delivery.state {
-        DeliveryState::Delivered => Mark::Good,
-        DeliveryState::Failed => Mark::Bad,
-        DeliveryState::Pending
-            if delivery.tries > 0 && !is_stopped(delivery.subscription_state) =>
-        {
-            Mark::Retry
-        }
-        DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Cancelled => {
-            return label;
-        }
+    let mark = match delivery.state_word() {
+        StateWord::Delivered => Mark::Good,
+        StateWord::GivenUp => Mark::Bad,
+        StateWord::Retrying if !is_stopped(delivery.subscription_state) => Mark::Retry,
+        _ => return label,
     };
     format!("{} {label}", mark.painted(paint, is_unicode()))
 }
 
-/// The state of all deliveries of an event: `✕ Failed: shop`.
+/// The state of all deliveries of an event: `✕ Given up: shop`.
 pub fn push_state(paint: Paint, source: &str, push: &PushState) -> String {
     let name = optional(push.subscription_label().as_deref());
     let status = push
@@ -195,14 +177,18 @@ pub fn push_state(paint: Paint, source: &str, push: &PushState) -> String {
         .is_some_and(|outcome| outcome != LastOutcome::Succeeded);
 
     let marked = |mark: Mark, text: &str| format!("{} {text}", mark.painted(paint, is_unicode()));
+    let named = |state: StateWord| format!("{}: {name}", state.label());
     if push.failed > 0 {
-        marked(Mark::Bad, &format!("Failed: {name}{status}"))
+        marked(Mark::Bad, &format!("{}{status}", named(StateWord::GivenUp)))
     } else if push.pending > 0 && has_failed {
-        marked(Mark::Retry, &format!("Retrying: {name}{status}"))
+        marked(
+            Mark::Retry,
+            &format!("{}{status}", named(StateWord::Retrying)),
+        )
     } else if push.pending > 0 {
-        format!("Pending: {name}")
+        named(StateWord::Waiting)
     } else if push.is_cancelled() {
-        format!("Cancelled: {name}")
+        named(StateWord::Cancelled)
     } else if push.delivered > 0 {
         marked(Mark::Good, "Delivered")
     } else if let Some(sequence) = push.replaced_by {
@@ -421,9 +407,14 @@ mod tests {
     #[test]
     fn backlog_says_why_it_may_be_smaller() {
         for (events, is_upper_bound, in_table, in_sentence) in [
-            (3, false, "3", "3 pending"),
-            (1, true, "1 before filtering", "1 pending before filtering"),
-            (10_001, true, "up to 10001", "up to 10001 pending"),
+            (3, false, "3", "3 in the backlog"),
+            (
+                1,
+                true,
+                "1 before filtering",
+                "1 in the backlog before filtering",
+            ),
+            (10_001, true, "up to 10,001", "up to 10,001 in the backlog"),
         ] {
             let lag = Lag {
                 events,
@@ -431,8 +422,8 @@ mod tests {
                 ..Lag::default()
             };
 
-            assert_eq!(pending_count(&lag), in_table);
-            assert_eq!(pending(&lag), in_sentence);
+            assert_eq!(backlog_count(&lag), in_table);
+            assert_eq!(StateWord::Backlog.with_count(&lag), in_sentence);
         }
     }
 

@@ -109,8 +109,11 @@ pub fn badge(problem: &Problem) -> String {
     marked(problem, &problem.label)
 }
 
-/// Returns the name of the problem's subject after the symbol of its severity.
+/// Returns the name of the problem's subject after the symbol of its severity. A notice has none.
 pub fn heading(problem: &Problem) -> String {
+    if !problem.needs_attention() {
+        return printable(&problem.subject.name);
+    }
     marked(problem, &problem.subject.name)
 }
 
@@ -119,7 +122,7 @@ fn marked(problem: &Problem, text: &str) -> String {
     let mark = match problem.severity {
         Severity::Error => Mark::Bad,
         Severity::Warning => Mark::Warning,
-        Severity::Notice => return text,
+        Severity::Notice => Mark::Neutral,
     };
     format!("{} {text}", mark.painted(Paint::stdout(), is_unicode()))
 }

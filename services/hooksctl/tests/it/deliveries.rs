@@ -56,7 +56,7 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
     let failed = wait_for_deliveries(&relay, "a", "failed", 4, 1).await;
     let explanation = show_delivery(&relay, &failed[0]).await;
     assert!(
-        explanation.contains("Failed after 1 attempt.")
+        explanation.contains("Given up after 1 attempt.")
             && explanation.contains("500 Internal Server Error"),
         "{explanation}"
     );
@@ -84,7 +84,7 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
     let output = as_admin(&relay)
         .run(&["deliveries", "retry", "--source", "demo"])
         .await;
-    assert_says(&output, 2, &["4 failed", "--yes"]);
+    assert_says(&output, 2, &["4 deliveries given up", "--yes"]);
 
     let output = as_admin(&relay).run(&["deliveries", "retry"]).await;
     assert_says(&output, 2, &["--all"]);
@@ -108,19 +108,26 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
             "--yes",
         ])
         .await;
-    assert_says(&done, 0, &["3 failed deliveries", "retried 3"]);
+    assert_says(&done, 0, &["3 deliveries given up", "retried 3"]);
 
     wait_for_deliveries(&relay, "a", "delivered", 4, 2).await;
 
     let output = as_admin(&relay)
         .run(&["deliveries", "retry", "--all", "--yes"])
         .await;
-    assert_says(&output, 3, &["no failed or waiting deliveries"]);
+    assert_says(&output, 3, &["no matching delivery"]);
 
     let again = as_admin(&relay)
         .run(&["deliveries", "retry", "demo/1", "--subscription", "a"])
         .await;
-    assert_says(&again, 4, &["delivered", "only a failed or pending one"]);
+    assert_says(
+        &again,
+        4,
+        &[
+            "delivered",
+            "only one that is waiting, retrying or given up",
+        ],
+    );
 
     let mixed = as_admin(&relay)
         .run(&["deliveries", "retry", "demo/1", "dlv_nosuch"])
@@ -162,7 +169,7 @@ async fn replaced_and_waiting_deliveries_are_explained_and_can_be_sent() {
     );
 
     let output = run("deliveries retry --all --yes").await;
-    assert_says(&output, 3, &["no failed or waiting deliveries"]);
+    assert_says(&output, 3, &["no matching delivery"]);
 
     let replay = "replay demo/1 --subscription a";
     let output = run("deliveries retry demo/1").await;
@@ -251,7 +258,11 @@ async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
     let output = as_admin(&relay)
         .run(&["deliveries", "cancel", &pending[0]])
         .await;
-    assert_says(&output, 4, &["only a pending or failed one"]);
+    assert_says(
+        &output,
+        4,
+        &["only one that is waiting, retrying or given up"],
+    );
 
     let output = as_admin(&relay)
         .run(&[
@@ -265,7 +276,7 @@ async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
         ])
         .await
         .expect_success();
-    assert_eq!(output.stdout.trim(), "0 failed deliveries");
+    assert_eq!(output.stdout.trim(), "0 deliveries given up");
 
     let plan = as_admin(&relay)
         .json(&["deliveries", "cancel", "-s", "a", "--dry-run"])
@@ -290,7 +301,7 @@ async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
     let output = as_admin(&relay)
         .run(&["deliveries", "cancel", "-s", "a"])
         .await;
-    assert_says(&output, 2, &["2 pending", "--yes"]);
+    assert_says(&output, 2, &["2 deliveries in the backlog", "--yes"]);
 
     let output = as_admin(&relay)
         .run(&["deliveries", "cancel", "-s", "a", "-y"])
@@ -458,13 +469,13 @@ async fn events_are_listed_by_subscription_and_state_in_both_orders() {
     wait_for_deliveries(&relay, "a", "failed", 2, 1).await;
 
     for (command, code, parts) in [
-        ("events list demo --asc -n 1", 0, ["demo/1", "Failed: a"]),
+        ("events list demo --asc -n 1", 0, ["demo/1", "Given up: a"]),
         (
             "events list -s a --state undelivered -n 1",
             0,
-            ["demo/2", "Failed: a"],
+            ["demo/2", "Given up: a"],
         ),
-        ("events list -s a --asc -n 1", 0, ["demo/1", "Failed: a"]),
+        ("events list -s a --asc -n 1", 0, ["demo/1", "Given up: a"]),
         (
             "events list demo --state cancelled",
             0,
@@ -528,7 +539,7 @@ async fn bulk_retry_with_latest_only_ends_the_problem_and_sends_nothing_old() {
     }
     let has_problem = async || {
         let report = as_admin(&relay).run(&["doctor", "--json"]).await;
-        report.stdout.contains("1 delivery failed.")
+        report.stdout.contains("1 delivery was given up.")
     };
     assert!(has_problem().await);
     receiver.clear();

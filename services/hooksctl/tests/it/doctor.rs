@@ -294,7 +294,7 @@ async fn summary_names_failing_deliveries_and_rejected_requests() {
             ")"
         ),
         "✓ Stream          ",
-        "✓ Deliveries      none failed, none delayed",
+        "✓ Deliveries      no failures, none delayed",
         "✓ Requests        none rejected in the last hour",
     ] {
         assert!(
@@ -312,7 +312,7 @@ async fn summary_names_failing_deliveries_and_rejected_requests() {
     );
 
     let expected = [
-        "- Deliveries      shop: Failing for ",
+        "- Deliveries      shop: 1 event is in the backlog: every attempt fails. Failing for ",
         "\n                    hooksctl deliveries show dlv_",
         "- Requests        demo: 1 request rejected in the last hour. \
          Header webhook-signature is missing or empty.\n\

@@ -92,7 +92,7 @@ async fn check_listing(relay: &Relay, url: &str) {
         .expect_success()
         .stdout;
     assert!(
-        list.starts_with("Name ") && list.contains("Active") && list.contains(url),
+        list.starts_with("Name ") && list.contains("Up to date") && list.contains(url),
         "{list}"
     );
 

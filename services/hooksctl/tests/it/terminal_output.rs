@@ -158,8 +158,8 @@ Id         dlv_ID",
         relay.hooksctl(ADMIN).launch(&["push", "list"]),
         0,
         "
-Name  Source  Status    Pending  Failed  URL
-shop  demo    ✓ Active        0       0  http://localhost:PORT/webhooks",
+Name  Source  Status        Backlog  Given up  URL
+shop  demo    ✓ Up to date        0         0  http://localhost:PORT/webhooks",
     )
     .await;
 
@@ -214,6 +214,11 @@ async fn long_names_hide_no_result_and_break_no_command() {
     store_demo(&relay, "one", b"{}").await;
     wait_for_deliveries(&relay, name, "pending", 1, 1).await;
     shows(&["deliveries", "list"], "↻ Retrying: connection ref").await;
+    shows(
+        &["deliveries", "list", "--state", "failed"],
+        "hooksctl deliveries list --state pending",
+    )
+    .await;
 
     shows(
         &[
@@ -249,13 +254,13 @@ async fn paused_subscription_says_how_to_resume_it() {
         relay.hooksctl(ADMIN).launch(&["deliveries", "list"]),
         0,
         "
-Event   Subscription  Result                        Attempts  When
-demo/1  shop          Pending, subscription paused         1",
+Event   Subscription  Result                         Attempts  When
+demo/1  shop          Retrying, subscription paused         1",
     )
     .await;
 
     let pending =
-        "demo/2 is pending for shop, which is paused\n  resume it:    hooksctl push resume shop";
+        "demo/2 is waiting for shop, which is paused\n  resume it:    hooksctl push resume shop";
     assert_shows(
         relay
             .hooksctl(ADMIN)

@@ -1,7 +1,10 @@
 //! Parts of sentences for users: durations, counts, reasons.
 
 use hooks_inspector_api::audit;
-use hooks_inspector_api::push::{DISABLED_BY_WORKER, MAX_COUNTED, describe_state_reason};
+use hooks_inspector_api::push::{
+    DISABLED_BY_WORKER, StateWord, capped_count, describe_state_reason,
+};
+use hooks_inspector_api::quantity::noun;
 pub use hooks_inspector_api::quantity::{counted, duration, grouped};
 use hooks_push_api::{Lag, SignatureRenewal, WindowReason};
 
@@ -25,13 +28,25 @@ pub fn state_cause(by: Option<&str>, reason: Option<&str>) -> String {
     cause
 }
 
-/// Like [`counted`], for a count that stops above [`MAX_COUNTED`]: `1,000+ deliveries`.
-pub fn capped(count: i64, noun: &str) -> String {
-    if count > MAX_COUNTED {
-        counted(MAX_COUNTED, noun).replacen(' ', "+ ", 1)
-    } else {
-        counted(count, noun)
-    }
+/// Like [`counted`], with a [`capped_count`]: `1,000+ deliveries`.
+pub fn capped(count: i64, singular: &str) -> String {
+    format!("{} {}", capped_count(count), noun(count, singular))
+}
+
+/// The form of "are" that follows this count.
+pub fn are(count: i64) -> &'static str {
+    if count == 1 { "is" } else { "are" }
+}
+
+/// The form of "were" that follows this count.
+pub fn were(count: i64) -> &'static str {
+    if count == 1 { "was" } else { "were" }
+}
+
+/// The sentence `5 deliveries were given up.`
+pub fn given_up(count: i64) -> String {
+    let deliveries = capped(count, "delivery");
+    format!("{deliveries} {} {}.", were(count), StateWord::GivenUp)
 }
 
 /// The number of pending deliveries: `1,204`, or `up to 49,000`. Show [`Lag::note`] with it.
@@ -39,18 +54,24 @@ pub fn pending_count(lag: &Lag) -> String {
     format!("{}{}", lag.qualifier(), grouped(lag.events))
 }
 
-/// The start of a sentence: `3 deliveries are pending`, or `1 event is pending before filtering`.
+/// The start of a sentence: `3 events are in the backlog`.
 pub fn pending(lag: &Lag) -> String {
-    let are = if lag.events == 1 { "is" } else { "are" };
+    events_are(StateWord::Backlog, lag)
+}
+
+/// The start of a sentence: `3 events are waiting`, or `1 event is waiting before filtering`.
+pub fn events_are(state: StateWord, lag: &Lag) -> String {
+    let events = counted(lag.events, "event");
+    let are = are(lag.events);
     if let Some(note) = lag.note() {
-        return format!("{} {are} pending {note}", counted(lag.events, "event"));
+        return format!("{events} {are} {state} {note}");
     }
 
     let up_to = if lag.is_upper_bound { "Up to " } else { "" };
-    format!("{up_to}{} {are} pending", counted(lag.events, "delivery"))
+    format!("{up_to}{events} {are} {state}")
 }
 
-/// The backlog as a sentence: `3 deliveries are pending, the longest for 6 h.`
+/// The backlog as a sentence: `3 events are in the backlog, the longest for 6 h.`
 pub fn pending_since(lag: &Lag) -> String {
     let backlog = pending(lag);
     match lag.oldest_seconds {

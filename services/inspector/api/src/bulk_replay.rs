@@ -1,6 +1,7 @@
 //! Replays of any number of events to push subscriptions, one batch per request (ADR 48).
 
 use crate::events::{PushFilter, PushTargets};
+use crate::push::StateWord;
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_push_api::SubscriptionState;
@@ -192,7 +193,7 @@ impl ReplayTotals {
     pub fn left_alone(&self) -> Option<String> {
         let mut parts = Vec::new();
         if self.open > 0 {
-            parts.push(format!("{} already pending", self.open));
+            parts.push(format!("{} already in the backlog", self.open));
         }
         if self.not_reached > 0 {
             let count = self.not_reached;
@@ -304,7 +305,7 @@ impl ResultCounts {
     }
 }
 
-/// Displays as `480 delivered, 1 being retried, 19 still queued`.
+/// Displays as `480 delivered, 1 retrying, 19 waiting`.
 impl fmt::Display for ResultCounts {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{} delivered", self.delivered)?;
@@ -313,10 +314,10 @@ impl fmt::Display for ResultCounts {
         }
 
         for (count, label) in [
-            (self.retrying, "being retried"),
-            (self.failed, "failed"),
-            (self.cancelled, "cancelled"),
-            (self.queued, "still queued"),
+            (self.retrying, StateWord::Retrying),
+            (self.failed, StateWord::GivenUp),
+            (self.cancelled, StateWord::Cancelled),
+            (self.queued, StateWord::Waiting),
         ] {
             if count > 0 {
                 write!(formatter, ", {count} {label}")?;

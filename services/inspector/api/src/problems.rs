@@ -32,7 +32,8 @@ pub struct Problem {
     pub since: Option<Timestamp>,
     /// The problem in a few words, for a badge.
     pub label: String,
-    /// The problem in a sentence, without the subject's name. It can quote events and receivers.
+    /// The problem in words, without the subject's name. The first sentence is a short summary. It
+    /// can quote events and receivers.
     pub message: String,
     /// What to do about it.
     pub next_step: NextStep,
@@ -107,7 +108,7 @@ text_enum! {
         Failing = "failing",
         /// Events wait behind failing deliveries with the same ordering key. Ends with those.
         Blocked = "blocked",
-        /// Deliveries have failed for good. Ends when they are retried, cancelled or expired.
+        /// Deliveries were given up. Ends when they are retried, cancelled or expired.
         FailedDeliveries = "failed_deliveries",
         /// An event has waited 15 minutes for its first try. Ends when the subscription catches up.
         Lagging = "lagging",

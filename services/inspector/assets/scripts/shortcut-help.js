@@ -24,7 +24,7 @@ dialog.innerHTML = `<h2 id="keys-title">Keyboard shortcuts</h2>
     <dt><kbd>↑</kbd> <kbd>↓</kbd> <kbd>←</kbd> <kbd>→</kbd></dt><dd>Move and fold in the payload</dd>
     <dt><kbd>p</kbd></dt><dd>Copy the path of the line</dd>
     <dt><kbd>g</kbd> then <kbd>o</kbd> <kbd>e</kbd> <kbd>d</kbd> <kbd>s</kbd> <kbd>u</kbd></dt>
-    <dd>Go to Overview, Events, Failed, Sources, Subscriptions</dd>
+    <dd>Go to Overview, Events, Failures, Sources, Subscriptions</dd>
     <dt><kbd>?</kbd></dt><dd>This list</dd>
   </dl>
   <form method="dialog" class="buttons">

@@ -108,7 +108,7 @@ pub fn describe(kind: ProblemKind) -> Description {
             },
             sentence: "No request succeeds.",
             advice: "Check the URL, and read the receiver's log.",
-            end: "The failing deliveries succeed, fail for good or are cancelled.",
+            end: "The failing deliveries succeed, are given up or are cancelled.",
         },
         ProblemKind::Blocked => Description {
             alerting: Alerting::Basic {
@@ -123,7 +123,7 @@ pub fn describe(kind: ProblemKind) -> Description {
         },
         ProblemKind::FailedDeliveries => Description {
             alerting: Alerting::AnnouncedBy("delivery.failed"),
-            sentence: "Deliveries have failed for good.",
+            sentence: "Deliveries were given up.",
             advice: "Repair the receiver, and retry them. If you cancel them instead, the \
                      receiver never gets those events.",
             end: "They are retried, cancelled or expired.",
@@ -149,7 +149,7 @@ pub fn describe(kind: ProblemKind) -> Description {
             sentence: "A delivery keeps failing, although others may succeed.",
             advice: "Read the receiver's log, and fix the cause before the retries run out. If you \
                      cancel the delivery instead, the receiver never gets that event.",
-            end: "It succeeds, fails for good or is cancelled.",
+            end: "It succeeds, is given up or is cancelled.",
         },
         ProblemKind::BackingOff => Description {
             alerting: LATER,

@@ -96,7 +96,7 @@ pub fn repaired(incident: &Incident, resend_advice: Option<String>) -> Option<St
         ProblemKind::SourcePaused => format!("Source {name} was resumed."),
         ProblemKind::SetAside => format!("Subscription {name} is no longer set aside."),
         ProblemKind::FailedDeliveries => {
-            format!("Subscription {name} has no failed deliveries any more.")
+            format!("Subscription {name} has no given-up deliveries any more.")
         }
         ProblemKind::Retrying => {
             format!("The deliveries to subscription {name} no longer keep failing.")

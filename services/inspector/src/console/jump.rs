@@ -239,7 +239,7 @@ fn subscription_links(subscriptions: &[Subscription], text: &str) -> Vec<Link> {
 
 fn failures(subscriptions: &[Subscription]) -> Vec<Link> {
     let link = |subscription: &Subscription| {
-        let text = format!("Failed deliveries of {}", subscription.settings.name);
+        let text = format!("Failures of {}", subscription.settings.name);
         let list = ListAddress::of_tab(Tab::Failed).with(Param::Subscription, &subscription.id);
         Link::new("failed", text, list.path())
     };
@@ -262,10 +262,10 @@ fn pages(context: &RequestContext) -> Vec<Link> {
     let common = [
         ("/", "Overview", "O"),
         (ListAddress::PATH, "Events", "E"),
-        (failed.as_str(), "Failed deliveries", "D"),
+        (failed.as_str(), "Failures", "D"),
         ("/sources", "Sources", "S"),
         ("/push", "Subscriptions", "U"),
-        (pending.as_str(), "Pending deliveries", ""),
+        (pending.as_str(), "Waiting deliveries", ""),
         ("/help", "Guide", ""),
     ];
 

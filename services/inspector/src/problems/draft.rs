@@ -6,6 +6,7 @@ use hooks_core::event::delivery::DeliveryId;
 use hooks_inspector_api::problems::{
     NextAction, NextStep, Problem, ProblemKind, Severity, Subject,
 };
+use hooks_inspector_api::push::StateWord;
 use time::{Duration, OffsetDateTime};
 
 /// What a rule says about a problem. About an absent one, it says nothing.
@@ -74,6 +75,8 @@ pub struct Draft {
 }
 
 impl Draft {
+    /// The first sentence of `message` must make sense alone. It leads with the count, if there is
+    /// one, and fits 56 characters, which a terminal of 80 columns has left beside a name and an age.
     pub fn new(kind: ProblemKind, severity: Severity, message: impl Into<String>) -> Self {
         Self {
             kind,
@@ -220,10 +223,10 @@ fn usual_label(kind: ProblemKind) -> &'static str {
         ProblemKind::SetAside => "Set aside",
         ProblemKind::Failing => "Failing",
         ProblemKind::Blocked => "Blocked",
-        ProblemKind::FailedDeliveries => "Has failures",
+        ProblemKind::FailedDeliveries => StateWord::Failures.label(),
         ProblemKind::Lagging => "Lagging",
         ProblemKind::NoWorker => "No worker",
-        ProblemKind::Retrying => "Retrying",
+        ProblemKind::Retrying => StateWord::Retrying.label(),
         ProblemKind::BackingOff => "Backing off",
         ProblemKind::CertificateExpiring => "Certificate expires",
         ProblemKind::CertificateUnreadable => "Certificate unreadable",

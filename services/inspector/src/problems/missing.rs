@@ -87,7 +87,7 @@ impl MissingPeriod {
         };
 
         let cause = self.cause_text();
-        format!("Webhooks between {since} and {until} may be missing. {cause}")
+        format!("Webhooks may be missing. Check those between {since} and {until}. {cause}")
     }
 
     fn cause_text(&self) -> &'static str {
@@ -145,16 +145,17 @@ impl RejectedPeriod {
             "Most providers retry, but check in the provider's delivery log that they arrived."
                 .to_owned()
         });
-        let rejected = format!(
-            "rejected {} that looked like its provider's, from {}",
-            counted(self.requests, "request"),
-            period_text(self.since, Some(self.until))
-        );
+        let requests = counted(self.requests, "request");
+        let period = period_text(self.since, Some(self.until));
+        let rejected =
+            format!("rejected {requests} that looked like its provider's, from {period}");
         let alert = format!("Source {} {rejected}. {advice}", self.source);
+        let webhooks = counted(self.requests, "webhook");
+        let message = format!("{webhooks} may be missing. The source {rejected}.");
 
         let is_ongoing = rejecting_since.is_some_and(|since| since <= self.until);
         let kind = ProblemKind::WebhooksMissing;
-        let draft = Draft::new(kind, Severity::Warning, format!("It {rejected}."))
+        let draft = Draft::new(kind, Severity::Warning, message)
             .since(self.since)
             // A dismissed period keeps its incident, so that it does not alert again.
             .hidden_if(is_ongoing || self.is_dismissed)

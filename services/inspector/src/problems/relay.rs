@@ -202,13 +202,13 @@ pub fn overdue(facts: &MaintenanceFacts) -> Option<Assessment> {
         ),
         None => "has never completed".to_owned(),
     };
-    let problem = format!("{history}, so expired events are not deleted and the database grows.");
+    let cost = "expired events are not deleted and the database grows";
     let advice = "Check that the maintenance job (`hooks-push-worker --maintain`) runs, and read \
                   its log.";
 
-    let message = format!("It {problem}");
+    let message = format!("It {history}. Until it does, {cost}.");
     let draft = Draft::new(ProblemKind::MaintenanceOverdue, Severity::Warning, message)
-        .alert(format!("Maintenance {problem} {advice}"))
+        .alert(format!("Maintenance {history}, so {cost}. {advice}"))
         .advice(advice);
     Some(draft.about(&subject("Maintenance")))
 }
@@ -227,7 +227,7 @@ pub fn unknown_sources(unknown: &[UnknownSource]) -> Option<Assessment> {
     }
 
     let message = format!(
-        "Requests for sources that don't exist got 404: {}.",
+        "Requests for sources that don't exist got 404. They asked for {}.",
         names.join(", ")
     );
     let draft = Draft::new(ProblemKind::UnknownSources, Severity::Notice, message)

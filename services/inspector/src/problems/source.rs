@@ -118,14 +118,17 @@ fn rejecting(source: &Source, facts: &SourceFacts) -> Option<Draft> {
     let last_age = phrases::age(OffsetDateTime::now_utc() - facts.last_rejected_at?);
     let requests = counted(facts.rejected_requests, "request");
     let circumstance = if facts.rejects_provider {
-        "apparently from the provider"
+        "The sender seems to be the provider."
     } else {
-        "and none accepted since"
+        "The source has accepted none since."
     };
 
-    let label = format!("Rejecting: {}", verdict.replace('_', " "));
-    let message =
-        format!("{label}. {requests} rejected, {circumstance}. The last was {last_age} ago.");
+    let reason = verdict.replace('_', " ");
+    let were = phrases::were(facts.rejected_requests);
+    let label = format!("Rejecting: {reason}");
+    let message = format!(
+        "{requests} {were} rejected: {reason}. {circumstance} The last rejection was {last_age} ago."
+    );
     let severity = if facts.rejects_provider && facts.keeps_rejecting {
         Severity::Error
     } else if facts.has_accepted_since && facts.rejected_requests < MIN_REJECTIONS {
@@ -269,7 +272,7 @@ fn lowered_body_limit(definition: &config::Source, facts: &SourceFacts) -> Optio
     };
 
     let message = format!(
-        "The body size limit is lowered from {} to {}. Larger requests get 413.",
+        "The body limit is lowered from {} to {}. Larger requests get 413.",
         quantity::size(configured),
         quantity::size(enforced)
     );
@@ -282,7 +285,7 @@ fn overridden(source: &Source) -> Option<Draft> {
         return None;
     }
 
-    let message = "hooks.yaml overrides the managed source of this name, whose settings and \
+    let message = "hooks.yaml overrides the managed source of this name. Its settings and \
                    secrets are not used.";
     let draft = Draft::new(ProblemKind::SourceOverridden, Severity::Warning, message)
         .action(NextAction::RemoveSource)

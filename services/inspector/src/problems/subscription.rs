@@ -3,13 +3,15 @@
 
 use super::draft::{Draft, span, with_cause};
 use super::store::{LastTry, SubscriptionFacts};
-use crate::ui::phrases::{self, capped, counted, failure_cause, state_cause};
+use crate::ui::phrases::{self, are, capped, counted, failure_cause, state_cause};
 use hooks_core::config::{SYSTEM_SOURCE, Source};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_filter::Filter;
 use hooks_http1::certificate_expiry;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
-use hooks_inspector_api::push::{DISABLED_BY_WORKER, MIN_UNMATCHED, REDIRECT_ADVICE, window};
+use hooks_inspector_api::push::{
+    DISABLED_BY_WORKER, MIN_UNMATCHED, REDIRECT_ADVICE, StateWord, capped_count, window,
+};
 use hooks_inspector_api::shell::name_or_id;
 use hooks_push_api::config::TimeLimits;
 use hooks_push_api::rejection::{COMMON_CAUSES, READ_FIRST, signature_advice};
@@ -167,6 +169,11 @@ impl Rules<'_> {
         phrases::age(self.facts.read_at - since)
     }
 
+    /// The first sentence of a problem that holds up all events.
+    fn backlog_because(&self, reason: &str) -> String {
+        with_cause(&phrases::pending(&self.facts.lag), Some(reason))
+    }
+
     /// Reports why alerts do not arrive here. No alert can report that.
     fn undelivered_alerts(&self) -> Option<Draft> {
         let facts = self.facts;
@@ -218,9 +225,26 @@ impl Rules<'_> {
             backlog = format!(" {}.", phrases::pending(&facts.lag));
         }
 
+        let stopped = |label: &str| {
+            if facts.lag.events == 0 {
+                return format!("{label}{cause}.");
+            }
+
+            let state = facts.state;
+            let summary = self.backlog_because(&format!("sending is {state}"));
+            if cause.is_empty() {
+                return summary;
+            }
+            format!("{summary} It was {state}{cause}.")
+        };
+
         let draft = match facts.state {
             SubscriptionState::Active if facts.source_paused => {
-                let message = format!("Its source is paused.{backlog}");
+                let message = if facts.lag.events == 0 {
+                    "Its source is paused.".to_owned()
+                } else {
+                    self.backlog_because("its source is paused")
+                };
                 // One alert stands for all of the source's subscriptions.
                 let alert = format!(
                     "Source {} is paused, so its events are stored but not delivered. {} for {} \
@@ -236,7 +260,7 @@ impl Rules<'_> {
             SubscriptionState::Paused => Draft::new(
                 ProblemKind::Paused,
                 severity,
-                format!("Paused{cause}.{backlog}"),
+                stopped("Paused"),
             )
             .alert(format!(
                 "Subscription {name} has been paused for {}.{backlog} Run `hooksctl push resume \
@@ -246,7 +270,7 @@ impl Rules<'_> {
                 name = facts.name
             )),
             SubscriptionState::Disabled => {
-                let message = format!("Disabled{cause}.{backlog}");
+                let message = stopped("Disabled");
                 Draft::new(ProblemKind::Disabled, Severity::Error, message)
             }
         };
@@ -290,8 +314,8 @@ impl Rules<'_> {
             Severity::Notice
         };
         let cause = failure_cause(facts.last_status, facts.last_error.as_deref());
-        let backlog = phrases::pending(&facts.lag);
-        let message = format!("Failing for {}{cause}. {backlog}.", self.age(since));
+        let summary = self.backlog_because("every attempt fails");
+        let message = format!("{summary} Failing for {}{cause}.", self.age(since));
         let mut advice = self.failure_advice(facts.last_status).to_owned();
         if let Some(causes) = self.likely_causes(facts.last_status) {
             advice += &format!(" {causes}");
@@ -311,9 +335,7 @@ impl Rules<'_> {
             .since(since)
             .size(facts.lag.events)
             .outage_since(if is_relapse { None } else { Some(since) })
-            .advice(format!(
-                "{advice} Pending deliveries are retried automatically."
-            ));
+            .advice(format!("{advice} The backlog is retried automatically."));
         Some(with_example(draft, facts.open_example.as_ref()))
     }
 
@@ -411,9 +433,9 @@ impl Rules<'_> {
         };
         if !self.key_values.is_empty() {
             let lead = if self.key_values.len() < count {
-                ", including"
+                ". They include"
             } else {
-                ":"
+                ". This concerns"
             };
             message += &format!("{lead} `{}`", self.key_values.join("`, `"));
         }
@@ -426,7 +448,7 @@ impl Rules<'_> {
         // This problem hides that of the deliveries with other keys, so it must report them.
         let others_fail = facts.retrying >= MANY_MORE * count.max(1) as i64;
         if others_fail {
-            message += &format!(". {} are being retried", capped(facts.retrying, "delivery"));
+            message += &format!(". {} are retrying", capped(facts.retrying, "delivery"));
         }
 
         let mut draft = Draft::new(ProblemKind::Blocked, severity, message + ".")
@@ -468,16 +490,19 @@ impl Rules<'_> {
             Some(Json(last)) => format!("Event {}/{}", facts.source, last.sequence),
             None => "A delivery".to_owned(),
         };
-        let mut message = format!(
-            "{event} has been failing for {}{}.",
-            self.age(since),
-            cause_of(example)
-        );
-        if facts.retrying > 1 {
-            message += &format!(" {} are being retried.", capped(facts.retrying, "delivery"));
-        }
-
         let status = facts.newest_retry_status;
+        let summary = retrying_summary(facts.retrying.max(1), status);
+
+        // The summary has the status already, but not the target of a redirect.
+        let cause = match example {
+            Some(Json(last)) if last.status == status && matches!(status, Some(400..)) => {
+                String::new()
+            }
+            _ => cause_of(example),
+        };
+        let age = self.age(since);
+        let message = format!("{summary} {event} has been failing for {age}{cause}.");
+
         let draft = Draft::new(ProblemKind::Retrying, severity, message)
             .since(since)
             .size(facts.retrying.max(1))
@@ -497,7 +522,7 @@ impl Rules<'_> {
 
         let what = if facts.retrying > 1 {
             let deliveries = capped(facts.retrying, "delivery");
-            format!("{deliveries} to subscription {name} are being retried, the oldest for {time}.")
+            format!("{deliveries} to subscription {name} are retrying, the oldest for {time}.")
         } else {
             format!(
                 "{event} has been failing at subscription {name} for {time}, and is the only one that fails."
@@ -517,11 +542,13 @@ impl Rules<'_> {
             return None;
         }
 
-        let message = match (facts.backoff_until, facts.window_reason) {
+        let pace = match (facts.backoff_until, facts.window_reason) {
             (Some(until), reason) => phrases::backing_off(reason, until - facts.read_at),
             (None, None | Some(WindowReason::Slow)) => return None,
             (None, reason) => window::sending(facts.window_size.into(), reason) + ".",
         };
+        let message = format!("{} {pace}", self.backlog_because("hooks is backing off"));
+
         let pending = phrases::pending(&facts.lag);
         let draft = Draft::new(ProblemKind::BackingOff, Severity::Warning, message).alert(format!(
             "The receiver of subscription {} is overloaded, so hooks sends it less. {pending}. \
@@ -533,8 +560,12 @@ impl Rules<'_> {
 
     fn lagging(&self) -> Option<Draft> {
         let cause = self.facts.lag.limited_by?;
-        let waiting = phrases::pending_since(&self.facts.lag);
-        let message = format!("Lagging, because {}. {waiting}", cause.reason());
+        let waiting = phrases::events_are(StateWord::Waiting, &self.facts.lag);
+        let mut message = format!("{waiting}. It is lagging, because {}.", cause.reason());
+        if let Some(seconds) = self.facts.lag.oldest_seconds {
+            message += &format!(" The longest wait is {}.", phrases::duration(seconds));
+        }
+
         let draft =
             Draft::new(ProblemKind::Lagging, Severity::Error, message).size(self.facts.lag.events);
         Some(draft.since(self.facts.lagging_since).advice(cause.advice()))
@@ -545,10 +576,7 @@ impl Rules<'_> {
             return None;
         }
 
-        let message = format!(
-            "No push-worker is running. {}.",
-            phrases::pending(&self.facts.lag)
-        );
+        let message = self.backlog_because("no push-worker runs");
         let draft = Draft::new(ProblemKind::NoWorker, Severity::Error, message)
             .since(self.facts.oldest_at)
             .action(NextAction::CheckServices)
@@ -586,7 +614,7 @@ impl Rules<'_> {
         }
 
         let example = facts.failed_example.as_ref();
-        let mut message = format!("{} failed.", capped(facts.failed, "delivery"));
+        let mut message = phrases::given_up(facts.failed);
         if example.is_some() {
             message += &format!(" Last failure{}.", cause_of(example));
         }
@@ -666,7 +694,7 @@ impl Rules<'_> {
         }
 
         let message = format!(
-            "Its filter asks for `{}`, which the provider is not set to send.",
+            "Its filter asks for events that never arrive. The provider is not set to send `{}`.",
             missing.join("`, `")
         );
         let advice = "Check the spelling, or add the type to the webhook's events at the provider.";
@@ -698,8 +726,8 @@ impl Rules<'_> {
         let needed = signature.needed_timeout(&self.time_limits)?;
 
         let message = format!(
-            "It waits {} for a response, so an event whose signature expires meanwhile can count \
-             as delivered.",
+            "Its timeout of {} can lose events. An event whose signature expires while it waits \
+             for a response can count as delivered.",
             Timeout(self.time_limits.attempt_timeout)
         );
         let change = if facts.declared {
@@ -721,7 +749,7 @@ impl Rules<'_> {
         }
 
         let message = format!(
-            "Requests time out after {current} instead of {chosen}, because `push.lease` is too short."
+            "Requests time out after {current} instead of {chosen}. `push.lease` is too short."
         );
         let lease = self.time_limits.lease_for(chosen);
         let draft = Draft::new(ProblemKind::TimeoutShortened, Severity::Warning, message);
@@ -739,7 +767,7 @@ impl Rules<'_> {
         }
         ShortLivedSignature::with_lifetime(signature_lifetime(&source.verifier)?)?;
 
-        let message = "The provider's signature expires within seconds and is not renewed, so a \
+        let message = "The provider's signature is not renewed. It expires within seconds, so a \
                        handler can drop late events although it responds with 200.";
         let draft = Draft::new(ProblemKind::SignatureNotRenewed, Severity::Notice, message);
         Some(draft.advice("Turn `resign` on, unless your handler doesn't check that signature."))
@@ -750,11 +778,22 @@ impl Rules<'_> {
             return None;
         }
 
-        let message = "Late deliveries keep the provider's old signature, because ingest has not \
+        let message = "Late deliveries keep the provider's old signature. Ingest has not \
                        handed over the secret.";
         let draft = Draft::new(ProblemKind::SignatureNotRenewed, Severity::Warning, message);
         Some(draft.advice("Check that ingest runs with this source and with HOOKS_SECRET_KEYS."))
     }
+}
+
+/// Says how many deliveries are retrying. With a status, there is no room for the noun.
+fn retrying_summary(count: i64, status: Option<i32>) -> String {
+    let are = are(count);
+    let Some(status @ 300..) = status else {
+        return format!("{} {are} retrying.", capped(count, "delivery"));
+    };
+
+    let number = capped_count(count);
+    format!("{number} {are} retrying: the receiver responds with {status}.")
 }
 
 fn expiring(name: &str, end: OffsetDateTime, now: OffsetDateTime) -> Option<Draft> {
@@ -796,6 +835,15 @@ fn with_example(mut draft: Draft, example: Option<&Json<LastTry>>) -> Draft {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn summary_of_retries_leads_with_the_count() {
+        assert_eq!(retrying_summary(1, None), "1 delivery is retrying.");
+        assert_eq!(
+            retrying_summary(1001, Some(500)),
+            "1,000+ are retrying: the receiver responds with 500."
+        );
+    }
 
     #[test]
     fn certificate_warning_begins_14_days_before_its_end() {

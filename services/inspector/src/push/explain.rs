@@ -1,7 +1,7 @@
 //! Explains the status of a push subscription.
 
 use super::store::status::Activity;
-use crate::ui::phrases::{self, backing_off, capped, counted, duration, state_cause};
+use crate::ui::phrases::{self, backing_off, counted, duration, state_cause};
 use hooks_inspector_api::push::{Subscription, window};
 use hooks_push_api::SubscriptionState;
 use time::OffsetDateTime;
@@ -114,7 +114,7 @@ pub fn status_message(
 /// Describes an active subscription that has nothing to send.
 fn idle_message(subscription: &Subscription) -> String {
     if subscription.failed > 0 {
-        format!("{} failed.", capped(subscription.failed, "delivery"))
+        phrases::given_up(subscription.failed)
     } else if subscription.matches_nothing() {
         let events = counted(subscription.unmatched, "event");
         format!("None of the last {events} matched its filter.")
@@ -257,7 +257,7 @@ mod tests {
             failed: 2,
             ..subscription.clone()
         };
-        assert_eq!(message(&failed, &idle), "2 deliveries failed.");
+        assert_eq!(message(&failed, &idle), "2 deliveries were given up.");
 
         let paused = Subscription {
             state: SubscriptionState::Paused,
@@ -266,7 +266,7 @@ mod tests {
         };
         assert_eq!(
             message(&paused, &idle),
-            "Paused by ada. 3 deliveries are pending."
+            "Paused by ada. 3 events are in the backlog."
         );
 
         let gone = Subscription {
@@ -284,7 +284,7 @@ mod tests {
 
         assert_eq!(
             status_message(&subscription, &idle, 0, now),
-            "No push-worker is running. 3 deliveries are pending."
+            "No push-worker is running. 3 events are in the backlog."
         );
 
         let failing = Subscription {
@@ -292,8 +292,8 @@ mod tests {
             last_status: Some(502),
             ..subscription.clone()
         };
-        let cause = "Failing for 14 min: the receiver responds with 502 Bad Gateway. 3 deliveries \
-                     are pending.";
+        let cause = "Failing for 14 min: the receiver responds with 502 Bad Gateway. 3 events \
+                     are in the backlog.";
         assert_eq!(message(&failing, &idle), cause);
 
         let silent = Subscription {

@@ -81,7 +81,7 @@ pub fn overtaking_warning(before: &Subscription, after: &SubscriptionSettings) -
         return None;
     }
 
-    let mut warning = "newer events can overtake the deliveries that are pending at this change, \
+    let mut warning = "newer events can overtake the deliveries in the backlog at this change, \
                        so older state can arrive last. To avoid that, first let them end"
         .to_owned();
     if can_get_keys {

@@ -355,7 +355,7 @@ fn plain_notice(done: &str) -> Option<&'static str> {
         "cancelled" => "Cancelled.",
         "paused" => "Paused. New events wait until you resume it.",
         "resumed" => "Resumed.",
-        "deleted" => "Deleted. Its pending deliveries are cancelled.",
+        "deleted" => "Deleted. Its backlog is cancelled.",
         "revoked" => "Revoked.",
         "changed" => "Saved.",
         "source_created" => "Source added.",

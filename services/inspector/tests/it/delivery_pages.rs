@@ -201,8 +201,8 @@ async fn failing_receiver_needs_attention_before_a_delivery_is_given_up() {
         &overview,
         &[
             "attention",
-            "warehouse Failing for",
-            "responds with 503 Service Unavailable. 1 delivery is pending.",
+            "warehouse 1 event is in the backlog: every attempt fails.",
+            "responds with 503 Service Unavailable.",
             "Review failures",
         ],
     );

@@ -229,7 +229,7 @@ async fn event_that_one_subscription_lacks_is_not_delivered() {
     assert_order(
         &page(&format!("/events?{query}")).await,
         &[
-            "Pending: billing, if its filter matches",
+            "Waiting: billing, if its filter matches",
             "billing · cancelled",
         ],
     );

@@ -200,7 +200,7 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
         &text,
         &[
             "Replay…",
-            "Not delivered to warehouse It responded with 503. Failed after 1 attempt.",
+            "Not delivered to warehouse It responded with 503. Given up after 1 attempt.",
             "Retry now",
             "{\"error\":\"maintenance\"}",
             "Delivered to shop 3 ms",
@@ -248,7 +248,7 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
         &text,
         &[
             "Retry started.",
-            "Pending for warehouse It responded with 503. Sending next.",
+            "Waiting for warehouse It responded with 503. Sending next.",
             "Retried for warehouse by ada@example.com",
         ],
     );
@@ -299,7 +299,7 @@ async fn paused_subscription_explains_why_an_event_did_not_arrive() {
     assert_order(
         &text,
         &[
-            "Pending for warehouse Paused by ada@example.com: a move.",
+            "Waiting for warehouse Paused by ada@example.com: a move.",
             "Resume the subscription first.",
         ],
     );
@@ -309,7 +309,7 @@ async fn paused_subscription_explains_why_an_event_did_not_arrive() {
         &list,
         &[
             "alpha/2 second",
-            "Pending: warehouse",
+            "Waiting: warehouse",
             "alpha/1 first",
             "Retrying: warehouse · 503",
         ],
@@ -334,7 +334,7 @@ async fn waiting_event_is_sent_now_although_the_receiver_does_not_respond() {
     app.db.execute(back_off, &[]).await;
 
     let text = page_text(&app.get(As::Browser(&ada), "/events/alpha/1").await);
-    assert_order(&text, &["Pending for warehouse", "Send now"]);
+    assert_order(&text, &["Waiting for warehouse", "Send now"]);
 
     let fields = [("to", "subscription"), ("subscription", id.as_str())];
     let done = app
@@ -416,7 +416,7 @@ async fn list_shows_the_result_of_each_event_in_words() {
             "alpha/2 two",
             "Retrying: shop · 500",
             "alpha/1 one",
-            "Failed: warehouse · 503",
+            "Given up: warehouse · 503",
         ],
     );
 
@@ -675,7 +675,7 @@ async fn selected_events_are_replayed_to_one_target() {
     for part in [
         "Replay started for 2 events.",
         "no longer stored: 1 event.",
-        "0 delivered, 2 still queued.",
+        "0 delivered, 2 waiting.",
     ] {
         assert!(results.contains(part), "{results}");
     }

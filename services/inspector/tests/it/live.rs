@@ -149,7 +149,7 @@ async fn live_stream_applies_the_filter_and_reports_delivery_changes() {
     while let Some(text) = message(&mut open, Duration::from_secs(20)).await {
         assert!(!text.contains(">other<"), "{text}");
         if text.starts_with("event: changed\n") {
-            assert!(text.contains("Pending: "), "{text}");
+            assert!(text.contains("Waiting: "), "{text}");
             return;
         }
         seen.push(text);

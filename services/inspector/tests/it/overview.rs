@@ -104,7 +104,10 @@ async fn one_line_says_that_no_delivery_is_waiting() {
         )
         .await;
     let page = overview(&app, &ada).await;
-    assert!(page.contains("Sending. 1 delivery is pending"), "{page}");
+    assert!(
+        page.contains("Sending. 1 event is in the backlog"),
+        "{page}"
+    );
 
     app.db
         .execute("update subscription_cursors set state = 'paused'", &[])
@@ -137,9 +140,10 @@ async fn trouble_is_listed_with_the_most_urgent_first() {
     let order = [
         "4 things need attention",
         "push-worker Not running.",
-        "shop 1 delivery failed.",
+        "shop 1 delivery was given up.",
         "subscribe Not responding.",
-        "2 requests rejected, apparently from the provider.",
+        "2 requests were rejected: ",
+        "The sender seems to be the provider.",
         "Routes",
     ];
     let places: Vec<Option<usize>> = order.iter().map(|text| page.find(text)).collect();
@@ -498,13 +502,16 @@ async fn backlog_that_a_filter_may_shrink_says_so() {
     app.db.execute(filter, &[]).await;
     let page = async |path: &str| page_text(&app.get(As::Browser(&ada), path).await);
 
-    assert_order(&page("/push").await, &["1 pending before filtering"]);
-    assert_order(&page("/").await, &["1 event is pending before filtering"]);
+    assert_order(&page("/push").await, &["1 waiting before filtering"]);
+    assert_order(
+        &page("/").await,
+        &["1 event is in the backlog before filtering"],
+    );
     assert_order(
         &page("/push/sub_alpha1").await,
         &[
-            "Paused by the API token “deploy”",
-            "1 event is pending before filtering",
+            "1 event is in the backlog before filtering",
+            "It was paused by the API token “deploy”",
             "1 Pending before filtering",
         ],
     );
@@ -512,7 +519,7 @@ async fn backlog_that_a_filter_may_shrink_says_so() {
     // A backlog above 10,000 has this bound with or without a filter.
     let arrive = "update source_heads set last_sequence = 20001 where source = 'alpha'";
     app.db.execute(arrive, &[]).await;
-    assert_order(&page("/push").await, &["up to 20,000 pending"]);
+    assert_order(&page("/push").await, &["up to 20,000 waiting"]);
 }
 
 #[tokio::test]

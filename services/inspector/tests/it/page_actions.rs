@@ -157,7 +157,7 @@ async fn assert_waits_for_a_worker(app: &TestApp, ada: &Browser, id: &str) {
     for path in [&format!("/push/{id}"), "/push"] {
         let text = app.get(As::Browser(ada), path).await.text();
         assert!(
-            text.contains("No push-worker is running. 1 delivery is pending."),
+            text.contains("1 event is in the backlog: no push-worker runs."),
             "{path}: {text}"
         );
         assert!(!text.contains("s3cret"), "{path}");
@@ -189,10 +189,9 @@ async fn subscription_shows_its_status_and_can_be_edited() {
         .await;
     assert_eq!(paused.status, 303);
     let text = app.get(As::Browser(&ada), &page).await.text();
-    assert!(
-        text.contains("Paused by ada@example.com: a move. 1 delivery is pending."),
-        "{text}"
-    );
+    let message =
+        "1 event is in the backlog: sending is paused. It was paused by ada@example.com: a move.";
+    assert!(text.contains(message), "{text}");
 
     let change = [
         ("name", "renamed"),

@@ -57,11 +57,11 @@ async fn page_counts_results_and_stops_when_a_batch_mostly_fails() {
     let form = [("first", "1"), ("last", "502"), ("to", id.as_str())];
     let page = app.form(Some(&ada), PAGE, &form).await.text();
     let page = submit(&app, &ada, &page).await;
-    assert_page(&page, "0 delivered, 500 still queued.", true);
+    assert_page(&page, "0 delivered, 500 waiting.", true);
 
     attempt(&app, 500).await;
     let page = submit(&app, &ada, &page).await;
-    assert_page(&page, "0 delivered, 500 being retried.", false);
+    assert_page(&page, "0 delivered, 500 retrying.", false);
     assert_page(&page, "most of the last batch failed", false);
 
     let all = json!({"subscription": id});
@@ -69,11 +69,7 @@ async fn page_counts_results_and_stops_when_a_batch_mostly_fails() {
         .await;
     attempt(&app, 200).await;
     let page = submit(&app, &ada, &page).await;
-    assert_page(
-        &page,
-        "500 delivered (500 after a retry), 2 still queued.",
-        true,
-    );
+    assert_page(&page, "500 delivered (500 after a retry), 2 waiting.", true);
 
     attempt(&app, 200).await;
     let page = submit(&app, &ada, &page).await;

@@ -439,7 +439,7 @@ async fn event_page_and_api_name_the_filter_that_excludes_it() {
     );
 
     let pending = page
-        .split("Pending for")
+        .split("Waiting for")
         .nth(1)
         .expect("the other subscription");
     assert!(pending.contains(">small</a>"), "{page}");

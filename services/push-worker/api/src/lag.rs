@@ -50,15 +50,6 @@ impl Lag {
     pub fn note(&self) -> Option<&'static str> {
         self.is_unfiltered().then_some("before filtering")
     }
-
-    /// Returns `3 pending`, `1 pending before filtering` or `up to 49,000 pending`. `number` is
-    /// `events` in the caller's format.
-    pub fn as_pending(&self, number: &str) -> String {
-        match self.note() {
-            Some(note) => format!("{number} pending {note}"),
-            None => format!("{}{number} pending", self.qualifier()),
-        }
-    }
 }
 
 impl std::iter::Sum for Lag {

@@ -27,7 +27,7 @@ impl LatestOnly {
 
     /// What to say before a retry by filter, which does not have that risk.
     pub const BULK_RETRY_NOTE: &str = "With latest_only, a bulk retry sends only the newest event \
-                                       of each key, and marks older failed ones as replaced.";
+                                       of each key, and marks older given-up ones as replaced.";
 
     /// Checks the setting.
     ///

@@ -475,7 +475,7 @@ async fn alerts_count_blocked_keys_and_say_what_is_still_stuck() {
     }
     expect_alert("subscription.blocked", "has 3 blocked keys.").await;
 
-    let stuck = "but 3 keys are still blocked, and 3 deliveries are still being retried.";
+    let stuck = "but 3 keys are still blocked, and 3 deliveries are still retrying.";
     expect_alert("subscription.recovered", stuck).await;
     expect_alert("subscription.unblocked", stuck).await;
 }

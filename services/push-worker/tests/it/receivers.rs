@@ -248,7 +248,7 @@ async fn failure_is_reported_by_another_worker_if_its_own_has_died() {
 
     let worker = rig.worker("").await;
 
-    let text = "1 delivery to subscription one failed for good: all attempts failed.";
+    let text = "hooks has given up on 1 delivery to subscription one: all attempts failed.";
     rig.db.wait_for(ALERT_TEXTS, text).await;
     worker.stop().await;
 }
@@ -263,7 +263,7 @@ async fn report_adds_the_error_to_a_failure_that_is_counted_already() {
     )
     .await;
 
-    let text = "1 delivery to subscription one failed for good: no.";
+    let text = "hooks has given up on 1 delivery to subscription one: no.";
     rig.db.wait_for(ALERT_TEXTS, text).await;
 }
 
@@ -292,7 +292,7 @@ async fn alert_that_waits_for_a_lock_holds_up_no_result() {
     let (reported, ()) = tokio::join!(reporter.batch_execute(report), fail_another);
 
     reported.expect("an alert");
-    let text = "2 deliveries to subscription one failed for good: all attempts failed.";
+    let text = "hooks has given up on 2 deliveries to subscription one: all attempts failed.";
     rig.db.wait_for(ALERT_TEXTS, text).await;
 }
 

@@ -75,7 +75,7 @@ async fn alerts_have_counts_and_dates() {
     let alerts = system_events(&relay, "problem.opened").await;
     assert_text(
         &alerts[0],
-        "Subscription shop has been paused for 2 hours. 3 deliveries are pending. Run \
+        "Subscription shop has been paused for 2 hours. 3 events are in the backlog. Run \
          `hooksctl push resume shop` to send them. (",
     );
 

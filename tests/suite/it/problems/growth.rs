@@ -114,7 +114,7 @@ async fn new_outage_is_announced_again_and_ends_once() {
     assert_text(
         &system_events(&relay, twice).await[1],
         "There is a new outage. Subscription shop has been failing for 6 minutes: the receiver \
-         responded with status 502. 4 events are waiting.",
+         responded with status 502. 4 events are in the backlog.",
     );
 
     relay.receiver.respond("/shop/PRIVATE", Script::status(200));
@@ -145,7 +145,7 @@ async fn tenfold_failures_are_announced_again_although_other_events_arrive() {
     let repeated = &system_events(&relay, twice).await[1];
     assert_text(
         repeated,
-        "This is getting worse. 12 deliveries to subscription shop are being retried",
+        "This is getting worse. 12 deliveries to subscription shop are retrying",
     );
     assert_eq!(repeated["data"]["repeat_reason"], "grown");
     assert_eq!(repeated["data"]["status"], 422);

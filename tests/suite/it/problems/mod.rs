@@ -326,7 +326,7 @@ async fn commands_show_nothing_as_healthy_without_the_list() {
 
         for (command, expected, healthy) in [
             (&["doctor"][..], "Deliveries", "No problems"),
-            (&["push", "list"], "? Active", "ok Active"),
+            (&["push", "list"], "? Active", "Up to date"),
             (&["sources", "list"], "active?", "active "),
         ] {
             let output = relay

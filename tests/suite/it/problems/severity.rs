@@ -39,7 +39,12 @@ async fn brief_failure_is_shown_but_is_neither_an_outage_nor_a_recovery() {
     let mut relay = whole_relay(SHOP).await;
     let subscribe = Subscribe("--retry 1h --ordering-key customer");
     run(&mut relay, &[Respond(500), subscribe, EVENT]).await;
-    expect_status(&relay, 0, &["shop\nFailing for"]).await;
+    expect_status(
+        &relay,
+        0,
+        &["shop\n1 event is in the backlog: every attempt"],
+    )
+    .await;
 
     let overview = relay.get(ADMIN, "/").await.text();
     assert!(overview.contains("responds with 500"), "{overview}");
@@ -49,7 +54,12 @@ async fn brief_failure_is_shown_but_is_neither_an_outage_nor_a_recovery() {
 
     relay.db.evaluate_alerts(1).await;
     run(&mut relay, &[AGE_FAILURE]).await;
-    expect_status(&relay, 1, &["shop\nFailing for"]).await;
+    expect_status(
+        &relay,
+        1,
+        &["shop\n2 events are in the backlog: every attempt"],
+    )
+    .await;
     system_events(&relay, "subscription.failing").await;
 
     let relapse = [
@@ -88,7 +98,7 @@ async fn server_error_of_a_chat_needs_attention_only_if_it_lasts() {
 async fn fewer_than_three_rejections_need_attention_only_until_the_next_event() {
     let mut relay = whole_relay(SHOP).await;
     run(&mut relay, &[EVENT, WrongKey(1)]).await;
-    expect_status(&relay, 1, &["Rejecting"]).await;
+    expect_status(&relay, 1, &["1 request was rejected: "]).await;
 
     run(&mut relay, &[EVENT]).await;
     expect_status(&relay, 0, &[]).await;
@@ -138,7 +148,7 @@ async fn timeless_problems(relay: &Relay) -> Value {
     let mut problems = relay.get(ADMIN, "/api/problems").await.json()["items"].take();
     for problem in problems.as_array_mut().expect("a list") {
         let message = problem["message"].as_str().expect("a message");
-        problem["message"] = message.split("The last was").next().into();
+        problem["message"] = message.split("The last rejection was").next().into();
     }
     problems
 }

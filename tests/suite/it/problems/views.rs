@@ -125,16 +125,17 @@ impl Viewer<'_> {
                 .find(|problem| problem.subject_kind == subject_kind && problem.name == name);
             let (kind, label) = match most_urgent {
                 Some(problem) => (problem.kind.as_str(), problem.label.to_lowercase()),
-                None => ("none", "active ".to_owned()),
+                None => ("none", String::new()),
             };
 
             if !badges.contains(&(kind.to_owned(), name.to_owned())) {
                 return Err(format!("/{noun} lacks {kind} for {name}: {badges:?}"));
             }
 
-            let is_shown_active = cells.contains(" active ");
-            if !cells.contains(&label) || is_shown_active != most_urgent.is_none() {
-                return Err(format!("`{noun} list` lacks {label}: {row}"));
+            let healthy = [" active ", " up to date ", " sending "];
+            let is_shown_healthy = healthy.iter().any(|status| cells.contains(status));
+            if !cells.contains(&label) || is_shown_healthy != most_urgent.is_none() {
+                return Err(format!("`{noun} list` does not show {kind}: {row}"));
             }
         }
         Ok(())

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 const SUBSCRIPTION: &str = "sub_01kdy2r8n0f5j3p7s1v6y9a4ce";
 /// Replaces `PAUSED` in the data of an event.
-const PAUSED: &str = "Subscription shop has been paused for 60 minutes. 227 deliveries are pending. \
+const PAUSED: &str = "Subscription shop has been paused for 60 minutes. 227 events are in the backlog. \
     Run `hooksctl push resume shop` to send them.";
 
 struct SystemEvent {
@@ -37,7 +37,7 @@ const EVENTS: &[SystemEvent] = &[
         kind: "subscription.recovered",
         when: "The incident `subscription.failing` has ended. `data` counts what is still \
             stuck at that moment: `blocked_keys` up to 20, and the deliveries that are `retrying` \
-            or have `failed` up to 1,000.",
+            or given up (`failed`) up to 1,000.",
         subject: SUBSCRIPTION,
         count: 1,
         data: r#"{"blocked_keys": 0, "retrying": 3, "failed": 1, "reason": "repaired",
@@ -95,10 +95,10 @@ const EVENTS: &[SystemEvent] = &[
     },
     SystemEvent {
         kind: "delivery.failed",
-        when: "Deliveries have failed permanently. `data` describes the last one. `reason` is \
+        when: "Deliveries were given up. `data` describes the last one. `reason` is \
             `exhausted` (all attempts failed), `gone` (status 410), `expired` (the event is no \
             longer stored) or `lost_claims` (workers stopped while they sent it). A delivery that \
-            failed without a request, or whose worker stopped before it could report it, has only \
+            ended without a request, or whose worker stopped before it could report it, has only \
             `delivery_id`, `source`, `sequence` and `reason`. \
             `url` is only the origin, because paths can be secret.",
         subject: SUBSCRIPTION,
@@ -111,7 +111,7 @@ const EVENTS: &[SystemEvent] = &[
     SystemEvent {
         kind: "backlog.expired",
         when: "Events have reached `push.backlog_limit` before the subscription received them. \
-            `deliveries` counts those that had a pending delivery, and `events` those that had \
+            `deliveries` counts those that had an open delivery, and `events` those that had \
             none yet.",
         subject: SUBSCRIPTION,
         count: 120,

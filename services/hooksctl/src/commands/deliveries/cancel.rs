@@ -1,4 +1,4 @@
-//! `hooksctl deliveries cancel`: cancels pending or failed deliveries.
+//! `hooksctl deliveries cancel`: cancels a backlog, or deliveries that were given up.
 
 use super::act::{Action, act_on_each};
 use super::retry::failed_or_pending;
@@ -11,14 +11,14 @@ use crate::output::fields::json_line;
 use crate::output::{counted, done, line, note};
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
-use hooks_inspector_api::push::BulkCancel;
+use hooks_inspector_api::push::{BulkCancel, StateWord};
 use serde_json::json;
 
-/// Cancel pending or failed deliveries
+/// Cancel waiting, retrying or given-up deliveries
 ///
-/// Without names, cancels the pending deliveries of a subscription: it shows how many, and asks.
+/// Without names, cancels the backlog of a subscription: it shows how many, and asks.
 /// Without --since and --until, this includes the events that the subscription has not reached yet.
-/// With --state failed, it cancels only the failed deliveries.
+/// With --state failed, it cancels only the deliveries that were given up.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -31,7 +31,7 @@ pub struct Args {
     subscription: Option<String>,
     #[command(flatten)]
     period: Period,
-    /// pending (the default) or failed
+    /// pending (backlog, default) or failed (given up)
     #[arg(
         long,
         value_name = "STATE",
@@ -40,7 +40,7 @@ pub struct Args {
         conflicts_with = "include_failed"
     )]
     state: Option<DeliveryState>,
-    /// Failed ones too, so that nobody retries them
+    /// Given-up ones too, so that nobody retries them
     #[arg(long, requires = "subscription")]
     include_failed: bool,
     /// Only show how many
@@ -96,11 +96,11 @@ async fn cancel_all(global: &Global, inspector: &Inspector, name: &str, args: &A
         ""
     };
     let state = if args.include_failed {
-        "pending or failed"
+        format!("{} or {}", StateWord::Backlog, StateWord::GivenUp)
     } else {
-        args.state.unwrap_or(DeliveryState::Pending).as_str()
+        StateWord::from(args.state.unwrap_or(DeliveryState::Pending)).to_string()
     };
-    let summary = format!("{at_least}{}", counted(count, &format!("{state} delivery")));
+    let summary = format!("{at_least}{} {state}", counted(count, "delivery"));
 
     if args.dry_run {
         if global.json {
@@ -111,7 +111,7 @@ async fn cancel_all(global: &Global, inspector: &Inspector, name: &str, args: &A
 
     note(&summary);
     if count == 0 {
-        return Err(CommandError::not_found(format!("no {state} deliveries match")).into());
+        return Err(CommandError::not_found(format!("no matching delivery is {state}")).into());
     }
     note("The receiver never gets the events of cancelled deliveries, unless you replay them.");
     confirm(args.yes, &format!("Cancel {at_least}{count}?"))?;

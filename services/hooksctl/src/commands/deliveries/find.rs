@@ -91,17 +91,17 @@ pub fn explain_backlog(event: &EventName, subscription: &Subscription) -> String
     let name = printable(&subscription.settings.name);
     let state = subscription.state;
     if state != SubscriptionState::Active {
-        let message = format!("{event} is pending for {name}, which is {state}");
+        let message = format!("{event} is waiting for {name}, which is {state}");
         return with_commands(&message, &[("resume it", &resume(subscription))]);
     }
 
     let is_next = subscription.open == 0 && subscription.cursor + 1 == event.sequence;
     if is_next {
-        let message = format!("{event} is pending for {name}: no push-worker has taken it yet");
+        let message = format!("{event} is waiting for {name}: no push-worker has taken it yet");
         return with_commands(&message, &[("check the relay", &hooksctl!("status"))]);
     }
 
-    let message = format!("{event} is pending for {name}: earlier events come first");
+    let message = format!("{event} is waiting for {name}: earlier events come first");
     let argument = quoted(&name);
     if subscription.settings.keeps_order() {
         let show = hooksctl!("push show {argument}");

@@ -7,7 +7,9 @@ use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::delivery::{brief, event_name, is_stopped, last_problem, state};
 use crate::output::fields::{List, time};
-use crate::output::{Colour, Column, Paint, hooksctl, note, printable, with_commands};
+use crate::output::{
+    Colour, Column, Paint, hooksctl, note, printable, stdout_is_terminal, with_commands,
+};
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::Role;
@@ -38,6 +40,8 @@ pub struct Args {
     #[arg(long, value_name = "SOURCE")]
     source: Option<String>,
     /// pending, processing, delivered, failed, cancelled
+    ///
+    /// `pending` means waiting or retrying, `processing` means sending, and `failed` means given up.
     #[arg(long, value_name = "STATE")]
     state: Option<DeliveryState>,
     /// Wait until a listed delivery has a result
@@ -60,8 +64,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         window,
     } = args;
     let Bounds { from, until } = window.period.bounds()?;
-    let is_filtered =
-        subscription.is_some() || source.is_some() || state.is_some() || window.period.is_given();
+    let is_narrowed = subscription.is_some() || source.is_some() || window.period.is_given();
 
     let subscription = match subscription {
         Some(name) => Some(inspector.subscription_id(&name).await?),
@@ -84,7 +87,9 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     };
 
     if deliveries.is_empty() && !global.json {
-        if is_filtered {
+        if state == Some(DeliveryState::Failed) && stdout_is_terminal() {
+            note(&none_given_up(is_narrowed));
+        } else if is_narrowed || state.is_some() {
             note("No deliveries match.");
         } else {
             note(&no_deliveries_yet(&inspector.subscriptions(None).await?));
@@ -142,6 +147,17 @@ fn has_result(delivery: &Delivery) -> bool {
         return last_problem(delivery).is_some();
     }
     delivery.state.is_final()
+}
+
+/// Explains `--state failed`, from which people also expect the deliveries that are retrying.
+fn none_given_up(is_narrowed: bool) -> String {
+    let message = if is_narrowed {
+        "No matching deliveries were given up."
+    } else {
+        "No deliveries were given up."
+    };
+    let list = hooksctl!("deliveries list --state pending");
+    with_commands(message, &[("waiting and retrying ones", &list)])
 }
 
 /// Says why the list is empty, and what to do next.

@@ -9,7 +9,7 @@ use crate::interrupt::unless_interrupted;
 use crate::output::confirm::confirm;
 use crate::output::delivery::{is_stopped, resume};
 use crate::output::fields::{json_line, time};
-use crate::output::{Screen, counted, done, line, note, printable, with_commands};
+use crate::output::{Screen, counted, done, grouped, line, note, printable, with_commands};
 use anyhow::Result;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use hooks_core::event::delivery::DeliveryState;
@@ -20,10 +20,10 @@ use std::time::Duration;
 /// How often to update the progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(700);
 
-/// Send failed or pending deliveries now
+/// Send waiting, retrying or given-up deliveries now
 ///
 /// Each delivery begins its retry schedule again; its earlier attempts stay in the history. Without
-/// names, retries all failed and waiting deliveries that match the options: it shows how many, and
+/// names, retries all such deliveries that match the options: it shows how many there are, and
 /// asks. A delivery that waits only because of `--latest-only` must be named. To send an event that
 /// was delivered or replaced, use `hooksctl replay`.
 ///
@@ -44,7 +44,7 @@ pub struct Args {
     /// Last response had this status
     #[arg(long, value_name = "STATUS")]
     status: Option<i32>,
-    /// Only failed or only pending ones
+    /// Only failed (given up) or pending (backlog)
     #[arg(
         long,
         value_name = "STATE",
@@ -52,7 +52,7 @@ pub struct Args {
         hide_possible_values = true
     )]
     state: Option<DeliveryState>,
-    /// All failed and waiting ones
+    /// All that can be retried
     #[arg(long)]
     all: bool,
     /// Only show how many
@@ -138,7 +138,7 @@ async fn explain_empty(inspector: &Inspector, request: &BulkRetry) -> Result<Str
         }
     }
 
-    Ok("no failed or waiting deliveries match".to_owned())
+    Ok("no matching delivery can be retried".to_owned())
 }
 
 async fn request(inspector: &Inspector, args: &Args) -> Result<BulkRetry> {
@@ -188,9 +188,13 @@ async fn preview(inspector: &Inspector, request: &BulkRetry) -> Result<BulkRetry
 
 fn summary(plan: &BulkRetryResult) -> String {
     let count = match (plan.failed, plan.pending) {
-        (failed, 0) => counted(failed, "failed delivery"),
-        (0, pending) => counted(pending, "pending delivery"),
-        (failed, pending) => format!("{failed} failed and {pending} pending deliveries"),
+        (failed, 0) => format!("{} given up", counted(failed, "delivery")),
+        (0, pending) => format!("{} in the backlog", counted(pending, "delivery")),
+        (failed, pending) => format!(
+            "{} in the backlog and {} given up",
+            grouped(pending),
+            grouped(failed)
+        ),
     };
 
     let mut text = if let Some(oldest) = plan.oldest

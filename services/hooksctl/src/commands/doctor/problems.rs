@@ -4,7 +4,6 @@ use super::check_result::{CheckResult, CheckState};
 use super::services::{HealthCheck, alive_check};
 use crate::args::Global;
 use crate::error::{Exit, ExitExt as _};
-use crate::output::delivery::pending;
 use crate::output::problems::{describe, describe_missing_list, next_command};
 use crate::output::{counted, duration, hooksctl};
 use anyhow::{Result, ensure};
@@ -12,7 +11,7 @@ use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::overview::Overview;
 use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery, Severity, SubjectKind};
-use hooks_inspector_api::push::Subscription;
+use hooks_inspector_api::push::{StateWord, Subscription};
 use hooks_push_api::Lag;
 use std::collections::HashMap;
 
@@ -160,11 +159,11 @@ fn healthy_deliveries(subscriptions: &[Subscription]) -> CheckResult {
     let brief = if subscriptions.is_empty() {
         "no push subscriptions".to_owned()
     } else if longest < MIN_DELAY_SECONDS {
-        "none failed, none delayed".to_owned()
+        "no failures, none delayed".to_owned()
     } else {
         format!(
-            "none failed; {}, the longest for {}",
-            pending(&lag),
+            "no failures; {}, the longest for {}",
+            StateWord::Backlog.with_count(&lag),
             duration(longest)
         )
     };

@@ -252,7 +252,7 @@ pub(super) async fn report_matches(inspector: &Inspector, source: &str, filter: 
 /// Change the settings of a push subscription
 ///
 /// They apply from the next attempt on. A change of the order shows its warnings first. On a
-/// terminal, it then asks if deliveries are pending.
+/// terminal, it then asks if there is a backlog.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -379,7 +379,7 @@ async fn confirm_new_order(
     Ok(plan.warnings)
 }
 
-/// Pause a push subscription; its events stay pending
+/// Pause a push subscription and keep its backlog
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -485,7 +485,7 @@ pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
 
 /// Delete a push subscription
 ///
-/// Its pending deliveries are cancelled.
+/// Its backlog is cancelled.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -502,9 +502,9 @@ pub async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
     let id = inspector.subscription_id(&args.subscription).await?;
     let subscription = inspector.subscription(&id).await?;
 
-    let pending = counted(subscription.pending(), "pending delivery");
+    let backlog = counted(subscription.pending(), "event");
     note(&printable(&format!(
-        "{} to {} has {pending}",
+        "{} to {} has {backlog} in the backlog",
         subscription.settings.name, subscription.settings.url
     )));
     confirm(args.yes, "Delete it and cancel them?")?;

@@ -2,7 +2,7 @@
 
 use crate::args::Global;
 use crate::client::Inspector;
-use crate::output::delivery::{describe_blocked_key, failed, filter_text, pending, pending_count};
+use crate::output::delivery::{backlog_count, describe_blocked_key, filter_text};
 use crate::output::fields::{List, facts, json_line, time};
 use crate::output::problems::{self, Health, WithProblems};
 use crate::output::{
@@ -14,7 +14,9 @@ use hooks_http1::certificate_expiry;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::audit::by;
 use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery};
-use hooks_inspector_api::push::{Finding, Subscription, SubscriptionStatus, window};
+use hooks_inspector_api::push::{
+    Finding, StateWord, Subscription, SubscriptionStatus, capped_count, window,
+};
 use hooks_push_api::SubscriptionState;
 use hooks_push_api::encrypted::{EncryptedSetting, MASK, Tls};
 use hooks_push_api::settings::SubscriptionSettings;
@@ -31,8 +33,8 @@ const COLUMNS: [Column; 8] = [
     Column::left("Source"),
     Column::left("Filter"),
     Column::left("Status").keeping(16),
-    Column::right("Pending"),
-    Column::right("Failed"),
+    Column::right(StateWord::Backlog.label()),
+    Column::right(StateWord::GivenUp.label()),
     Column::left("URL"),
     Column::left("Options"),
 ];
@@ -127,8 +129,8 @@ fn cells(row: &WithProblems<'_, Subscription>) -> Vec<String> {
         printable(&subscription.source),
         printable(filter_text(settings).as_deref().unwrap_or("all events")),
         status(row),
-        pending_count(&subscription.lag),
-        failed(subscription),
+        backlog_count(&subscription.lag),
+        capped_count(subscription.failed),
         url,
         options(subscription),
     ]
@@ -212,18 +214,17 @@ fn status(row: &WithProblems<'_, Subscription>) -> String {
         return problems::badge(problem);
     }
 
-    match row.subject.state {
-        SubscriptionState::Active if row.problems.is_some() => {
-            format!(
-                "{} Active",
-                Mark::Good.painted(Paint::stdout(), is_unicode())
-            )
+    let (mark, label) = match row.subject.state {
+        SubscriptionState::Active if row.problems.is_none() => return "? Active".to_owned(),
+        SubscriptionState::Active if row.subject.lag.events > 0 => {
+            (Mark::Good, StateWord::Sending.label())
         }
-        SubscriptionState::Active => "? Active".to_owned(),
-        SubscriptionState::Paused => "Paused".to_owned(),
-        SubscriptionState::Disabled => "Disabled".to_owned(),
-        SubscriptionState::Deleted => "Deleted".to_owned(),
-    }
+        SubscriptionState::Active => (Mark::Good, "Up to date"),
+        SubscriptionState::Paused => (Mark::Neutral, "Paused"),
+        SubscriptionState::Disabled => (Mark::Bad, "Disabled"),
+        SubscriptionState::Deleted => (Mark::Neutral, "Deleted"),
+    };
+    format!("{} {label}", mark.painted(Paint::stdout(), is_unicode()))
 }
 
 pub async fn show(global: &Global, args: ShowArgs) -> Result<()> {
@@ -346,9 +347,9 @@ fn activity_rows(
         subscription.cursor
     );
     let deliveries = format!(
-        "{}, {} failed",
-        pending(&subscription.lag),
-        failed(subscription)
+        "{}, {} given up",
+        StateWord::Backlog.with_count(&subscription.lag),
+        capped_count(subscription.failed)
     );
     let wait = current
         .lag_seconds

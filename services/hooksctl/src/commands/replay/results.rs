@@ -141,7 +141,7 @@ fn advise(name: &str, counts: &ResultCounts) {
     );
     let retry = hooksctl!("deliveries retry --subscription {}", quoted(name));
     note(&with_commands(
-        &format!("Deliveries to {name} have failed."),
+        &format!("Attempts to deliver to {name} have failed."),
         &[("see why", &list), ("after the repair", &retry)],
     ));
 }

@@ -307,8 +307,8 @@ async fn cancel_undelivered(inspector: &Inspector, source: &str, mode: CancelMod
 
 /// Delete a managed source
 ///
-/// Erases its secrets. Its URL then responds with 404. Its events stay readable, and pending
-/// deliveries finish. If hooks.yaml overrides the source, the one in the file continues unchanged.
+/// Erases its secrets. Its URL then responds with 404. Its events stay readable, and backlogs
+/// are still sent. If hooks.yaml overrides the source, the one in the file continues unchanged.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]

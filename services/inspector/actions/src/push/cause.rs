@@ -154,7 +154,7 @@ impl FromStr for FailureGroup {
 
         let cause: Cause = cause.parse()?;
         let (Cause::Status(_), Some(keys)) = (cause, parse_keys(keys)) else {
-            let message = "must name a group of errors from the list of failed deliveries";
+            let message = "must name a group of errors from the list of failures";
             return Err(message.to_owned().into());
         };
         Ok(Self { cause, keys })

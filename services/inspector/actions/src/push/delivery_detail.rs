@@ -224,14 +224,14 @@ impl SendConditions {
     fn failed_message(&self, delivery: &Delivery) -> String {
         let message = match delivery.failure {
             Some(FailureReason::Exhausted) => return self.exhausted_message(delivery),
-            Some(FailureReason::Gone) => "Failed: the receiver responded with 410 Gone.",
+            Some(FailureReason::Gone) => "Given up: the receiver responded with 410 Gone.",
             Some(FailureReason::Expired) => {
-                "Failed: retention deleted the event before it could be sent."
+                "Given up: retention deleted the event before it could be sent."
             }
             Some(FailureReason::LostClaims) => {
-                "Failed: workers crashed repeatedly while sending it."
+                "Given up: workers crashed repeatedly while sending it."
             }
-            None => "Failed.",
+            None => "Given up.",
         };
         message.to_owned()
     }
@@ -245,7 +245,7 @@ impl SendConditions {
             String::new()
         };
 
-        format!("Failed after {attempts}{since_retry}. Retry it to start again.")
+        format!("Given up after {attempts}{since_retry}. Retry it to start again.")
     }
 
     fn processing_message(&self, delivery: &Delivery) -> String {

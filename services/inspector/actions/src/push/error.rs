@@ -3,6 +3,7 @@
 use hooks_core::FieldError;
 use hooks_core::db::StoreError;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
+use hooks_inspector_api::push::StateWord;
 use hooks_push_api::SubscriptionState;
 use hooks_push_api::encrypted::EncryptedSetting;
 
@@ -44,7 +45,10 @@ pub enum OperatorError {
     )]
     NameTaken,
     /// The delivery is neither failed nor pending.
-    #[error("the delivery is {state}; only a failed or pending one can be retried")]
+    #[error(
+        "the delivery is {}; only one that is waiting, retrying or given up can be retried",
+        StateWord::from(*.state)
+    )]
     NotRetryable {
         /// The state of the delivery.
         state: DeliveryState,
@@ -63,7 +67,10 @@ pub enum OperatorError {
         state: SubscriptionState,
     },
     /// The delivery is neither pending nor failed.
-    #[error("the delivery is {state}; only a pending or failed one can be cancelled")]
+    #[error(
+        "the delivery is {}; only one that is waiting, retrying or given up can be cancelled",
+        StateWord::from(*.state)
+    )]
     NotCancellable {
         /// The state of the delivery.
         state: DeliveryState,

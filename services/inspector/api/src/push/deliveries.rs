@@ -1,5 +1,6 @@
 //! Deliveries, their attempts, and actions on many of them.
 
+use super::StateWord;
 use crate::query;
 use hooks_core::api::MAX_PAGE_SIZE;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason, SubscriptionId};
@@ -130,27 +131,33 @@ impl Delivery {
         Some(format!("{}/{sequence}", self.source))
     }
 
+    /// The word for its state. After a manual retry or a replay, it is waiting again.
+    pub fn state_word(&self) -> StateWord {
+        let was_tried = self.cycle_attempts > 0 || self.last_outcome == Some(LastOutcome::NotSent);
+        match self.state {
+            DeliveryState::Pending if was_tried => StateWord::Retrying,
+            DeliveryState::Pending => StateWord::Waiting,
+            state => state.into(),
+        }
+    }
+
     /// The state as pages and the command line show it, such as `Retrying` or
-    /// `Pending, subscription paused`.
+    /// `Waiting, subscription paused`.
     pub fn state_label(&self) -> String {
         if let Some(event) = self.replacement() {
             return format!("Replaced by {event}");
         }
 
+        let word = self.state_word().label();
         let label = match self.state {
             DeliveryState::Pending if self.subscription_state != SubscriptionState::Active => {
-                return format!("Pending, subscription {}", self.subscription_state);
+                return format!("{word}, subscription {}", self.subscription_state);
             }
             DeliveryState::Pending if self.waits_for_period => "Waiting for newer events",
-            DeliveryState::Pending if self.tries > 0 => "Retrying",
-            DeliveryState::Pending => "Pending",
-            DeliveryState::Processing => "Sending",
-            DeliveryState::Delivered => "Delivered",
-            DeliveryState::Failed => "Failed",
             DeliveryState::Cancelled if self.delivered_before_cancel => {
                 "Delivered, replay cancelled"
             }
-            DeliveryState::Cancelled => "Cancelled",
+            _ => word,
         };
         label.to_owned()
     }

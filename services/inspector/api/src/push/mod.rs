@@ -7,6 +7,7 @@ mod preview;
 mod script_preview;
 mod subscriptions;
 pub mod window;
+mod words;
 
 pub use changes::{CreateSubscriptionRequest, SettingsChange};
 pub use deliveries::*;
@@ -14,3 +15,4 @@ pub use findings::*;
 pub use preview::*;
 pub use script_preview::*;
 pub use subscriptions::*;
+pub use words::{StateWord, capped_count};

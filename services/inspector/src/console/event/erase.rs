@@ -31,7 +31,7 @@ pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
                 "Its body, headers, path and sender's address are erased, with the responses of \
                  receivers."
             }
-            li { "Its pending and failed deliveries are cancelled, and nobody can replay it." }
+            li { "Its waiting, retrying and given-up deliveries are cancelled, and nobody can replay it." }
             li { "Its number, ids, type and time stay." }
             li {
                 "Rejected requests with the same data stay. "

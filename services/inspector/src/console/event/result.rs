@@ -182,7 +182,7 @@ fn pending_card(
     subscription: &Subscription,
     status: &Status,
 ) -> Card {
-    let title = html! { "Pending for " (subscription_link(subscription)) };
+    let title = html! { "Waiting for " (subscription_link(subscription)) };
     let text = html! { (status.message) (blocker(subscription, &status.activity)) };
     Card::new(Tone::Busy, title, text).with_buttons(send_now(context, data, subscription))
 }

@@ -91,10 +91,10 @@ pub fn delivery_summary(row: &Delivery) -> Markup {
     }
 
     let description = response(row.last_status, row.last_outcome, row.last_error_kind);
-    // Like the list of events and the filters, this counts a request in progress as pending.
+    // Like the list of events and the filters, this counts a request in progress as backlog.
     let state = match row.state {
         DeliveryState::Processing if description.is_some() => "Retrying".to_owned(),
-        DeliveryState::Processing => "Pending".to_owned(),
+        DeliveryState::Processing => "Waiting".to_owned(),
         _ => row.state_label(),
     };
 
@@ -222,7 +222,7 @@ fn undelivered_card(detail: &DeliveryDetail, name: &Markup) -> Card {
     let card = if has_failed(detail) {
         Card::new(Tone::Bad, html! { "Not delivered to " (name) }, text)
     } else {
-        Card::new(Tone::Busy, html! { "Pending for " (name) }, text)
+        Card::new(Tone::Busy, html! { "Waiting for " (name) }, text)
     };
     Card {
         response: error_block(last_error(detail)),

@@ -11,6 +11,7 @@ use crate::ui::icons::styled_icon;
 use crate::ui::links::{event_name, event_path};
 use crate::ui::words::{Tone, short_time, size};
 use hooks_inspector_api::events::PushState;
+use hooks_inspector_api::push::StateWord;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 
@@ -75,15 +76,16 @@ impl RowResult {
 
         if push.failed > 0 || (push.pending > 0 && response.is_some()) {
             let state = if push.failed > 0 {
-                "Failed"
+                StateWord::GivenUp
             } else {
-                "Retrying"
+                StateWord::Retrying
             };
-            let cause = response.unwrap_or_else(|| "failed".to_owned());
-            return Self::in_words(Tone::Bad, state, format!("{name} · {cause}"));
+            let cause = response.unwrap_or_else(|| state.to_string());
+            return Self::in_words(Tone::Bad, state.label(), format!("{name} · {cause}"));
         }
         if push.pending > 0 {
-            return Self::in_words(Tone::Busy, "Pending", format!("{name} · waiting"));
+            let state = StateWord::Waiting;
+            return Self::in_words(Tone::Busy, state.label(), format!("{name} · {state}"));
         }
         if push.is_cancelled() {
             return Self::in_words(Tone::Idle, "Not sent", format!("{name} · cancelled"));

@@ -15,7 +15,7 @@ use crate::ui::plot::Axis;
 use crate::ui::words::{self, Tone, count, grouped, percent, time_ago};
 use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
 use hooks_inspector_api::problems::{Problem, ProblemKind};
-use hooks_inspector_api::push::MAX_COUNTED;
+use hooks_inspector_api::push::{MAX_COUNTED, StateWord};
 use hooks_push_api::Lag;
 use maud::{Markup, html};
 use std::collections::{HashMap, HashSet};
@@ -253,7 +253,7 @@ impl StatusRow {
                 }
             } @else if self.untried.events > 0 {
                 a href=(list.with_tab(Tab::Pending).path()) {
-                    (self.untried.as_pending(&grouped(self.untried.events)))
+                    (StateWord::Waiting.with_count(&self.untried))
                 }
             }
         } }

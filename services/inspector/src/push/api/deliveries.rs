@@ -342,7 +342,7 @@ pub async fn bulk_retry(
 
     if filter == BulkFilter::default() && !input.all && !input.dry_run {
         return Err(Error::invalid(
-            "no filter given: add one, or set `all` to retry every failed or waiting delivery",
+            "no filter given: add one, or set `all` to retry all failures",
         ));
     }
     if filter.ids.as_ref().is_some_and(|ids| ids.len() > MAX_IDS) {

@@ -78,8 +78,9 @@ pub struct ListArgs {
     subscription: Option<String>,
     /// Only in this state, such as failed or undelivered
     ///
-    /// One of `delivered`, `failed`, `pending` and `cancelled`, or `undelivered` for the last
-    /// three. `none` finds events without deliveries. With --subscription, only its state counts.
+    /// One of `delivered`, `failed` (given up), `pending` (waiting or retrying) and `cancelled`, or
+    /// `undelivered` for the last three. `none` finds events without deliveries. With
+    /// --subscription, only its state counts.
     #[arg(long, conflicts_with_all = NOT_WITH_DELIVERIES)]
     state: Option<PushFilter>,
     /// Oldest first

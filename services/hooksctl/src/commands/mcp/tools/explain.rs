@@ -38,7 +38,7 @@ pub struct ListDeliveries {
     source: Option<Source>,
     /// The name of a push subscription.
     subscription: Option<String>,
-    /// Only deliveries in this state. One that waits for a retry is `pending`.
+    /// Only deliveries in this state. `pending` is waiting or retrying, and `failed` is given up.
     #[schemars(with = "Option<String>", extend("enum" = DeliveryState::ALL))]
     state: Option<DeliveryState>,
     limit: Option<Limit>,
