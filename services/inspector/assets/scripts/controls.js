@@ -1,16 +1,6 @@
 // Small additions to forms, menus and folds.
 import { all, closest, find, findPart, get, required } from "./dom.js";
 
-// A form with `data-confirm` asks first. Capturing puts this before the listeners that send forms.
-document.addEventListener(
-  "submit",
-  (event) => {
-    const question = closest(event.target, "form")?.dataset.confirm;
-    if (question && !window.confirm(question)) event.preventDefault();
-  },
-  { capture: true },
-);
-
 // A browser can focus an invalid field before it has read the rest of the page. It then can't scroll
 // far enough to show the error below that field.
 const invalidField = find(document, "[autofocus]:is([aria-invalid], fieldset, summary)");
@@ -21,13 +11,6 @@ document.addEventListener("click", (event) => {
   for (const menu of all(document, "details.menu[open]", HTMLDetailsElement)) {
     if (!event.composedPath().includes(menu)) menu.open = false;
   }
-});
-
-// Choosing from a list beside a radio button also selects that button.
-document.addEventListener("change", ({ target }) => {
-  const choice = closest(target, "div.check > select")?.parentElement;
-  const radio = choice && find(choice, "input[type=radio]", HTMLInputElement);
-  if (radio) radio.checked = true;
 });
 
 // A box that narrows the choices below it. Enter chooses the first match.

@@ -65,7 +65,8 @@ async function refresh() {
   for (const part of all(document, "[data-fresh]")) {
     const next = page.getElementById(part.id);
     // The address now shows another page, as when the first steps are done.
-    if (!next && "wholePage" in part.dataset) window.location.reload();
+    const isOtherPage = !next && "wholePage" in part.dataset;
+    if (isOtherPage && !find(document, "dialog:modal")) window.location.reload();
     if (!next || inUse(part)) continue;
     prepare(next);
     // Screen readers announce every replacement inside a live region.

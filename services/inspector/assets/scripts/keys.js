@@ -62,14 +62,6 @@ function close() {
   get(menu, "summary").focus();
 }
 
-function replay() {
-  const form = inEvent("#replay");
-  if (!(form instanceof HTMLDetailsElement)) return;
-
-  form.open = true;
-  find(form, "input:checked")?.focus();
-}
-
 /** The id of the subscription for which the event was opened, if it was opened for one. */
 function openSubscription() {
   const link = find(document, "#deliveries .row > a[aria-current]", HTMLAnchorElement);
@@ -115,7 +107,7 @@ const actions = {
   2: () => clickInEvent("[data-key='2']"),
   3: () => clickInEvent("[data-key='3']"),
   Escape: close,
-  r: replay,
+  r: (event) => event.repeat || clickInEvent("#replay"),
   l: (event) => event.repeat || clickInEvent("#to-laptop"),
   t: retry,
   c: () => clickInEvent(".event-bar [data-copy]"),
@@ -128,6 +120,8 @@ let goPressedAt = 0;
 
 /** @param {KeyboardEvent} event */
 function handleKey(event) {
+  if (find(document, "dialog:modal")) return;
+
   const field = closest(event.target, "input:not([type=checkbox]), textarea, select, dialog[open]");
   const leavesMenu = event.key === "Escape" && closest(event.target, "details.menu[open]");
   const hasModifier = event.ctrlKey || event.altKey || event.metaKey;

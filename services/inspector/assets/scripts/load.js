@@ -55,8 +55,11 @@ function asksToSignIn({ status, redirected, url }) {
   return pathname.endsWith("/login") && searchParams.has("next");
 }
 
-/** @param {HTMLFormElement} form */
-function encode(form) {
+/**
+ * The fields of a form, as the browser would send them.
+ * @param {HTMLFormElement} form
+ */
+export function encode(form) {
   const fields = [...new FormData(form)].map(([name, value]) => [name, String(value)]);
   return new URLSearchParams(fields);
 }

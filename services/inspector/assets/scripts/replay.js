@@ -87,6 +87,14 @@ document.addEventListener("submit", async (event) => {
   button.textContent = "Continue";
 });
 
+// Only the response to the confirmation shows progress at an address that holds none. It takes the
+// address of that progress, so that a reload doesn't start the replay again.
+const batches = find(document, "#batches", HTMLFormElement);
+if (batches && !new URLSearchParams(location.search).has("progress")) {
+  history.replaceState(null, "", batches.action);
+  if (batches.matches("[data-continues]:not([data-only-reads])")) batches.requestSubmit();
+}
+
 window.addEventListener("beforeunload", (event) => {
   if (isRunning && !find(document, "#batches[data-only-reads]")) event.preventDefault();
 });

@@ -52,6 +52,7 @@ macro_rules! scripts {
 /// The JavaScript modules. Every page names them all, so that the browser loads them at once
 /// instead of import by import, and an error in one stops only those that import it.
 const SCRIPTS: &[(&str, &str)] = scripts![
+    "confirm.js",
     "controls.js",
     "copy.js",
     "counts.js",

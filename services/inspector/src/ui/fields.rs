@@ -269,15 +269,9 @@ pub fn timestamp_field(context: &RequestContext, name: &str, label: &str) -> Mar
     } }
 }
 
-/// A button that sends a form. The user must confirm `question` first.
-pub fn button(
-    context: &RequestContext,
-    action: &str,
-    text: &str,
-    class: &str,
-    question: Option<&str>,
-) -> Markup {
-    html! { form.inline method="post" action=(action) data-confirm=[question] {
+/// A button that sends a form without asking.
+pub fn button(context: &RequestContext, action: &str, text: &str, class: &str) -> Markup {
+    html! { form.inline method="post" action=(action) {
         (csrf(&context.caller)) button class=(class) { (text) }
     } }
 }

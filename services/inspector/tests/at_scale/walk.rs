@@ -198,6 +198,7 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
         "/deliveries/retry" | "/deliveries/cancel" => Some(bulk_previews(path)),
         "/events/{source}/{sequence}"
         | "/events/{source}/{sequence}/body"
+        | "/events/{source}/{sequence}/replay"
         | "/events/{source}/{sequence}/erase"
         | "/events/{source}/{sequence}/compare" => {
             let events = [
@@ -215,7 +216,7 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
             });
             Some(paths.to_vec())
         }
-        "/deliveries/{id}" => Some(
+        "/deliveries/{id}" | "/deliveries/{id}/cancel" => Some(
             [
                 &places.failed_delivery,
                 &places.pending_delivery,
@@ -275,8 +276,12 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
         "/assets/{file}" => Some(vec![route.path.replace("{file}", "style.css")]),
         // Its address depends on the build, and it reads no more than the style does.
         "/assets/{folder}/{name}" => Some(Vec::new()),
-        "/tokens/{id}" => once(&places.token),
-        "/users/{id}" => once(&places.user),
+        "/tokens/{id}" | "/tokens/{id}/revoke" | "/me/tokens/{id}/revoke" => once(&places.token),
+        "/users/{id}" | "/users/{id}/deactivate" => once(&places.user),
+        // These search a list for the id, so one that is not in it costs the same.
+        "/problems/{id}/dismiss" | "/me/sessions/{id}/end" | "/users/invites/{id}/revoke" => {
+            once(&places.user)
+        }
         _ => None,
     }
 }

@@ -38,7 +38,10 @@ async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
     let plan = page_text(&app.get(As::Browser(&ada), &path).await);
     assert_order(
         &plan,
-        &["Failed 1 Pending 2", "current filter excludes 1 of them"],
+        &[
+            "2 in the backlog, 1 given up",
+            "current filter excludes 1 of them",
+        ],
     );
 
     app.form(
@@ -97,7 +100,7 @@ async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
         .get(As::Browser(&ada), "/deliveries/retry?last=1h&status=503")
         .await;
     assert!(
-        page_text(&preview).contains("Retry 1 failed delivery"),
+        page_text(&preview).contains("Retry 1 delivery"),
         "{}",
         preview.text()
     );
@@ -276,7 +279,7 @@ async fn cause_counts_lists_and_retries_the_same_deliveries() {
         assert_eq!(list.matches(" a Failed: ").count(), count, "{list}");
 
         let plan = page(format!("/deliveries/retry?subscription={id}&cause={cause}")).await;
-        assert_order(&plan, &[&format!("Retry {count} failed or pending")]);
+        assert_order(&plan, &[&format!("Retry {count} deliver")]);
 
         let form = [
             ("all", "1"),
@@ -331,7 +334,7 @@ async fn old_failures_are_counted_up_to_a_limit_and_planned_without_one() {
         ),
         (
             format!("/deliveries/retry?subscription={id}&cause=lost_claims"),
-            ["Cause", "Retry 1,200 failed"],
+            ["Retry 1,200 deliveries", "Cause"],
         ),
     ] {
         assert_order(&page_text(&app.get(As::Browser(&ada), &path).await), &parts);

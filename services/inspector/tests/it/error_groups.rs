@@ -101,7 +101,7 @@ async fn retrying_one_group_touches_no_other() {
     let plan = incident.page("/deliveries/retry", SHIPPING_GROUP).await;
     assert_order(
         &plan,
-        &["Newest example KeyError: shipping", "Retry 2 failed"],
+        &["Retry 2 deliveries", "Newest example KeyError: shipping"],
     );
     let form = incident.html("/deliveries/retry", SHIPPING_GROUP).await;
     assert!(form.contains(&format!("value=\"{SHIPPING_GROUP}\"")));
@@ -132,7 +132,10 @@ async fn other_responses_are_the_smaller_groups_and_those_without_a_key() {
     assert_eq!(list.matches(" a Failed: ").count(), 3, "{list}");
 
     let plan = incident.page("/deliveries/retry", &others).await;
-    assert_order(&plan, &["Errors left out a frequent bug", "Retry 3 failed"]);
+    assert_order(
+        &plan,
+        &["Retry 3 deliveries", "Errors left out a frequent bug"],
+    );
 
     incident.confirm("/deliveries/retry", &others).await;
     assert_eq!(incident.retried().await, [1, 2, 3]);

@@ -245,7 +245,7 @@ async fn event_that_one_subscription_lacks_is_not_delivered() {
         assert_eq!(text.contains("Replay Delivered"), is_offered, "{text}");
     }
 
-    let target = [("to", "subscription"), ("subscription", &billing)];
+    let target = [("to", billing.as_str())];
     app.form(Some(&ada), "/events/alpha/3/replay", &target)
         .await;
     assert_eq!(list("push=cancelled").await, [4, 2]);

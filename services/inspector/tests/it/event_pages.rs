@@ -336,7 +336,7 @@ async fn waiting_event_is_sent_now_although_the_receiver_does_not_respond() {
     let text = page_text(&app.get(As::Browser(&ada), "/events/alpha/1").await);
     assert_order(&text, &["Waiting for warehouse", "Send now"]);
 
-    let fields = [("to", "subscription"), ("subscription", id.as_str())];
+    let fields = [("to", id.as_str())];
     let done = app
         .form(Some(&ada), "/events/alpha/1/replay", &fields)
         .await;
@@ -656,9 +656,10 @@ async fn selected_events_are_replayed_to_one_target() {
         &plan,
         &[
             "Replay 2 events",
-            "Connected listeners (0)",
-            "Subscription warehouse",
-            "All subscriptions (sends duplicates)",
+            "even if it has accepted them before",
+            "warehouse 2 events",
+            "All subscriptions 2 deliveries",
+            "Listeners 0 connected",
         ],
     );
 
@@ -666,8 +667,7 @@ async fn selected_events_are_replayed_to_one_target() {
         ("id", "alpha/1"),
         ("id", "alpha/3"),
         ("id", "alpha/99"),
-        ("to", "subscription"),
-        ("subscription", &id),
+        ("to", &id),
     ];
     let done = app.form(Some(&ada), "/events/replay", &chosen).await;
     let location = done.header("location").expect("a redirect");
@@ -694,7 +694,7 @@ async fn selected_events_are_replayed_to_one_target() {
             .await,
     );
     assert!(
-        member_page.contains("Connected listeners") && !member_page.contains("All subscriptions"),
+        member_page.contains("Listeners 0 connected") && !member_page.contains("All subscriptions"),
         "{member_page}"
     );
     assert_eq!(
@@ -767,19 +767,19 @@ async fn replay_forms_respect_the_filter() {
 
     let get = async |path: &str| app.get(As::Browser(&ada), path).await;
     for (path, is_selected) in [
-        ("/events/alpha/1", true),
-        ("/events/alpha/2", false),
-        ("/events/alpha/3", false),
+        ("/events/alpha/1/replay", true),
+        ("/events/alpha/2/replay", false),
+        ("/events/alpha/3/replay", false),
         ("/events/replay?q=type%3Dacme", true),
         ("/events/replay?last=1h", false),
     ] {
         let page = get(path).await.text();
         assert_eq!(
-            page.contains(&format!("{id}\" selected")),
+            page.contains(&format!("{id}\" checked")),
             is_selected,
             "{path}"
         );
-        assert_eq!(page.contains("Choose…"), !is_selected, "{path}");
+        assert_eq!(page.contains("listeners\" checked"), !is_selected, "{path}");
         assert!(
             page.contains(r#"name="ignore_filter" value="1">"#),
             "{page}"
@@ -793,8 +793,8 @@ async fn replay_forms_respect_the_filter() {
     assert_order(
         &plan,
         &[
+            "acme 1 event; its filter leaves out 2",
             "alpha/1, alpha/2, alpha/3",
-            "acme Would get 1 event. The filter leaves out 2.",
         ],
     );
 
@@ -808,7 +808,7 @@ async fn replay_forms_respect_the_filter() {
     };
     assert!(pending().await.is_empty());
 
-    let to = [("to", "subscription"), ("subscription", id.as_str())];
+    let to = [("to", id.as_str())];
     let post = async |path: &str, more: &[(&str, &str)]| {
         app.form(Some(&ada), path, &[&to, more].concat()).await
     };
@@ -827,14 +827,14 @@ async fn replay_forms_respect_the_filter() {
     );
 
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
-    let forced = [to[0], to[1], ("ignore_filter", "1")];
+    let forced = [to[0], ("ignore_filter", "1")];
     let response = app
         .form(Some(&member), "/events/alpha/2/replay", &forced)
         .await;
     assert_eq!(response.status, 403);
     assert_eq!(pending().await, [1]);
 
-    post("/events/alpha/2/replay", &forced[2..]).await;
+    post("/events/alpha/2/replay", &forced[1..]).await;
     assert_eq!(pending().await, [1, 2]);
 
     let audit = page_text(&get("/audit").await);

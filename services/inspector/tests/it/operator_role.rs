@@ -137,13 +137,15 @@ async fn each_route_works_only_within_the_operators_sources() {
     for route in table()
         .iter()
         .filter(|route| route.access == Access::Operator)
+        // This one only redirects.
+        .filter(|route| route.path != "/deliveries/retry/preview")
         // These name their source in the request. The next test and `replay_results` cover them.
         .filter(|route| !route.path.contains("/events/replay"))
     {
         for form in [("id", DELIVERY), ("all", "1")] {
             let (other, changed) = team.visit(route, &stranger, form).await;
             assert!(
-                !changed && !other.text().contains("1 pending"),
+                !changed && !other.text().contains("1 delivery"),
                 "{}",
                 route.path
             );
@@ -198,7 +200,7 @@ async fn bulk_replay_works_only_within_the_operators_rights() {
     forced["ignore_filter"] = json!(true);
     assert_eq!(team.post(api, forced).await.status, 403);
 
-    assert!(team.page(page).await.contains("Would get 2 events."));
+    assert!(team.page(page).await.contains("2 events"));
     let finished = app.form(Some(&team.operator), page, &form).await.text();
     assert!(finished.contains("Queued 1 event."), "{finished}");
 

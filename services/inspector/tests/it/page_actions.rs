@@ -115,7 +115,7 @@ async fn pending_deliveries_are_cancelled_by_selection_or_filter() {
         .get(As::Browser(&ada), "/deliveries/cancel?state=pending")
         .await;
     assert!(
-        plan.text().contains("Cancel 2 pending deliveries"),
+        plan.text().contains("Cancel 2 deliveries"),
         "{}",
         plan.text()
     );
@@ -818,7 +818,7 @@ async fn failed_deliveries_are_cancelled_without_the_pending_ones() {
         .text();
     assert!(list.contains(path), "{list}");
     let plan = app.get(As::Browser(&ada), path).await.text();
-    assert!(plan.contains("Cancel 2 failed deliveries"), "{plan}");
+    assert!(plan.contains("Cancel 2 deliveries"), "{plan}");
 
     let all_failed = [("all", "1"), ("state", "failed")];
     app.form(Some(&ada), "/deliveries/cancel", &all_failed)

@@ -101,6 +101,7 @@ async fn every_page_opens_for_an_administrator_and_is_well_formed() {
         "/events/alpha/1?view=hex",
         "/events/alpha/1?view=headers&push=failed",
         "/events/alpha/1?view=curl",
+        "/events/alpha/1/replay",
         "/events/alpha/2/compare",
         "/events/replay?id=alpha/1&id=alpha/2",
         "/deliveries/retry",
@@ -449,7 +450,7 @@ async fn use_subscription_forms(app: &TestApp, ada: &Browser) {
     let plan_path = format!("/deliveries/retry?subscription={id}");
     let plan = app.get(As::Browser(ada), &plan_path).await;
     assert!(
-        plan.status == 200 && plan.text().contains("Retry 1 failed delivery"),
+        plan.status == 200 && plan.text().contains("Retry 1 delivery"),
         "{}",
         plan.text()
     );

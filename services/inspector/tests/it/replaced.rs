@@ -162,7 +162,7 @@ async fn offers_to_send_a_failed_delivery_again_warn_only_with_latest_only() {
     let offers = [
         "/events?push=failed",
         "/deliveries/dlv_1",
-        "/events/alpha/2",
+        "/events/alpha/2/replay",
         "/events/replay?id=alpha/1",
         "/events/replay-all?source=alpha",
     ];

@@ -631,10 +631,7 @@ async fn link_beside_the_secret_cancels_failed_pending_and_unreached_events() {
     );
     assert_has(
         &ada.page(link).await,
-        &[
-            "Cancel 3 failed or pending deliveries",
-            "name=\"undelivered\"",
-        ],
+        &["Cancel 3 deliveries", "name=\"undelivered\""],
     );
 
     ada.post(

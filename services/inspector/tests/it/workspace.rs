@@ -522,7 +522,7 @@ async fn retry_says_that_it_leaves_out_a_paused_subscription() {
         .await;
     assert_order(
         &page_text(&plan),
-        &["2 failed deliveries", "wait until you resume shop"],
+        &["Retry 2 deliveries", "wait until you resume shop"],
     );
 }
 

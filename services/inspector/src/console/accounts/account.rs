@@ -1,12 +1,13 @@
 //! The account of the signed-in user.
 
-use super::tokens::{TokenList, create_in, form_page, table};
+use super::tokens::{TokenList, confirm_revoke_in, create_in, form_page, table};
 use crate::accounts::api::tokens::page as read_tokens;
 use crate::accounts::password::NONE as NO_PASSWORD;
 use crate::accounts::store::sessions::SessionRow;
 use crate::accounts::{store, tokens, users};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, shares_cookies};
+use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::{Field, button};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{csrf, error_note, page_with};
@@ -80,10 +81,10 @@ pub(super) async fn view(
         (profile(me))
 
         div.head { h2 { "Tokens" } div.buttons { a.button href="/me?new" { "New token" } } }
-        (table(context, &token_page.items, None, "/me/tokens"))
+        (table(&token_page.items, None, "/me/tokens"))
 
         h2 { "Sessions" }
-        (session_table(context, &sessions, current_session))
+        (session_table(&sessions, current_session))
 
         @if let Some(issuer) = &issuer {
             h2 { "Single sign-on" }
@@ -107,7 +108,7 @@ pub(super) async fn view(
         }
     };
 
-    let sign_out = button(context, "/logout", "Sign out", "", None);
+    let sign_out = button(context, "/logout", "Sign out", "");
     Ok(page_with(
         context,
         TokenList::Personal.title(),
@@ -171,11 +172,7 @@ fn current_password(name: &str, label: &str, errors: &FormErrors) -> Markup {
         .input(errors)
 }
 
-fn session_table(
-    context: &RequestContext,
-    sessions: &[SessionRow],
-    current_session: Option<Uuid>,
-) -> Markup {
+fn session_table(sessions: &[SessionRow], current_session: Option<Uuid>) -> Markup {
     html! { div.card.scroll { table.records {
         thead {
             tr {
@@ -194,9 +191,8 @@ fn session_table(
             td.act {
                 @if current_session == Some(session.id) { span.badge { "this browser" } }
                 @else {
-                    form.inline method="post" action=(format!("/me/sessions/{}/end", session.id)) {
-                        (csrf(&context.caller)) button.small { "Sign out" }
-                    }
+                    @let path = format!("/me/sessions/{}/end", session.id);
+                    (confirm::link(&path, "Sign out", "button small"))
                 }
             }
         } } }
@@ -226,6 +222,11 @@ pub async fn create_token(context: RequestContext) -> Result<Response, Error> {
     create_in(&context, TokenList::Personal).await
 }
 
+/// Asks before one of the caller's tokens is revoked.
+pub async fn confirm_revoke_token(context: RequestContext) -> Result<Response, Error> {
+    confirm_revoke_in(&context, TokenList::Personal).await
+}
+
 pub async fn revoke_token(context: RequestContext) -> Result<Response, Error> {
     let owner = context.user()?.id;
     let id = context.uuid("id", "token")?;
@@ -249,6 +250,31 @@ pub async fn password(context: RequestContext) -> Result<Response, Error> {
         }
         Err(error) => Err(error),
     }
+}
+
+/// Asks before one of the caller's browsers is signed out.
+pub async fn confirm_end_session(context: RequestContext) -> Result<Response, Error> {
+    let owner = context.user()?.id;
+    let id = context.uuid("id", "session")?;
+    let sessions = store::sessions::list(&*context.connection().await?, owner).await?;
+    let session = sessions
+        .iter()
+        .find(|session| session.id == id)
+        .ok_or(Error::NotFound("session"))?;
+
+    let confirmation = Confirmation {
+        question: "Sign out that browser?".to_owned(),
+        consequence: html! { "Whoever uses it has to sign in again." },
+        facts: vec![
+            ("Browser", html! { (browser_name(&session.user_agent)) }),
+            ("Last used", time_ago(session.last_used_at)),
+        ],
+        action: format!("/me/sessions/{id}/end"),
+        back: "/me".to_owned(),
+        button: Some("Sign out browser".to_owned()),
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(&context))
 }
 
 pub async fn end_session(context: RequestContext) -> Result<Response, Error> {

@@ -6,6 +6,7 @@ use crate::accounts::{store, tokens};
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, encode};
+use crate::ui::confirm::Confirmation;
 use crate::ui::fields::{Field, check, copyable, paging};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{csrf, detail, page_with};
@@ -83,7 +84,7 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
         @if context.query.has("owner") {
             p { "Only the tokens of one owner. " a href="/tokens" { "Show all" } }
         }
-        (table(&context, &token_page.items, Some(&owners), "/tokens"))
+        (table(&token_page.items, Some(&owners), "/tokens"))
         (paging(&context, token_page.next.as_deref()))
         p {
             @if includes_ended { a href="/tokens" { "Only valid tokens" } }
@@ -102,12 +103,7 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
 
 /// A table with a button to revoke each token under `path`. `owners` is missing on the account
 /// page.
-pub fn table(
-    context: &RequestContext,
-    tokens: &[Token],
-    owners: Option<&Owners>,
-    path: &str,
-) -> Markup {
+pub fn table(tokens: &[Token], owners: Option<&Owners>, path: &str) -> Markup {
     let new_token_path = if owners.is_some() {
         "/tokens?new"
     } else {
@@ -129,7 +125,7 @@ pub fn table(
                 td data-l="created" { (time_ago(token.created_at)) }
                 td data-l="last used" { (time_ago_or(token.last_used_at, "never")) }
                 td data-l="expires" { (time_ago_or(token.expires_at, "never")) }
-                td.act { (revoke_button(context, token, path)) }
+                td.act { (revoke_button(token, path)) }
             } }
             @if tokens.is_empty() {
                 tr { td.none colspan="8" {
@@ -142,7 +138,7 @@ pub fn table(
 }
 
 /// The button that revokes a token, or the token's status if it is no longer valid.
-fn revoke_button(context: &RequestContext, token: &Token, path: &str) -> Markup {
+fn revoke_button(token: &Token, path: &str) -> Markup {
     if token.revoked_at.is_some() {
         return status(Tone::Idle, "Revoked");
     }
@@ -152,11 +148,10 @@ fn revoke_button(context: &RequestContext, token: &Token, path: &str) -> Markup 
     }
 
     html! {
-        form.inline method="post" action=(format!("{path}/{}/revoke", token.id))
-            data-confirm=(format!("Revoke {}?", token.name))
+        a.button.small href=(format!("{path}/{}/revoke", token.id)) data-dialog
+            aria-label=(format!("Revoke {}", token.name))
         {
-            (csrf(&context.caller))
-            button.small aria-label=(format!("Revoke {}", token.name)) { "Revoke" }
+            "Revoke…"
         }
     }
 }
@@ -219,7 +214,7 @@ pub fn form_page(
             (Field::new("days", "Expires")
                 .value(values.get("days").unwrap_or_default())
                 .select(&LIFETIMES, errors))
-            div.buttons { button.primary { "Create token" } a.button href=(list.path()) { "Cancel" } }
+            div.buttons { button.primary { "Create token" } a.button href=(list.path()) { "Back" } }
         }
     };
 
@@ -381,6 +376,41 @@ pub fn credential_in_body(sources: &[String]) -> Markup {
 
 pub async fn create(context: RequestContext) -> Result<Response, Error> {
     create_in(&context, TokenList::All).await
+}
+
+/// Asks before a token of this list is revoked.
+pub async fn confirm_revoke_in(
+    context: &RequestContext,
+    list: TokenList,
+) -> Result<Response, Error> {
+    let id = context.uuid("id", "token")?;
+    let token = store::tokens::get(&*context.connection().await?, id)
+        .await?
+        .ok_or(Error::NotFound("token"))?;
+    if list == TokenList::Personal && token.owner_user_id != Some(context.user()?.id) {
+        return Err(Error::NotFound("token"));
+    }
+
+    let confirmation = Confirmation {
+        question: format!("Revoke the token {}?", token.name),
+        consequence: html! { "Whatever uses it loses its access. You cannot undo this." },
+        facts: vec![
+            ("Type", html! { (kind_label(token.kind)) }),
+            ("Access", html! { (access(&token.scopes)) }),
+            ("Last used", time_ago_or(token.last_used_at, "never")),
+        ],
+        action: format!("{}/{id}/revoke", list.form_action()),
+        back: list.path().to_owned(),
+        button: Some("Revoke token".to_owned()),
+        loses_data: true,
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(context))
+}
+
+/// Asks before anybody's token is revoked.
+pub async fn confirm_revoke(context: RequestContext) -> Result<Response, Error> {
+    confirm_revoke_in(&context, TokenList::All).await
 }
 
 pub async fn revoke(context: RequestContext) -> Result<Response, Error> {

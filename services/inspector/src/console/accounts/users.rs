@@ -5,6 +5,7 @@ use crate::accounts::tokens::credential_in_body_for;
 use crate::accounts::{invites, store, users};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
+use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::{Field, check, copyable};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{csrf, detail, page_with};
@@ -47,14 +48,14 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
         @for user in &users { (card(&context, user, None, &FormErrors::default())) }
         @if !open_invites.is_empty() {
             h2 { "Open invites" }
-            (invite_table(&context, &open_invites))
+            (invite_table(&open_invites))
         }
     };
     let invite = html! { a.button.primary href="/users?new" { "Invite a user" } };
     Ok(page_with(&context, LIST.0, invite, content))
 }
 
-fn invite_table(context: &RequestContext, invites: &[Invite]) -> Markup {
+fn invite_table(invites: &[Invite]) -> Markup {
     html! { div.card.scroll { table.records {
         thead { tr {
             th { "Role" } th { "Sources" } th { "Created" } th { "Expires" }
@@ -66,9 +67,8 @@ fn invite_table(context: &RequestContext, invites: &[Invite]) -> Markup {
             td data-l="created" { (time_ago(invite.created_at)) }
             td data-l="expires" { (time_ago(invite.expires_at)) }
             td.act {
-                form.inline method="post" action=(format!("/users/invites/{}/revoke", invite.id)) {
-                    (csrf(&context.caller)) button.small { "Revoke" }
-                }
+                @let path = format!("/users/invites/{}/revoke", invite.id);
+                (confirm::link(&path, "Revoke", "button small"))
             }
         } } }
     } } }
@@ -182,15 +182,7 @@ fn card(
                     (csrf(&context.caller)) button { "Create a link to connect single sign-on" }
                 }
             }
-            form.inputs method="post" action=(action("deactivate")) {
-                (csrf(&context.caller))
-                @let label = format!("Confirmation (to end all access, enter {})", user.email);
-                (Field::new("confirm", &label)
-                    .id(format!("confirm-{}", user.id))
-                    .value(entered("confirm").unwrap_or_default())
-                    .input(errors))
-                button.danger { "Deactivate" }
-            }
+            div.buttons { (confirm::link(&action("deactivate"), "Deactivate", "button danger")) }
         }
     } }
 }
@@ -205,7 +197,7 @@ fn invite_page(context: &RequestContext, values: &Pairs, error: Option<&Error>) 
             (csrf(&context.caller))
             (access_fields(context, role, &scopes, errors))
             p.quiet { "You get a link to send to the user. It is valid for 7 days." }
-            div.buttons { button.primary { "Create invite" } a.button href="/users" { "Cancel" } }
+            div.buttons { button.primary { "Create invite" } a.button href="/users" { "Back" } }
         }
     };
     detail(context, LIST, "Invite a user", errors.above(content))
@@ -255,6 +247,34 @@ fn link_page(context: &RequestContext, title: &str, invite: &CreatedInvite) -> R
     detail(context, LIST, title, content)
 }
 
+/// Asks before one of the listed invites is revoked.
+pub async fn confirm_revoke_invite(context: RequestContext) -> Result<Response, Error> {
+    let id = context.uuid("id", "invite")?;
+    let open_invites =
+        store::invites::list(&*context.connection().await?, Some(false), None, MAX_ROWS).await?;
+    let invite = open_invites
+        .iter()
+        .find(|invite| invite.id == id)
+        .ok_or(Error::NotFound("invite"))?;
+    let sources = sources_label(invite.role, &invite.sources);
+
+    let confirmation = Confirmation {
+        question: "Revoke this invite?".to_owned(),
+        consequence: html! { "Its link stops working. You cannot undo this." },
+        facts: vec![
+            ("Role", html! { (role_name(invite.role)) }),
+            ("Sources", html! { (sources) }),
+            ("Created", time_ago(invite.created_at)),
+        ],
+        action: format!("/users/invites/{id}/revoke"),
+        back: "/users".to_owned(),
+        button: Some("Revoke invite".to_owned()),
+        loses_data: true,
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(&context))
+}
+
 pub async fn revoke_invite(context: RequestContext) -> Result<Response, Error> {
     invites::revoke(&context, context.param("id")).await?;
     Ok(Response::see_other("/users?done=revoked"))
@@ -275,6 +295,43 @@ pub async fn change(context: RequestContext) -> Result<Response, Error> {
     }
 }
 
+/// Asks before a user is deactivated.
+pub async fn confirm_deactivate(context: RequestContext) -> Result<Response, Error> {
+    deactivation_page(&context, "", None).await
+}
+
+async fn deactivation_page(
+    context: &RequestContext,
+    entered: &str,
+    error: Option<&Error>,
+) -> Result<Response, Error> {
+    let id = context.uuid("id", "user")?;
+    let user = users::require(&*context.connection().await?, id).await?;
+
+    let errors = FormErrors::new(error);
+    let label = format!("Confirmation (enter {})", user.email);
+    let field = Field::new("confirm", &label)
+        .value(entered)
+        .required()
+        .input(&errors);
+
+    let confirmation = Confirmation {
+        question: format!("Deactivate {}?", user.name),
+        consequence: html! {
+            "They can't sign in until you reactivate them. Their sessions, tokens and open invites \
+             end for good."
+        },
+        error: errors.above(html! {}),
+        fields: field,
+        action: format!("/users/{id}/deactivate"),
+        back: "/users".to_owned(),
+        button: Some("Deactivate user".to_owned()),
+        loses_data: true,
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(context))
+}
+
 pub async fn deactivate(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let confirmation = form.get("confirm").unwrap_or_default();
@@ -282,7 +339,11 @@ pub async fn deactivate(context: RequestContext) -> Result<Response, Error> {
 
     match users::deactivate(&context, id, confirmation).await {
         Ok(result) => Ok(after_change("deactivated", id, &result.unowned_tokens)),
-        Err(error) => card_with_error(&context, id, error).await,
+        Err(error @ (Error::Invalid(_) | Error::Conflict { .. })) => {
+            let page = deactivation_page(&context, confirmation, Some(&error)).await?;
+            Ok(page.with_status(error.status()))
+        }
+        Err(error) => Err(error),
     }
 }
 

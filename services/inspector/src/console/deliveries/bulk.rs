@@ -10,9 +10,10 @@ use crate::push::cause::{ErrorKeys, FailureGroup};
 use crate::push::deliveries::{self, BulkFilter};
 use crate::push::store::deliveries::CancelScope;
 use crate::push::{OperatorError, rights, store};
-use crate::ui::layout::{csrf, detail};
+use crate::ui::confirm::{self, Confirmation};
+use crate::ui::links::with_query;
 use crate::ui::list_address::{ListAddress, Param, Tab};
-use crate::ui::words::{count, date_and_age, date_time};
+use crate::ui::words::{count, date_time, time_ago};
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
@@ -145,42 +146,45 @@ pub async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
     let name = subscription_name(&context, &filter).await?;
     let cause = named_cause(&context, &filter).await?;
 
-    let state = match plan.pending {
-        _ if filter.retrying == Some(true) => "failed",
-        0 => filter.state.unwrap_or(DeliveryState::Failed).as_str(),
-        pending if pending == plan.count => "pending",
-        _ => "failed or pending",
-    };
-    let facts = html! {
-        @if filter.retrying == Some(true) {
-            dt { "Given up" } dd { (plan.failed) }
-            dt { "Still retrying" } dd { (plan.pending) }
-        } @else {
-            dt { "Failed" } dd { (plan.failed) }
-            dt { "Pending" } dd { (plan.pending) }
-        }
-        @if !inactive.is_empty() {
-            dt { "Left out" }
-            dd { "Deliveries that wait until you resume " (inactive.join(", ")) }
-        }
-        @if let Some(warning) = plan.filter_warning() {
-            dt { "Filter" } dd { strong { (warning) } }
-        }
-        @if let Some(warning) = &plan.resend_warning {
-            dt { "Order" } dd { strong { (warning) } }
-        }
-    };
+    let mut facts = cause.map(|cause| cause.facts()).unwrap_or_default();
+    if !inactive.is_empty() {
+        let text = html! { "Deliveries that wait until you resume " (inactive.join(", ")) };
+        facts.push(("Left out", text));
+    }
+    if let Some(warning) = plan.filter_warning() {
+        facts.push(("Filter", html! { strong { (warning) } }));
+    }
+    if let Some(warning) = &plan.resend_warning {
+        facts.push(("Order", html! { strong { (warning) } }));
+    }
 
     let preview = BulkPreview {
         action: BulkAction::Retry,
-        state,
         facts,
-        cause,
+        given_up: Some(plan.failed),
         count: plan.count,
         oldest: plan.oldest.map(|at| at.0),
         newest: plan.newest.map(|at| at.0),
     };
     Ok(preview.page(&context, &filter, name))
+}
+
+/// Asks again for the last response that was entered. With GET, the form would put its CSRF token
+/// into the address.
+pub async fn preview_retry(context: RequestContext) -> Result<Response, Error> {
+    let form = context.form()?;
+    Ok(Response::see_other(path_with_status(
+        &context,
+        form.get("status"),
+    )))
+}
+
+/// The address of this retry's confirmation for another last response, or for any.
+fn path_with_status(context: &RequestContext, status: Option<&str>) -> String {
+    with_query(
+        BulkAction::Retry.path(),
+        context.query.with("status", status),
+    )
 }
 
 /// The name of the subscription that the filter is limited to.
@@ -339,26 +343,21 @@ pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
 
     let mut preview = BulkPreview {
         action: BulkAction::Cancel,
-        state: if let [state] = states[..] {
-            state.as_str()
-        } else {
-            "failed"
-        },
-        facts: html! {},
-        cause: None,
+        facts: Vec::new(),
+        given_up: None,
         count: 0,
         oldest: None,
         newest: None,
     };
 
     if context.query.flag(UNDELIVERED) {
-        preview.state = "failed or pending";
         preview.count = cancel_undelivered(&context, &filter, BulkMode::DryRun).await?;
         return Ok(preview.page(&context, &filter, name));
     }
 
     let subscriptions = affected_subscriptions(&context, &filter).await?;
     let db = context.connection().await?;
+    let mut given_up = 0;
     for subscription in &subscriptions {
         let scope = cancel_scope(&context, &filter, subscription);
         for &state in states.iter().filter(|state| has_any(subscription, **state)) {
@@ -368,6 +367,9 @@ pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
                 store::deliveries::count_pending(&db, scope).await?
             };
 
+            if state == DeliveryState::Failed {
+                given_up += plan.count;
+            }
             preview.count += plan.count;
             preview.oldest = [preview.oldest, plan.oldest].into_iter().flatten().min();
             preview.newest = preview.newest.max(plan.newest);
@@ -375,6 +377,7 @@ pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
     }
     drop(db);
 
+    preview.given_up = Some(given_up);
     Ok(preview.page(&context, &filter, name))
 }
 
@@ -502,6 +505,23 @@ impl BulkAction {
         }
     }
 
+    fn consequence(self, count: i64) -> &'static str {
+        match (self, count) {
+            (_, 0) => "No deliveries match this filter.",
+            (Self::Retry, 1) => {
+                "It is sent now. If it fails again, it starts its retry schedule from the beginning."
+            }
+            (Self::Retry, _) => {
+                "They are sent now. Those that fail again start their retry schedule from the \
+                 beginning."
+            }
+            (Self::Cancel, 1) => "Your receiver will never get this event, unless you replay it.",
+            (Self::Cancel, _) => {
+                "Your receiver will never get these events, unless you replay them."
+            }
+        }
+    }
+
     fn path(self) -> &'static str {
         match self {
             Self::Retry => "/deliveries/retry",
@@ -513,12 +533,11 @@ impl BulkAction {
 /// What a bulk action would do.
 struct BulkPreview {
     action: BulkAction,
-    /// The state of the deliveries in words, such as `failed or pending`.
-    state: &'static str,
     /// Rows that only this action has.
-    facts: Markup,
-    cause: Option<NamedGroup>,
+    facts: Vec<(&'static str, Markup)>,
     count: i64,
+    /// How many of them are given up, if that was counted.
+    given_up: Option<i64>,
     oldest: Option<OffsetDateTime>,
     newest: Option<OffsetDateTime>,
 }
@@ -533,61 +552,116 @@ impl BulkPreview {
     ) -> Response {
         let noun = quantity::noun(self.count, "delivery");
         let number = count(self.count, BulkCancel::MAX_EXACT_COUNT);
-        let total = format!("{number} {} {noun}", self.state);
         let verb = self.action.verb();
-        let is_retry = self.action == BulkAction::Retry;
-        let takes_failed = filter
-            .retrying
-            .unwrap_or(is_retry || self.state == "failed");
-        let list = list_address(&context.query).path();
-        // The address of the form names the list to return to.
-        let action = ListAddress::filters_of(&context.query).at(self.action.path());
-
-        let content = html! {
-            div.card { dl.facts {
-                dt { "Deliveries" } dd { strong { (total) } }
-                (self.facts)
-                @if let Some(name) = &name { dt { "Subscription" } dd { (name) } }
-                @if let Some(source) = &filter.source { dt { "Source" } dd { (source) } }
-                @if let Some(at) = filter.from { dt { "Received since" } dd { (date_time(at)) } }
-                @if let Some(at) = filter.until { dt { "Received before" } dd { (date_time(at)) } }
-                @if let Some(status) = filter.status { dt { "Last response" } dd { (status) } }
-                @if let Some(cause) = &self.cause { (cause.facts()) }
-                @if let Some(at) = self.oldest { dt { "Oldest event" } dd { (date_and_age(at)) } }
-                @if let Some(at) = self.newest { dt { "Newest event" } dd { (date_and_age(at)) } }
-            } }
-
-            @if self.count > 0 {
-                p.quiet {
-                    "Deliveries that " (if takes_failed { "fail" } else { "are added" })
-                    " in the meantime are included."
-                    @if filter.retrying == Some(false) {
-                        " Events that a subscription has not reached yet have no delivery, and \
-                         stay as they are."
-                    }
-                }
-                @if !is_retry {
-                    p { "The receiver will never get these events, unless you replay them." }
-                }
-                form.buttons method="post" action=(action) {
-                    (csrf(&context.caller))
-                    input type="hidden" name="all" value="1";
-                    @if context.query.flag(UNDELIVERED) {
-                        input type="hidden" name=(UNDELIVERED) value="1";
-                    }
-                    (hidden_fields(filter))
-                    button.primary { (verb) " " (total) }
-                    a.button href=(list) { "Back" }
-                }
-            } @else {
-                p { "No deliveries match this filter. " a href=(list) { "Back" } }
-            }
-
-            @if is_retry && filter.cause.is_none() { (status_form(context, filter)) }
+        let button = format!("{verb} {number} {noun}");
+        let question = match name {
+            _ if self.count == 0 => format!("Nothing to {}", verb.to_lowercase()),
+            Some(name) => format!("{button} to {name}?"),
+            None => format!("{button}?"),
         };
 
-        let title = format!("{verb} deliveries");
-        detail(context, ("Events", &list), &title, content)
+        let address = ListAddress::filters_of(&context.query);
+        let back = match &filter.subscription {
+            Some(id) if !address.has(Param::Tab) => format!("/push/{}", encode(id)),
+            _ => list_address(&context.query).path(),
+        };
+
+        let confirmation = Confirmation {
+            question,
+            consequence: html! { (self.action.consequence(self.count)) },
+            facts: self.all_facts(context, filter),
+            fields: html! { @if self.count > 0 { (self.fields(context, filter)) } },
+            // The address of the form names the list to return to.
+            action: address.at(self.action.path()),
+            back,
+            button: (self.count > 0).then_some(button),
+            loses_data: self.action == BulkAction::Cancel,
+            ..Confirmation::default()
+        };
+        confirmation.respond(context)
+    }
+
+    /// The deliveries by state, such as `44 retrying, 5 given up`.
+    fn states(&self, filter: &BulkFilter) -> String {
+        let Some(given_up) = self.given_up else {
+            return "All that are waiting, retrying or given up".to_owned();
+        };
+        let open_state = match filter.retrying {
+            Some(true) => "retrying",
+            Some(false) => "waiting",
+            None if filter.cause.is_some() => "retrying",
+            None => "in the backlog",
+        };
+
+        let mut parts = Vec::new();
+        for (total, state) in [(self.count - given_up, open_state), (given_up, "given up")] {
+            if total > 0 {
+                let number = count(total, BulkCancel::MAX_EXACT_COUNT);
+                parts.push(format!("{number} {state}"));
+            }
+        }
+        parts.join(", ")
+    }
+
+    fn all_facts(
+        &self,
+        context: &RequestContext,
+        filter: &BulkFilter,
+    ) -> Vec<(&'static str, Markup)> {
+        let mut facts = Vec::new();
+        if self.count > 0 {
+            facts.push(("Deliveries", html! { (self.states(filter)) }));
+        }
+        if let Some((oldest, newest)) = self.oldest.zip(self.newest) {
+            let period = html! {
+                @if oldest < newest { "From " (time_ago(oldest)) " to " }
+                (time_ago(newest))
+            };
+            facts.push(("Received", period));
+        }
+
+        if let Some(source) = &filter.source {
+            facts.push(("Source", html! { (source) }));
+        }
+        if let Some(at) = filter.from {
+            facts.push(("Received since", date_time(at)));
+        }
+        if let Some(at) = filter.until {
+            facts.push(("Received before", date_time(at)));
+        }
+        if let Some(status) = filter.status {
+            let change = confirm::link(&path_with_status(context, None), "Change", "button small");
+            facts.push(("Last response", html! { (status) " " (change) }));
+        }
+
+        facts.extend(self.facts.iter().cloned());
+        facts
+    }
+
+    fn fields(&self, context: &RequestContext, filter: &BulkFilter) -> Markup {
+        let is_retry = self.action == BulkAction::Retry;
+        let takes_failures = filter
+            .retrying
+            .unwrap_or(is_retry || filter.state == Some(DeliveryState::Failed));
+        let is_narrowed =
+            filter.subscription.is_some() || filter.cause.is_some() || filter.status.is_some();
+
+        html! {
+            input type="hidden" name="all" value="1";
+            @if context.query.flag(UNDELIVERED) {
+                input type="hidden" name=(UNDELIVERED) value="1";
+            }
+            (hidden_fields(filter))
+            @if is_retry && !is_narrowed { (status_fold(context)) }
+            p.hint {
+                "Any that " (if takes_failures { "fail" } else { "are added" })
+                " before you confirm are included."
+                @if filter.retrying == Some(false) {
+                    " Events that a subscription has not reached yet have no delivery, and stay as \
+                     they are."
+                }
+            }
+        }
     }
 }
 
@@ -627,14 +701,16 @@ fn hidden_fields(filter: &BulkFilter) -> Markup {
     } }
 }
 
-fn status_form(context: &RequestContext, filter: &BulkFilter) -> Markup {
-    html! { form.inputs method="get" action="/deliveries/retry" {
-        (hidden_fields(&BulkFilter { status: None, ..filter.clone() }))
-        label {
-            "Only with this last response"
-            input name="status" inputmode="numeric" placeholder="e.g. 503" autocomplete="off"
-                value=(context.query.get("status").unwrap_or_default());
+/// Narrows a retry. Its button is the form's first, so Enter in the field only previews.
+fn status_fold(context: &RequestContext) -> Markup {
+    html! { details.more {
+        summary { "Only with this last response" }
+        div.line {
+            input.short name="status" aria-label="Last response" inputmode="numeric"
+                pattern="[1-9][0-9]{2}" placeholder="e.g. 503" autocomplete="off";
+            button.large formaction=(with_query("/deliveries/retry/preview", &context.query)) {
+                "Preview"
+            }
         }
-        button { "Preview" }
     } }
 }

@@ -6,8 +6,9 @@ use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
 use crate::push::api::deliveries::find;
 use crate::push::deliveries;
+use crate::ui::confirm::Confirmation;
 use crate::ui::fields::copyable;
-use crate::ui::links::event_path;
+use crate::ui::links::{event_path, with_query};
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::phrases::capped;
 use crate::ui::words::{Tone, date_and_age, date_and_age_or, sentence_case, status};
@@ -99,16 +100,19 @@ pub fn trial_path(subscription: &SubscriptionId, delivery: &DeliveryId) -> Strin
 }
 
 /// Where an action leads: to the event or the test if it was started there, else to the delivery.
-fn back(context: &RequestContext, detail: &DeliveryDetail, done: &str) -> Response {
-    let delivery = &detail.delivery;
+fn path_back(context: &RequestContext, delivery: &Delivery, done: Option<&str>) -> String {
     let list = ListAddress::of(&context.query);
-    let query = list.query().with("done", Some(done));
+    let query = list.query().with("done", done);
 
-    Response::see_other(match context.query.get("back") {
+    match context.query.get("back") {
         Some("event") => event_path(&delivery.source, delivery.sequence, &query),
         Some("trial") => trial_path(&delivery.subscription_id, &delivery.id),
-        _ => format!("/deliveries/{}?{query}", encode(&delivery.id)),
-    })
+        _ => with_query(&format!("/deliveries/{}", encode(&delivery.id)), query),
+    }
+}
+
+fn back(context: &RequestContext, detail: &DeliveryDetail, done: &str) -> Response {
+    Response::see_other(path_back(context, &detail.delivery, Some(done)))
 }
 
 pub async fn retry(context: RequestContext) -> Result<Response, Error> {
@@ -117,6 +121,27 @@ pub async fn retry(context: RequestContext) -> Result<Response, Error> {
     let db = context.connection().await?;
     deliveries::retry(&db, &context.actor(), &context.id()).await?;
     Ok(back(&context, &detail, "retried"))
+}
+
+/// Asks before a delivery is cancelled.
+pub async fn confirm_cancel(context: RequestContext) -> Result<Response, Error> {
+    let delivery = find(&context).await?.delivery;
+    let path = format!("/deliveries/{}/cancel", encode(&delivery.id));
+
+    let confirmation = Confirmation {
+        question: format!("Cancel this delivery to {}?", delivery.subscription_name),
+        consequence: html! { "Your receiver will never get this event, unless you replay it." },
+        facts: vec![
+            ("Event", html! { (delivery.source) "/" (delivery.sequence) }),
+            ("Received", date_and_age(delivery.received_at)),
+        ],
+        action: with_query(&path, &context.query),
+        back: path_back(&context, &delivery, None),
+        button: Some("Cancel delivery".to_owned()),
+        loses_data: true,
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(&context))
 }
 
 pub async fn cancel(context: RequestContext) -> Result<Response, Error> {

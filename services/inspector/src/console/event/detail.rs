@@ -5,7 +5,7 @@ use super::event_tab::Tab;
 use super::pane::{Pane, Surroundings};
 use super::payload::Payload;
 use super::timeline::{Timeline, recording_offer};
-use super::{laptop, payload, replay_menu, result};
+use super::{laptop, payload, replay, result};
 use crate::console::deliveries::delivery;
 use crate::console::parts::facts::readable_fact;
 use crate::event_log::store::events::ListPosition;
@@ -13,6 +13,7 @@ use crate::event_log::titles::Title;
 use crate::events::api::find;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
+use crate::ui::confirm;
 use crate::ui::fields::{copy_icon, copyable};
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::links::{event_path, with_query};
@@ -64,7 +65,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
 
     let pane = Pane {
         buttons: html! {
-            (laptop::button(&context, &data, &here)) (replay_menu::show(&context, &data, &here))
+            (laptop::button(&context, &data, &here)) (replay::link(&context, &here))
         },
         menu: menu(&context, &data, &here),
         facts: about(&context, &data, &title),
@@ -98,7 +99,7 @@ fn menu(context: &RequestContext, data: &EventData, here: &str) -> Markup {
         @if data.body_bytes > 0 { a href={ (here) "/body" } { (icon("download")) "Download" } }
         @if context.caller.is_admin() {
             hr;
-            a.bad href={ (here) "/erase" } { (icon("trash")) "Erase…" }
+            (confirm::link(&format!("{here}/erase"), html! { (icon("trash")) "Erase" }, "bad"))
         }
     }
 }

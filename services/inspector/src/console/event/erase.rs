@@ -3,9 +3,9 @@
 use crate::erasure::store;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
-use crate::ui::fields::button;
-use crate::ui::layout::detail;
+use crate::ui::confirm::Confirmation;
 use crate::ui::links::event_path;
+use crate::ui::words::prose;
 use hooks_inspector_api::erasure::{EventKey, NewErasure};
 use maud::html;
 
@@ -16,7 +16,7 @@ fn event_key(context: &RequestContext) -> Result<EventKey, Error> {
     })
 }
 
-/// Asks for a confirmation. It has a page of its own, because a dialog needs scripts.
+/// Asks before the event is erased.
 pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
     let event = event_key(&context)?;
     let event_page = event_path(&event.source, event.sequence, "");
@@ -25,35 +25,36 @@ pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
         return Err(Error::NotFound("event, or it is erased already"));
     }
 
-    let content = html! { div.card {
-        ul {
-            li {
-                "Its body, headers, path and sender's address are erased, with the responses of \
-                 receivers."
-            }
-            li { "Its waiting, retrying and given-up deliveries are cancelled, and nobody can replay it." }
-            li { "Its number, ids, type and time stay." }
-            li {
-                "Rejected requests with the same data stay. "
-                code { "hooksctl events erase --containing" } " deletes them."
-            }
-        }
-        p {
+    let facts = [
+        (
+            "Erased",
+            "Its body, headers, path and sender's address, and the responses of receivers",
+        ),
+        ("Kept", "Its number, ids, type and time"),
+        (
+            "Deliveries",
+            "Cancelled unless they were delivered, and nobody can replay the event",
+        ),
+        (
+            "Rejected requests",
+            "Those with the same data stay. `hooksctl events erase --containing` deletes them.",
+        ),
+    ];
+
+    let confirmation = Confirmation {
+        question: format!("Erase {event}?"),
+        consequence: html! {
             "You cannot undo this. Backups and receivers keep their copies: see "
             a href="/help/guides/erase" { "Erase a person's data" } "."
-        }
-        div.buttons {
-            (button(&context, &format!("{event_page}/erase"), "Erase event", "danger", None))
-            a.button href=(event_page) { "Cancel" }
-        }
-    } };
-
-    Ok(detail(
-        &context,
-        (&event.to_string(), &event_page),
-        &format!("Erase {event}?"),
-        content,
-    ))
+        },
+        facts: facts.map(|(name, text)| (name, prose(text))).into(),
+        action: format!("{event_page}/erase"),
+        back: event_page,
+        button: Some("Erase event".to_owned()),
+        loses_data: true,
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(&context))
 }
 
 pub async fn erase(context: RequestContext) -> Result<Response, Error> {

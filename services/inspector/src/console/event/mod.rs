@@ -13,6 +13,6 @@ mod laptop_data;
 pub mod lone_delivery;
 mod pane;
 mod payload;
-mod replay_menu;
+pub mod replay;
 mod result;
 mod timeline;

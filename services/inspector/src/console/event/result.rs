@@ -7,6 +7,7 @@ use crate::console::parts::outcome::{Card, buttons, card, has_failed, resume_hin
 use crate::console::subscriptions::status::blocker;
 use crate::http::{RequestContext, encode};
 use crate::push::status::Status;
+use crate::ui::confirm;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::csrf;
 use crate::ui::links::{event_path, new_subscription_path};
@@ -250,7 +251,7 @@ fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId)
     if subscription.settings.latest_only.is_some() {
         let event = format!("{}/{}", encode(&data.event.source), data.event.sequence);
         let plan = format!("/events/replay?id={event}&{}={id}", Param::Recipient.name());
-        return html! { a.button href=(plan) { "Replay…" } };
+        return confirm::link(&plan, "Replay", "button");
     }
     replay_button(context, data, id, "Replay")
 }
@@ -266,8 +267,7 @@ fn replay_button(
 
     html! { form.inline method="post" action=(format!("{here}/replay?{}", list.query())) {
         (csrf(&context.caller))
-        input type="hidden" name="to" value="subscription";
-        input type="hidden" name="subscription" value=(id);
+        input type="hidden" name="to" value=(id);
         button { (label) }
     } }
 }

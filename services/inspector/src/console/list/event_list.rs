@@ -117,7 +117,7 @@ fn head(view: &View<'_>, first_at: Option<OffsetDateTime>) -> Markup {
         (select_all("if-ticked"))
         span.if-ticked data-ticked-count {}
         button.small.end.if-ticked formaction="/events/compare" data-needs="2" { (icon("compare")) "Compare" }
-        button.small.if-ticked { (icon("retry")) "Replay…" }
+        button.small.if-ticked data-dialog { (icon("retry")) "Replay…" }
 
         span.line.unless-ticked data-day=(Timestamp(at)) {
             b { @if at.date() == now.date() { "Today" } @else { (at.weekday()) } } " "

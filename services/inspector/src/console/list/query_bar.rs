@@ -139,7 +139,7 @@ pub(super) fn actions(view: &View<'_>, page: &ListPage, class: &str) -> Markup {
 
     html! { @if view.tab.lists_events() {
         @if is_filtered && !is_empty && !may_list_skipped {
-            a class=(class) href=(view.address.at("/events/replay")) {
+            a class=(class) href=(view.address.at("/events/replay")) data-dialog {
                 (icon("retry")) "Replay all…"
             }
         }

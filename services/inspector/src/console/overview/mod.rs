@@ -12,6 +12,7 @@ use crate::overview::api;
 use crate::problems::Problems;
 use crate::sources;
 use crate::sources::api::sources::{count_received, visible};
+use crate::ui::confirm::Confirmation;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::{page, page_with};
 use crate::ui::list_address::{ListAddress, Param, Tab};
@@ -39,6 +40,32 @@ struct RelayStatus {
     is_partial: bool,
     problems: Problems,
     attempts: AttemptChart,
+}
+
+/// Asks before a warning is dismissed.
+pub async fn confirm_dismiss(context: RequestContext) -> Result<Response, Error> {
+    let id = context.uuid("id", "problem")?;
+    let sources = visible(&context).await?;
+    let problems = Problems::read(&context, &sources, None).await?;
+    let problem = problems
+        .all
+        .iter()
+        .find(|problem| problem.next_step.occurrence_id == Some(id))
+        .ok_or(Error::NotFound("problem"))?;
+
+    let confirmation = Confirmation {
+        question: "Dismiss this warning?".to_owned(),
+        consequence: html! { "It disappears for everybody." },
+        facts: vec![
+            ("About", html! { (problem.subject.name) }),
+            ("Warning", problem_view::text(problem)),
+        ],
+        action: format!("/problems/{id}/dismiss"),
+        back: "/".to_owned(),
+        button: Some("Dismiss warning".to_owned()),
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(&context))
 }
 
 pub async fn dismiss(context: RequestContext) -> Result<Response, Error> {

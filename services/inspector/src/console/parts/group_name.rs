@@ -66,21 +66,21 @@ impl NamedGroup {
         }
     }
 
-    /// Renders the group as rows of a list of facts.
-    pub fn facts(&self) -> Markup {
+    /// The group as rows of a list of facts.
+    pub fn facts(&self) -> Vec<(&'static str, Markup)> {
         let cause = self.group.cause.label();
         let errors = html! { @for text in &self.headlines { div { samp { (text) } } } };
 
         match self.group.keys {
-            ErrorKeys::All => html! { dt { "Cause" } dd { (cause) } },
-            ErrorKeys::Only(_) => html! {
-                dt { "Cause" } dd { (cause) ", only with this error" }
-                dt { "Newest example" } dd { (errors) }
-            },
-            ErrorKeys::Except(_) => html! {
-                dt { "Cause" } dd { (self.label()) }
-                dt { "Errors left out" } dd { (errors) }
-            },
+            ErrorKeys::All => vec![("Cause", html! { (cause) })],
+            ErrorKeys::Only(_) => vec![
+                ("Cause", html! { (cause) ", only with this error" }),
+                ("Newest example", errors),
+            ],
+            ErrorKeys::Except(_) => vec![
+                ("Cause", html! { (self.label()) }),
+                ("Errors left out", errors),
+            ],
         }
     }
 }

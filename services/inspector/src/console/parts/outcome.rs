@@ -3,7 +3,7 @@
 use crate::http::RequestContext;
 use crate::push::cause::Cause;
 use crate::push::rights::may_change;
-use crate::ui::fields::button;
+use crate::ui::confirm;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::csrf;
 use crate::ui::links::event_path;
@@ -401,9 +401,6 @@ pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool
             }
         }
         @else { (resume_hint(context)) }
-        (button(context, &action("cancel"), "Cancel", "", Some(CANCEL_QUESTION)))
+        (confirm::link(&action("cancel"), "Cancel", "button"))
     } }
 }
-
-pub const CANCEL_QUESTION: &str =
-    "Cancel this delivery? The receiver will then never get this event.";

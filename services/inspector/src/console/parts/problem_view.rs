@@ -2,7 +2,7 @@
 //! their subject.
 
 use crate::http::{RequestContext, encode};
-use crate::ui::fields::button;
+use crate::ui::confirm;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::finding;
 use crate::ui::list_address::{ListAddress, Tab};
@@ -228,13 +228,7 @@ fn remedy(context: &RequestContext, problem: &Problem) -> Option<Markup> {
         }
         NextAction::Dismiss => {
             let path = format!("/problems/{}/dismiss", step.occurrence_id?);
-            button(
-                context,
-                &path,
-                "Dismiss",
-                "",
-                Some("Dismiss this warning for everybody?"),
-            )
+            confirm::link(&path, "Dismiss", "button")
         }
         NextAction::TryFilter => link(&format!("{here}/settings"), "Try the filter"),
         NextAction::ReplaceCertificate | NextAction::ReplaceCa => edit,

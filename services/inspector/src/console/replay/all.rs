@@ -3,14 +3,15 @@
 //! The address holds the progress, so a reloaded page can continue. `replay.js` submits the form
 //! for each batch.
 
-use super::chosen::{SEARCH_TIME, search_facts, totals_text};
+use super::chosen::{SEARCH_TIME, filter_facts, search_facts, totals_text};
 use super::results::{Latest, PATH, Progress, QueuedEvents};
-use super::targets::resend_warning;
+use super::targets::{Forecasts, TargetChoices, consequence, target_fields};
 use crate::console::list::filter::parse_filter;
 use crate::events::bulk_replay::next_batch;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, paging};
 use crate::push::api::subscriptions::visible;
+use crate::ui::confirm::{self, Confirmation};
 use crate::ui::layout::{csrf, detail};
 use crate::ui::list_address::{ListAddress, Param};
 use hooks_core::event::delivery::SubscriptionId;
@@ -79,11 +80,17 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         return Ok(Response::see_other(path_for(first_source)));
     }
 
-    let content = html! { div.card.narrow {
-        p { "A large replay covers one source at a time. Choose one:" }
-        @for source in &sources { p { a href=(path_for(source)) { (source) } } }
-    } };
-    Ok(page(&context, content))
+    let confirmation = Confirmation {
+        question: "Replay the events of which source?".to_owned(),
+        consequence: html! { "A large replay covers one source at a time." },
+        fields: html! { @for source in &sources {
+            (confirm::link(&path_for(source), *source, "button large"))
+        } },
+        action: PATH.to_owned(),
+        back: address.path(),
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(&context))
 }
 
 /// What each subscription of the source would get.
@@ -146,49 +153,47 @@ async fn plan_page(
     }
 
     let address = ListAddress::filters_of(&context.query);
-    let is_selected =
-        |id: &str| subscriptions.len() == 1 || address.get(Param::Subscription) == Some(id);
-    let has_filter = subscriptions
-        .iter()
-        .any(|subscription| subscription.settings.r#where.is_some());
-    let action = address.at(PATH);
+    let source = address.get(Param::Source).unwrap_or_default();
+    let mut facts = vec![(
+        "Range",
+        html! { (source) "/" (range.first) ".." (range.last) },
+    )];
+    facts.extend(filter_facts(&address)?);
 
-    let content = html! { form.card.narrow id="batches" method="post" action=(action) {
-        dl.facts {
-            (range_fact(&address, range))
-            (search_facts(&address)?)
-            @for subscription in subscriptions {
-                @let totals = totals.get(&subscription.id).copied().unwrap_or_default();
-                dt { (subscription.settings.name) }
-                dd {
-                    "Would get " @if uncounted_from.is_some() { "at least " }
-                    (totals_text(&totals))
-                }
+    let chosen_id = address.get(Param::Subscription);
+    let preselected = subscriptions
+        .iter()
+        .find(|one| subscriptions.len() == 1 || chosen_id == Some(one.id.as_str()));
+    let choices = TargetChoices {
+        subscriptions,
+        preselected,
+        forecasts: &Forecasts {
+            totals,
+            is_partial: uncounted_from.is_some(),
+        },
+        listener_count: None,
+        is_one_source: true,
+    };
+
+    let confirmation = Confirmation {
+        question: format!("Replay these events of {source}?"),
+        consequence: consequence(address.get(Param::Search), false),
+        facts,
+        fields: html! {
+            input type="hidden" name="first" value=(range.first);
+            input type="hidden" name="last" value=(range.last);
+            (target_fields(context, choices))
+            @if let Some(sequence) = uncounted_from {
+                p { "Counting stopped at event " (sequence) ". The replay also covers the rest." }
             }
-        }
-        @if let Some(sequence) = uncounted_from {
-            p { "Counting stopped at event " (sequence) ". The replay also covers the rest." }
-        }
-        (csrf(&context.caller))
-        input type="hidden" name="first" value=(range.first);
-        input type="hidden" name="last" value=(range.last);
-        (resend_warning(subscriptions))
-        label for="replay-to" { "Send to" }
-        select id="replay-to" name="to" required {
-            option value="" { "Choose…" }
-            @for subscription in subscriptions {
-                option value=(subscription.id) selected[is_selected(subscription.id.as_str())] {
-                    (subscription.settings.name)
-                }
-            }
-            option value="all" { "All subscriptions" }
-        }
-        @if has_filter && context.caller.is_admin() { label.check {
-            input type="checkbox" name="ignore_filter" value="1"; "Ignore its filter"
-        } }
-        (controls("Replay"))
-    } };
-    Ok(page(context, content))
+            p.hint { "Keep the page open until all are queued." }
+        },
+        action: address.at(PATH),
+        back: address.path(),
+        button: Some("Replay events".to_owned()),
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(context))
 }
 
 fn range_fact(address: &ListAddress, range: EventRange) -> Markup {

@@ -1,7 +1,7 @@
 //! Sends stored events again: one from its page, or several from the list.
 
 use super::results::{PATH, results_path};
-use super::targets::{TargetChoices, parse_targets, target_fields};
+use super::targets::{Forecasts, TargetChoices, consequence, parse_targets, target_fields};
 use crate::console::list::filter::parse_filter;
 use crate::events::bulk_replay::replay_selection;
 use crate::events::replay::{check_permissions, replay};
@@ -9,7 +9,7 @@ use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::push::api::subscriptions::visible;
 use crate::sources;
-use crate::ui::layout::{csrf, detail};
+use crate::ui::confirm::Confirmation;
 use crate::ui::links::{event_path, with_query};
 use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::phrases::counted;
@@ -19,7 +19,7 @@ use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, ReplayTotals, SubscriptionBatch, distinct_events,
 };
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
-use hooks_inspector_api::push::Subscription;
+use hooks_inspector_api::quantity::noun;
 use maud::{Markup, html};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
@@ -158,10 +158,7 @@ async fn replay_to_subscriptions<'a>(
 }
 
 /// Replays the events as a dry run, and counts them for each subscription.
-async fn forecasts(
-    context: &RequestContext,
-    ids: &[(String, i64)],
-) -> Result<HashMap<SubscriptionId, ReplayTotals>, Error> {
+async fn forecasts(context: &RequestContext, ids: &[(String, i64)]) -> Result<Forecasts, Error> {
     let targets = ReplayTargets {
         push: PushTargets::All,
         dry_run: true,
@@ -179,7 +176,10 @@ async fn forecasts(
         let totals = forecasts.entry(result.id.clone()).or_default();
         totals.add(&[result]);
     }
-    Ok(forecasts)
+    Ok(Forecasts {
+        totals: forecasts,
+        is_partial: false,
+    })
 }
 
 /// Shows the plan for the chosen events or for a search, and asks who receives them. The form names
@@ -217,7 +217,7 @@ pub async fn plan(context: RequestContext) -> Result<Response, Error> {
     let forecasts = if context.caller.is_operator() {
         forecasts(&context, &ids).await?
     } else {
-        HashMap::new()
+        Forecasts::default()
     };
     // A list that is filtered by a subscription names it, also for selected rows.
     let recipient = address
@@ -227,68 +227,78 @@ pub async fn plan(context: RequestContext) -> Result<Response, Error> {
         if let Some(id) = recipient {
             return subscription.id.as_str() == id;
         }
-        let forecast = forecasts.get(&subscription.id);
+        let forecast = forecasts.totals.get(&subscription.id);
         forecast.is_some_and(|forecast| forecast.filtered_out == 0)
     });
     let choices = TargetChoices {
         subscriptions: &subscriptions,
         preselected,
-        listener_count: listeners.len(),
+        forecasts: &forecasts,
+        listener_count: Some(listeners.len()),
         is_one_source: sources.len() == 1,
     };
 
-    let title = format!("Replay {}", counted(ids.len() as i64, "event"));
+    let mut facts = filter_facts(&address)?;
+    // No single subscription can be chosen, so no choice shows its forecast.
+    if !choices.is_one_source && !forecasts.totals.is_empty() {
+        let lines = html! { @for subscription in &subscriptions {
+            div { (subscription.settings.name) ": " (forecasts.of(&subscription.id)) }
+        } };
+        facts.push(("Subscriptions", lines));
+    }
+
+    let total = ids.len() as i64;
+    let events = counted(total, "event");
+    let question = if choices.is_one_source {
+        format!("Replay {events} of {}?", ids[0].0)
+    } else {
+        format!("Replay {events}?")
+    };
     let names: Vec<_> = ids
         .iter()
         .map(|(source, sequence)| format!("{source}/{sequence}"))
         .collect();
 
-    let content = html! { form.card.narrow method="post" action="/events/replay" {
-        details open[!is_search] {
-            summary { (counted(ids.len() as i64, "event")) } p { (names.join(", ")) }
-        }
-        (plan_facts(&address, &subscriptions, &forecasts)?)
-        (csrf(&context.caller))
-        @for name in &names { input type="hidden" name="id" value=(name); }
-        (target_fields(&context, choices))
-        div.buttons { button.primary { (title) } a.button href=(ListAddress::PATH) { "Cancel" } }
-    } };
-    Ok(detail(
-        &context,
-        ("Events", ListAddress::PATH),
-        &title,
-        content,
-    ))
+    let confirmation = Confirmation {
+        question,
+        consequence: consequence(address.get(Param::Search), total == 1),
+        facts,
+        fields: html! {
+            @for name in &names { input type="hidden" name="id" value=(name); }
+            (target_fields(&context, choices))
+            details.more open[!is_search] { summary { (events) } p { (names.join(", ")) } }
+        },
+        action: "/events/replay".to_owned(),
+        back: address.path(),
+        button: Some(format!("Replay {}", noun(total, "event"))),
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(&context))
+}
+
+/// The type and the period that selected the events.
+pub(super) fn filter_facts(address: &ListAddress) -> Result<Vec<(&'static str, Markup)>, Error> {
+    let mut facts = Vec::new();
+    if let Some(name) = address.get(Param::Type) {
+        facts.push(("Type", html! { code { (name) } }));
+    }
+    if let Some(at) = address.period_start()? {
+        facts.push(("Received since", date_time(at)));
+    }
+    if let Some(at) = address.period_end()? {
+        facts.push(("Received before", date_time(at)));
+    }
+    Ok(facts)
 }
 
 /// Describes the search that selected the events.
 pub(super) fn search_facts(address: &ListAddress) -> Result<Markup, Error> {
-    let from = address.period_start()?;
-    let until = address.period_end()?;
+    let facts = filter_facts(address)?;
 
     Ok(html! {
         @if let Some(text) = address.get(Param::Search) { dt { "Search" } dd { code { (text) } } }
-        @if let Some(name) = address.get(Param::Type) { dt { "Type" } dd { code { (name) } } }
-        @if let Some(at) = from { dt { "Received since" } dd { (date_time(at)) } }
-        @if let Some(at) = until { dt { "Received before" } dd { (date_time(at)) } }
+        @for (name, value) in facts { dt { (name) } dd { (value) } }
     })
-}
-
-/// Shows the search, and what each subscription would get.
-fn plan_facts(
-    address: &ListAddress,
-    subscriptions: &[Subscription],
-    forecasts: &HashMap<SubscriptionId, ReplayTotals>,
-) -> Result<Markup, Error> {
-    Ok(html! { dl.facts {
-        (search_facts(address)?)
-        @for subscription in subscriptions {
-            @if let Some(totals) = forecasts.get(&subscription.id) {
-                dt { (subscription.settings.name) }
-                dd { "Would get " (totals_text(totals)) }
-            }
-        }
-    } })
 }
 
 pub(super) fn totals_text(totals: &ReplayTotals) -> Markup {

@@ -2,17 +2,84 @@
 
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};
+use crate::ui::phrases::counted;
+use crate::ui::words::grouped;
+use hooks_core::event::delivery::SubscriptionId;
+use hooks_inspector_api::bulk_replay::ReplayTotals;
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::LatestOnly;
 use maud::{Markup, html};
+use std::collections::HashMap;
+
+/// What each subscription would get, according to a dry run. The default forecasts nothing.
+#[derive(Default)]
+pub struct Forecasts {
+    pub totals: HashMap<SubscriptionId, ReplayTotals>,
+    /// Whether counting stopped before the last event.
+    pub is_partial: bool,
+}
+
+impl Forecasts {
+    /// What one subscription would get, such as `20 events; 3 are already in its backlog`.
+    pub(super) fn of(&self, id: &SubscriptionId) -> String {
+        let Some(totals) = self.totals.get(id) else {
+            return String::new();
+        };
+
+        let mut text = self.amount(totals.queued.into(), "event");
+        if totals.filtered_out > 0 {
+            text += &format!(
+                "; its filter leaves out {}",
+                grouped(totals.filtered_out.into())
+            );
+        }
+
+        let backlog = i64::from(totals.open) + i64::from(totals.not_reached);
+        if backlog > 0 {
+            let verb = if backlog == 1 { "is" } else { "are" };
+            text += &format!("; {} {verb} already in its backlog", grouped(backlog));
+        }
+        text
+    }
+
+    fn of_all(&self) -> String {
+        if self.totals.is_empty() {
+            return String::new();
+        }
+
+        let queued = self.totals.values().map(|totals| i64::from(totals.queued));
+        self.amount(queued.sum(), "delivery")
+    }
+
+    fn amount(&self, count: i64, noun: &str) -> String {
+        let prefix = if self.is_partial { "at least " } else { "" };
+        format!("{prefix}{}", counted(count, noun))
+    }
+}
+
+/// Says which search has found the events, and that a replay can send duplicates.
+pub fn consequence(search: Option<&str>, is_one_event: bool) -> Markup {
+    let (they_match, them) = if is_one_event {
+        ("It matches", "it")
+    } else {
+        ("They match", "them")
+    };
+
+    html! {
+        @if let Some(text) = search { (they_match) " " code { (text) } ". " }
+        "A receiver gets " (them) " again even if it has accepted " (them) " before."
+    }
+}
 
 /// The receivers that a replay can have.
 pub struct TargetChoices<'a> {
     pub subscriptions: &'a [Subscription],
     /// The subscription that is selected at first.
     pub preselected: Option<&'a Subscription>,
-    pub listener_count: usize,
+    pub forecasts: &'a Forecasts,
+    /// None if the events are too many for listeners.
+    pub listener_count: Option<usize>,
     /// Whether all events are of one source. Only then can a single subscription be chosen.
     pub is_one_source: bool,
 }
@@ -36,24 +103,18 @@ pub fn target_fields(context: &RequestContext, choices: TargetChoices<'_>) -> Ma
         "All subscriptions"
     };
 
-    html! { fieldset {
-        legend { "Send to" }
-        label.check {
-            input type="radio" name="to" value="listeners" checked[prefers_listeners];
-            "Connected listeners (" (choices.listener_count) ")"
-        }
-        @if offers_one { div.check {
-            label.check {
-                input type="radio" name="to" value="subscription" checked[default_id.is_some()];
-                "Subscription"
+    html! {
+        fieldset { legend { "Send to" } div.picks {
+            @if offers_one { @for subscription in subscriptions {
+                @let id = &subscription.id;
+                @let forecast = choices.forecasts.of(id);
+                (pick(id.as_str(), &subscription.settings.name, &forecast, default_id == Some(id)))
+            } }
+            @if offers_push {
+                (pick("all", all_label, &choices.forecasts.of_all(), !choices.is_one_source))
             }
-            select.short name="subscription" aria-label="Subscription" {
-                @if default_id.is_none() { option value="" { "Choose…" } }
-                @for subscription in subscriptions {
-                    option value=(subscription.id) selected[default_id == Some(&subscription.id)] {
-                        (subscription.settings.name)
-                    }
-                }
+            @if let Some(count) = choices.listener_count {
+                (pick("listeners", "Listeners", &format!("{count} connected"), prefers_listeners))
             }
         } }
         @if offers_one && has_filter && context.caller.is_admin() {
@@ -61,18 +122,20 @@ pub fn target_fields(context: &RequestContext, choices: TargetChoices<'_>) -> Ma
                 input type="checkbox" name="ignore_filter" value="1"; "Ignore its filter"
             }
         }
-        @if offers_push {
-            label.check {
-                input type="radio" name="to" value="all" checked[!choices.is_one_source];
-                (all_label) " (sends duplicates)"
-            }
-            (resend_warning(subscriptions))
-        }
+        @if offers_push { (resend_warning(subscriptions)) }
+    }
+}
+
+fn pick(value: &str, name: &str, remark: &str, is_checked: bool) -> Markup {
+    html! { label {
+        input type="radio" name="to" value=(value) checked[is_checked] required;
+        b.cut title=(name) { (name) } " "
+        @if !remark.is_empty() { span.quiet.end.cut title=(remark) { (remark) } }
     } }
 }
 
 /// Names the subscriptions to which a replay can send older state last, if there are any.
-pub(super) fn resend_warning(subscriptions: &[Subscription]) -> Markup {
+fn resend_warning(subscriptions: &[Subscription]) -> Markup {
     let names: Vec<&str> = subscriptions
         .iter()
         .filter(|subscription| subscription.settings.latest_only.is_some())
@@ -86,16 +149,11 @@ pub(super) fn resend_warning(subscriptions: &[Subscription]) -> Markup {
 
 /// Reads what was chosen in [`target_fields`].
 pub(super) fn parse_targets(form: &Pairs) -> Result<ReplayTargets, Error> {
-    let push = match form.get("to") {
+    let push = match form.text("to")?.as_deref() {
         Some("listeners") => PushTargets::None,
         Some("all") => PushTargets::All,
-        Some("subscription") => {
-            let id = form
-                .text("subscription")?
-                .ok_or(Error::invalid("choose a subscription"))?;
-            PushTargets::Only(vec![id.into()])
-        }
-        _ => return Err(Error::invalid("choose who receives the event")),
+        Some(id) => PushTargets::Only(vec![id.into()]),
+        None => return Err(Error::invalid("choose who receives the event")),
     };
 
     Ok(ReplayTargets {

@@ -181,7 +181,7 @@ pub fn form(context: &RequestContext, values: &Pairs, error: Option<&Error>) -> 
             div.buttons {
                 button.primary { "Add source" }
                 (preview_button("/sources/preview"))
-                a.button.plain href="/sources" { "Cancel" }
+                a.button.plain href="/sources" { "Back" }
             }
         }
         p.quiet {

@@ -60,8 +60,8 @@ pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
             }
         } }
         div.buttons {
-            (button(&context, &format!("{here}/delete"), "Delete source", "danger", None))
-            a.button href=(here) { "Cancel" }
+            (button(&context, &format!("{here}/delete"), "Delete source", "danger"))
+            a.button href=(here) { "Back" }
         }
     } };
 
@@ -89,8 +89,7 @@ pub fn deleted_finding(context: &RequestContext, source: &Source) -> Markup {
     };
 
     let restore_path = format!("{}/restore", path(&source.name));
-    let actions =
-        html! { @if can_restore { (button(context, &restore_path, "Restore", "", None)) } };
+    let actions = html! { @if can_restore { (button(context, &restore_path, "Restore", "")) } };
     finding(Tone::Idle, words, actions)
 }
 

@@ -276,7 +276,7 @@ fn page(
                 summary { "More settings" }
                 div.stack { (fields(rare, values, errors)) }
             } }
-            div.buttons { button.primary { "Save" } a.button href=(here) { "Cancel" } }
+            div.buttons { button.primary { "Save" } a.button href=(here) { "Back" } }
         }
     };
 

@@ -60,7 +60,7 @@ pub fn page(context: &RequestContext, form: &Pairs, error: Option<&Error>) -> Re
                 .required()
                 .input(errors))
             (format_field(form.get("format").unwrap_or_default(), errors))
-            div.buttons { button.primary { "Save and send test" } a.button href="/" { "Cancel" } }
+            div.buttons { button.primary { "Save and send test" } a.button href="/" { "Back" } }
         }
         p.hint {
             "If your receiver needs credentials, a script or the signing secret, "

@@ -173,7 +173,7 @@ pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
         @if is_redirect && context.caller.is_admin() { " " (prose(REDIRECT_ADVICE)) }
     };
     let test_path = format!("/push/{}/test", subscription.id);
-    let repeat_button = button(&context, &test_path, "Send another test", "", None);
+    let repeat_button = button(&context, &test_path, "Send another test", "");
 
     let content = html! {
         section id="result" data-fresh=(refresh_seconds) aria-label="Result" {

@@ -188,14 +188,14 @@ fn recent_deliveries(rows: &[Delivery], titles: &Titles) -> Markup {
 fn actions(context: &RequestContext, subscription: &Subscription) -> Markup {
     let action = |name: &str| format!("/push/{}/{name}", subscription.id);
     html! {
-        (button(context, &action("test"), "Send test", "", None))
+        (button(context, &action("test"), "Send test", ""))
         @if subscription.state == SubscriptionState::Active {
-            (button(context, &action("pause"), "Pause", "", None))
+            (button(context, &action("pause"), "Pause", ""))
         }
         @else if subscription.paused_by_admin && !context.caller.is_admin() {
             small { "Only an administrator can resume it." }
         }
-        @else { (button(context, &action("resume"), "Resume", "primary", None)) }
+        @else { (button(context, &action("resume"), "Resume", "primary")) }
     }
 }
 

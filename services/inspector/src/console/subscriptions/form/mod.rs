@@ -183,7 +183,7 @@ impl Form<'_> {
             return html! { div.buttons {
                 button.primary.large { "Create subscription" }
                 (preview_button("/push/new"))
-                a.button.plain.large href="/push" { "Cancel" }
+                a.button.plain.large href="/push" { "Back" }
             } };
         };
 
