@@ -111,6 +111,7 @@ test.describe("with traffic", () => {
     await check(`/events?subscription=${warehouse.id}&push=failed`);
     await check(`/events?subscription=${warehouse.id}&push=failed&cause=503`);
     await check("/events/replay?id=orders/1&id=orders/2");
+    await check("/events/orders/1/replay");
     await check("/deliveries/retry?push=failed");
     await check("/deliveries/cancel?push=pending");
   });

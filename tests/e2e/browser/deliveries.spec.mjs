@@ -66,7 +66,7 @@ test("failed deliveries are retried by selection and by filter", async ({
   await expect(rows(page).getByText("gave up")).toHaveCount(2);
 
   await page.getByRole("link", { name: "Retry all 2…" }).click();
-  await press(page, "Retry 2 failed deliveries");
+  await press(page, "Retry 2 deliveries");
   await see(page, "Retry started for 2 deliveries.");
   await relay.untilDeliveries(3, "delivered");
   await page.goto("/events?push=delivered");
@@ -129,7 +129,7 @@ test("two clicks show why an event did not arrive, and one more sends it again, 
   await clickOnScreen(rows(page).filter({ hasText: "charge.succeeded" }).first());
   await expectOnScreen(page.getByText("Not delivered to warehouse"));
   await expectOnScreen(page.getByText("It responded with 503."));
-  await expectOnScreen(page.locator("#replay summary"));
+  await expectOnScreen(page.locator("#replay"));
   await expectOnScreen(page.getByText("maintenance", { exact: true }).first());
   for (const colorScheme of ["dark", "light"]) {
     await page.emulateMedia({ colorScheme });

@@ -95,7 +95,7 @@ test("failures are grouped by cause, and are retried by a key or by their cause"
 
   await test.step("the deliveries with one cause are retried in two clicks", async () => {
     await clickOnScreen(link(page, /^Retry the 2 with the cause 500 · TypeError/));
-    await clickOnScreen(page.getByRole("button", { name: "Retry 2 failed deliveries" }));
+    await clickOnScreen(page.getByRole("button", { name: "Retry 2 deliveries" }));
     await see(page, "Retry started for 2 deliveries.");
     await page.goto(overview);
     await expect(link(page, "422 × 2")).toBeVisible();

@@ -21,8 +21,8 @@ test("signing in, filtering, reading and replaying work without scripts", async 
   await see(plain, "arrived_live");
   await expect(rows(plain)).toHaveCount(1);
   await rows(plain).first().click();
-  await plain.locator("#replay summary").click();
-  await press(plain, "Replay");
+  await plain.locator("#replay").click();
+  await press(plain, "Replay event");
   await see(plain, "Replay started");
 });
 

@@ -14,11 +14,12 @@ test("a replay reaches a connected hooksctl forward", async ({ page, relay, newR
   await sendOrder(relay);
   const handler = await newReceiver(200);
   await relay.forward("ada@example.com", "orders", handler.url);
-  await reloadUntil(page, "/events/orders/1", page.getByLabel("Connected listeners (1)"));
+  await reloadUntil(page, "/events/orders/1/replay", page.getByLabel("Listeners 1 connected"));
 
-  await page.locator("#replay").getByText("Replay…").click();
-  await page.getByLabel("Connected listeners (1)").check();
-  await press(page, "Replay");
+  await page.goto("/events/orders/1");
+  await page.locator("#replay").click();
+  await page.getByLabel("Listeners 1 connected").check();
+  await press(page, "Replay event");
   await see(page, "Replay started");
   await expect.poll(() => handler.bodies.join()).toContain("o-live");
 
@@ -43,9 +44,21 @@ test("selected events are replayed with one choice of target", async ({
   for (const n of [0, 1]) await ticks(page).nth(n).check();
   await press(page, "Replay…");
   await see(page, "Replay 2 events");
-  await page.getByLabel("Subscription", { exact: true }).first().check();
-  await press(page, "Replay 2 events");
+  await page.getByRole("dialog").getByLabel("warehouse 2 events").check();
+  await press(page, "Replay events");
   await see(page, "Replay started for 2 events.");
+});
+
+test("one confirmation starts all batches of a replay", async ({ page, relay, newReceiver }) => {
+  const events = 550;
+  for (let sent = 0; sent < events; sent += CONCURRENCY)
+    await relay.sendMany(CONCURRENCY, "github", "night.booked");
+  const night = await newReceiver(200);
+  await relay.subscribe("night", "github", night.url);
+
+  await page.goto("/events/replay?source=github");
+  await press(page, "Replay events");
+  await expect.poll(() => night.bodies.length, { timeout: 60_000 }).toBe(events);
 });
 
 test("a replay of several batches continues after a pause and a reload", async ({
@@ -65,12 +78,11 @@ test("a replay of several batches continues after a pause and a reload", async (
 
   await page.goto("/events?source=github&type=night.booked");
   await page.getByRole("link", { name: "Replay all…" }).click();
-  await see(page, new RegExp(`Would get ${COUNT}`));
-  await see(page, "Keep this page open");
+  await page.getByRole("radio", { name: new RegExp(`night ${COUNT}`) }).check();
+  await see(page, "Keep the page open");
   await checkView(page, "replay-plan");
 
-  await page.getByLabel("Send to").selectOption({ label: "night" });
-  await press(page, "Replay");
+  await press(page, "Replay events");
   await see(page, "night is paused");
 
   await page.reload();

@@ -26,7 +26,7 @@ export const close = () => browser?.close();
 
 /**
  * Adds to `problems` what no page may cause: script errors, errors in the console, such as violations of the content
- * policy, and alerts, which can only come from untrusted data. Confirmation dialogs are accepted.
+ * policy, and alerts, which can only come from untrusted data. Leaving a page is always accepted.
  */
 export function watch(context, problems) {
   context.on("dialog", (dialog) => {
