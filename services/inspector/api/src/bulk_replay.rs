@@ -238,6 +238,9 @@ pub struct BatchResults {
     pub is_backing_off: bool,
     /// The queued deliveries that do not wait behind a failing one.
     pub untried: i64,
+    /// The cancelled deliveries that newer events have replaced. Only the console shows them.
+    #[serde(skip)]
+    pub replaced: i64,
     /// The deliveries by their result.
     #[from_row(flatten)]
     pub counts: ResultCounts,

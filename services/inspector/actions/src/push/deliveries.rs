@@ -13,6 +13,7 @@ use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::timing::day::Day;
 use hooks_core::{FieldError, query};
+use hooks_inspector_api::bulk_replay::BATCH_EVENTS;
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_push_api::{LatestOnly, SubscriptionState};
 use serde_json::json;
@@ -27,6 +28,8 @@ pub use crate::push::delivery_detail::{show, show_all};
 /// How many deliveries one transaction of a bulk action changes. Claims of the subscription wait
 /// meanwhile.
 pub const BATCH_SIZE: i64 = 1_000;
+/// How many of its deliveries a bulk retry names: as many as one request for results may.
+pub const MAX_LISTED: usize = BATCH_EVENTS;
 /// How long a plan or a batch may read events, to apply a changed filter or ordering key to them.
 /// A user waits for it.
 const CHECK_TIME: Duration = Duration::from_secs(3);
@@ -79,11 +82,28 @@ impl BulkFilter {
     }
 }
 
+/// A delivery that a retry has queued.
+#[derive(Debug, Clone, PartialEq, Eq, FromRow)]
+pub struct QueuedDelivery {
+    /// Its id.
+    pub id: DeliveryId,
+    /// The subscription that gets it.
+    pub subscription_id: SubscriptionId,
+    /// The source of its event.
+    pub source: String,
+    /// The number of its event.
+    pub sequence: i64,
+    /// When its event was received.
+    pub received_at: OffsetDateTime,
+}
+
 /// What a bulk retry did, or would do.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RetrySummary {
     /// The number of deliveries.
     pub count: i64,
+    /// The first [`MAX_LISTED`] of them. A plan has none.
+    pub queued: Vec<QueuedDelivery>,
     /// How many of them are pending. The others have failed.
     pub pending: i64,
     /// How many failed ones were not retried, because a newer event has replaced them. They are not
@@ -102,10 +122,13 @@ pub struct RetrySummary {
 }
 
 impl RetrySummary {
-    /// Counts one delivery, whose event was received at this time.
-    fn add(&mut self, received_at: OffsetDateTime) {
+    /// Counts one delivery, and lists it if it is among the first.
+    pub fn add(&mut self, delivery: QueuedDelivery) {
         self.count += 1;
-        self.extend_period(received_at);
+        self.extend_period(delivery.received_at);
+        if self.queued.len() < MAX_LISTED {
+            self.queued.push(delivery);
+        }
     }
 
     fn extend_period(&mut self, at: OffsetDateTime) {
@@ -448,16 +471,16 @@ impl SubscriptionRetry<'_> {
         let rows = transaction(db, async {
             self.lock_and_hold().await?;
             db.run(query!(END_BACKOFF { subscription_id })).await?;
-            let rows = db.rows(query!(SEND_NOW { ids })).await?;
+            let rows: Vec<QueuedDelivery> = db.list(query!(SEND_NOW { ids })).await?;
             audit_retries(db, self.actor, &self.filter, rows.len() as i64).await?;
             Ok::<_, OperatorError>(rows)
         })
         .await?;
 
-        for row in &rows {
-            self.summary.add(row.get("received_at"));
-        }
         self.summary.pending += rows.len() as i64;
+        for delivery in rows {
+            self.summary.add(delivery);
+        }
         Ok(())
     }
 
@@ -471,7 +494,7 @@ impl SubscriptionRetry<'_> {
         let mut batch =
             FailedBatch::pick(db, subscription_id, &self.filter, after_id, self.batch_size).await?;
 
-        let (replaced, received_times) = transaction(db, async {
+        let (replaced, queued) = transaction(db, async {
             self.lock_and_hold().await?;
             batch.keys.check(db).await?;
 
@@ -483,18 +506,18 @@ impl SubscriptionRetry<'_> {
                 record(db, self.actor, entry).await?;
             }
 
-            let received_times = batch.retry(db).await?;
-            if !received_times.is_empty() {
+            let queued = batch.retry(db).await?;
+            if !queued.is_empty() {
                 db.run(query!(END_BACKOFF { subscription_id })).await?;
-                audit_retries(db, self.actor, &self.filter, received_times.len() as i64).await?;
+                audit_retries(db, self.actor, &self.filter, queued.len() as i64).await?;
             }
-            Ok::<_, OperatorError>((replaced, received_times))
+            Ok::<_, OperatorError>((replaced, queued))
         })
         .await?;
 
         self.summary.replaced += replaced;
-        for received_at in received_times {
-            self.summary.add(received_at);
+        for delivery in queued {
+            self.summary.add(delivery);
         }
         Ok(batch.continue_after)
     }
@@ -609,16 +632,16 @@ impl FailedBatch {
 
     /// Makes the deliveries due, if they are still failed. Requires the lock.
     ///
-    /// Returns, for each delivery that has changed, when its event was received.
-    async fn retry(&self, db: &Connection) -> Result<Vec<OffsetDateTime>, OperatorError> {
-        let mut received_times = Vec::new();
+    /// Returns those that have changed.
+    async fn retry(&self, db: &Connection) -> Result<Vec<QueuedDelivery>, OperatorError> {
+        let mut queued = Vec::new();
 
         for ((day, source), group) in &self.groups {
             let ids: Vec<_> = group.iter().map(|delivery| &delivery.id).collect();
             let sequences: Vec<_> = group.iter().map(|delivery| delivery.sequence).collect();
 
-            let rows = db
-                .rows(query!(RETRY_PICKED {
+            let rows: Vec<QueuedDelivery> = db
+                .list(query!(RETRY_PICKED {
                     ids,
                     source,
                     sequences,
@@ -627,12 +650,10 @@ impl FailedBatch {
                     key_hashes: Json(&self.keys.hashes)
                 }))
                 .await?;
-            for row in rows {
-                received_times.push(row.get("received_at"));
-            }
+            queued.extend(rows);
         }
 
-        Ok(received_times)
+        Ok(queued)
     }
 }
 

@@ -5,7 +5,7 @@ use crate::event_log::store::events::{self, WITHOUT_BODY};
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Json, NoContent, Query, RequestContext, paging, period_start};
-use crate::push::deliveries::{self, BulkFilter};
+use crate::push::deliveries::{self, BulkFilter, RetrySummary};
 use crate::push::store::deliveries::{CancelScope, DeliveryFilter, count_failed, count_pending};
 use crate::push::{credential, rights, store, timeout};
 use hooks_core::Timestamp;
@@ -357,12 +357,12 @@ pub async fn bulk_retry(
     Ok(Json(run_retry(&context, &filter, mode).await?))
 }
 
-/// Replays the matching deliveries, or only counts them.
-pub async fn run_retry(
+/// Retries the matching deliveries that the caller may change, or only counts them.
+pub async fn retry_matching(
     context: &RequestContext,
     filter: &BulkFilter,
     mode: BulkMode,
-) -> Result<BulkRetryResult, Error> {
+) -> Result<RetrySummary, Error> {
     if let Some(state) = filter.state
         && !matches!(state, DeliveryState::Failed | DeliveryState::Pending)
     {
@@ -381,6 +381,16 @@ pub async fn run_retry(
             deliveries::retry_where(&db, &context.actor(), filter, deliveries::BATCH_SIZE).await?
         }
     };
+    Ok(summary)
+}
+
+/// [`retry_matching`], with the result as the API has it.
+pub async fn run_retry(
+    context: &RequestContext,
+    filter: &BulkFilter,
+    mode: BulkMode,
+) -> Result<BulkRetryResult, Error> {
+    let summary = retry_matching(context, filter, mode).await?;
 
     Ok(BulkRetryResult {
         count: summary.count,

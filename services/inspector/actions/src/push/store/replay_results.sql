@@ -2,7 +2,7 @@
 -- cycle, so only the tries of the current cycle count. Looks up each event, and takes no lock.
 select subscription.id, subscription.name, subscription.state, subscription.is_failing,
     subscription.is_backing_off, counts.delivered, counts.delivered_on_retry, counts.retrying,
-    counts.failed, counts.cancelled, counts.queued,
+    counts.failed, counts.cancelled, counts.replaced, counts.queued,
     case
         when subscription.ordered and (
             select cycle_attempts + unsent > 0
@@ -24,11 +24,12 @@ cross join (
         count(*) filter (where is_open and tries > 0) as retrying,
         count(*) filter (where state = 'failed') as failed,
         count(*) filter (where state = 'cancelled') as cancelled,
+        count(*) filter (where state = 'cancelled' and replaced_by is not null) as replaced,
         count(*) filter (where is_open and tries = 0) as queued,
         count(*) filter (where is_open and tries = 0 and is_blocked is not true) as untried
     from unnest($sequences::bigint[]) as requested (sequence)
     cross join lateral (
-        select delivery.state, delivery.completed_at is null as is_open,
+        select delivery.state, delivery.replaced_by, delivery.completed_at is null as is_open,
             delivery.cycle_attempts + delivery.unsent as tries,
             -- It waits for its turn, and the first delivery of its key has failed.
             case when delivery.state = 'pending' and delivery.next_attempt_at is null then (

@@ -14,4 +14,5 @@ where delivery.id = any($ids::text[]) and delivery.state = 'failed'
         select event.source, event.sequence, event.received_at from hooks_relay.events event
         where event.source = $source and event.sequence = any($sequences::bigint[])
             and event.received_at >= $day_start and event.received_at < $day_end)) is true
-returning delivery.received_at
+returning delivery.id, delivery.subscription_id, delivery.source, delivery.sequence,
+    delivery.received_at

@@ -71,7 +71,8 @@ hooks_core::statements! {
              for no key update of deliveries
          ) locked_row
          where delivery.id = locked_row.id
-         returning delivery.received_at";
+         returning delivery.id, delivery.subscription_id, delivery.source, delivery.sequence,
+             delivery.received_at";
 
     pub(crate) RETRY_PICKED = include_str!("retry_picked.sql");
     pub(crate) NEWEST_OF_KEYS = include_str!("newest_of_keys.sql");

@@ -1,4 +1,4 @@
-//! Reads the deliveries that have not arrived, for the tabs Failed and Pending. Each statement
+//! Reads the deliveries that have not arrived, for the tabs Failures and Waiting. Each statement
 //! starts from a partial index, so the number of delivered events does not matter.
 
 use crate::event_log::store::events::ListPosition;
