@@ -1,4 +1,4 @@
-// Keeps the counts and the histogram of the workspace current, and the rows of Failed and Pending.
+// Keeps the counts and the histogram of the workspace current, and the rows of Failures and Waiting.
 import { all, find, findPart, part } from "./dom.js";
 import { clearFailure, showFailure } from "./failure-note.js";
 import { markOpenRow, replace, rowLinks } from "./list.js";
@@ -8,10 +8,19 @@ import { onReplaced } from "./parts.js";
 import { updateResult } from "./rows.js";
 
 const COUNTS_EVERY_MS = 15_000;
+// While results are missing, as after a retry, the list is loaded this often for its first minute.
+const RESULTS_EVERY_MS = 1000;
+const RESULTS_FOR_MS = 60_000;
+
+const openedAt = Date.now();
+let openRequests = 0;
 
 // The address of the list alone, with its page.
 const listAddress = () =>
   new URL(find(document, "#event .close", HTMLAnchorElement)?.href ?? window.location.href);
+
+/** @param {string} id */
+const hasFocus = (id) => findPart(id)?.contains(document.activeElement);
 
 // Rows must not move under somebody who works with them.
 function isListInUse() {
@@ -45,27 +54,32 @@ function updateInPlace(page) {
   }
 }
 
-// Loads the counts and the histogram again, and in Failed and Pending also the rows.
+// Loads the counts and the histogram again, and in Failures and Waiting also the rows.
 async function refreshCounts() {
   const list = part("list");
   const url = listAddress();
   url.searchParams.set("counts", "1");
+  // The outcome of a retry stays while events are opened, although their addresses lack it.
+  const retried = findPart("summary")?.dataset.retried;
+  if (retried) url.searchParams.set("retried", retried);
 
+  openRequests += 1;
   const page = await loadPage(url, {
     expectedId: "summary",
     isBackground: true,
     // Each request ends before the next one begins.
     timeoutMs: COUNTS_EVERY_MS,
-    onFailure: ({ reason }) => {
+    onFailure: (failure) => {
       if (!list.isConnected) return;
 
-      showRefreshResult(false);
-      showFailure("counts", `The counts could not be updated. ${reason}`);
+      showRefreshResult(failure);
+      showFailure("counts", `The counts could not be updated. ${failure.reason}`);
     },
   });
+  openRequests -= 1;
   if (!page || !list.isConnected) return;
 
-  showRefreshResult(true);
+  showRefreshResult();
   clearFailure("counts");
 
   if (findPart("deliveries") && !isListInUse()) {
@@ -74,7 +88,8 @@ async function refreshCounts() {
     return;
   }
 
-  if (!findPart("summary")?.contains(document.activeElement)) replace("summary", page);
+  if (!hasFocus("summary")) replace("summary", page);
+  else if (findPart("outcome") && !hasFocus("outcome")) replace("outcome", page);
   if (findPart("deliveries")) updateInPlace(page);
 }
 
@@ -83,15 +98,30 @@ function loadDeferredCounts() {
   if (findPart("summary")?.hasAttribute("data-deferred") && !findPart("search-on")) refreshCounts();
 }
 
-function refreshIfLive() {
-  const isLive = findPart("live-state")?.ariaPressed === "true";
+const awaitsResults = () => Boolean(find(part("list"), "[data-awaited]"));
+const isInHurry = () => awaitsResults() && Date.now() - openedAt < RESULTS_FOR_MS;
+
+function isLive() {
+  const state = findPart("live-state")?.ariaPressed;
+  if (document.hidden || state === "false") return false;
+
+  // A search costs too much to be repeated for ever.
   const isSearch = findPart("summary")?.hasAttribute("data-search");
-  if (isLive && !isSearch && !document.hidden) refreshCounts();
+  return awaitsResults() || (state === "true" && !isSearch);
+}
+
+function refreshAtUsualPace() {
+  if (isLive() && !isInHurry()) refreshCounts();
+}
+
+function refreshInHurry() {
+  if (isLive() && isInHurry() && openRequests === 0) refreshCounts();
 }
 
 if (findPart("list")) {
   loadDeferredCounts();
-  window.setInterval(refreshIfLive, COUNTS_EVERY_MS);
+  window.setInterval(refreshAtUsualPace, COUNTS_EVERY_MS);
+  window.setInterval(refreshInHurry, RESULTS_EVERY_MS);
   onReplaced(({ id }) => {
     if (id !== "list") return;
 

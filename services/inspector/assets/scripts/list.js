@@ -8,7 +8,7 @@ const SEARCH_CONTINUE_MS = 200;
 export const rowLinks = () => all(document, ".row > a", HTMLAnchorElement);
 
 /**
- * The link of the row for an address. In Failed and Pending, each subscription has its own row.
+ * The link of the row for an address. In Failures and Waiting, each subscription has its own row.
  * @param {URL} url
  */
 export function rowLink(url) {

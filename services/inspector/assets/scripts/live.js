@@ -36,11 +36,14 @@ function showState(text, isOn) {
 
 // Whether the last attempt to get news has failed. Pausing the list doesn't change that.
 let isDisconnected = false;
+// Whether that was because the session has ended, which reconnecting cannot repair.
+let isSignedOut = false;
 
 /** @param {boolean} isConnected */
 function showConnection(isConnected) {
   isDisconnected = !isConnected;
-  showState(isConnected ? "Live" : "Reconnecting…", isConnected);
+  if (isConnected) showState("Live", true);
+  else showState(isSignedOut ? "Signed out" : "Reconnecting…", false);
 }
 
 /**
@@ -213,7 +216,7 @@ class Follower {
 /** @type {Follower | null} */
 let follower = null;
 
-// Failed and Pending have no stream. `counts.js` loads them again while the button is on.
+// Failures and Waiting have no stream. `counts.js` loads them again while the button is on.
 function showWaiting() {
   if (isPaused()) showState("Paused", false);
   else if (isDisconnected) showConnection(false);
@@ -229,11 +232,13 @@ function follow() {
 }
 
 /**
- * Shows whether a list without a stream could be loaded again.
- * @param {boolean} hasLoaded
+ * Shows whether the list could be loaded again. A stream reports its own state, but it cannot tell
+ * that the session has ended.
+ * @param {import("./load.js").Failure} [failure]
  */
-export function showRefreshResult(hasLoaded) {
-  if (!follower && !isPaused()) showConnection(hasLoaded);
+export function showRefreshResult(failure) {
+  isSignedOut = failure?.kind === "signed-out";
+  if ((!follower || isSignedOut) && !isPaused()) showConnection(!failure);
 }
 
 if (button) {

@@ -12,6 +12,8 @@ const listeners = [];
  */
 export function prepare(root) {
   for (const control of all(root, "[data-copy], [data-script]")) control.hidden = false;
+  // A page that a script has parsed has real elements in these.
+  for (const fallback of all(root, "noscript")) fallback.remove();
   prepareTimes(root);
   preparePlots(root);
 }

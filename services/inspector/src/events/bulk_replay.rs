@@ -62,6 +62,10 @@ pub async fn results(
     replayed: &ReplayedEvents,
 ) -> Result<BatchResults, Error> {
     check_source(context, &replayed.source)?;
+    // PostgreSQL rejects text with NUL.
+    if replayed.subscription.contains('\0') {
+        return Err(Error::NotFound("push subscription"));
+    }
     if replayed.events.len() > BATCH_EVENTS {
         let message = format!("must have at most {BATCH_EVENTS} numbers");
         return Err(Error::invalid_field("events", message));

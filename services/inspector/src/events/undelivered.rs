@@ -1,6 +1,6 @@
 //! Lists what has not arrived, with one entry for each event and subscription.
 //!
-//! *Failed* has the deliveries that were given up and those that wait for a retry. *Pending* has the
+//! *Failures* has the deliveries that were given up and those that wait for a retry. *Waiting* has the
 //! untried deliveries, those that wait for their ordering key, and the backlog behind each
 //! subscription's cursor. Both read a bounded part of their deliveries, and filter it here.
 
@@ -16,7 +16,7 @@ use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_push_api::SubscriptionState;
 use serde::{Deserialize, Serialize};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 /// One event for one subscription.
 #[derive(Debug, Clone)]
@@ -102,7 +102,7 @@ pub struct Part {
     due_before: Option<i128>,
 }
 
-/// Where a page of the tab Failed begins.
+/// Where a page of the tab Failures begins.
 #[derive(Debug, Clone, Default)]
 pub struct FailedCursor {
     pub part: Part,
@@ -146,13 +146,14 @@ impl<'a> Scope<'a> {
         db: &Connection,
         part: &Part,
     ) -> Result<(Entries, Option<Part>), Error> {
-        let failing_ids = self.ids(|subscription| subscription.failed > 0);
-        let before_id = part.failed_before.as_deref();
-        let failed = undelivered::failed(db, &failing_ids, before_id).await?;
-
         let open_ids = self.ids(|subscription| subscription.open > 0);
         let due_before = part.due_before.map(paging::parse_time).transpose()?;
         let due = undelivered::due(db, &open_ids, due_before).await?;
+
+        // These are read last, so that a delivery that is given up meanwhile is not missed.
+        let failing_ids = self.ids(|subscription| subscription.failed > 0 || subscription.open > 0);
+        let before_id = part.failed_before.as_deref();
+        let failed = undelivered::failed(db, &failing_ids, before_id).await?;
 
         // Nothing is before the empty id, or before 1970.
         let last_failed = last_if_cut(&failed);
@@ -167,7 +168,10 @@ impl<'a> Scope<'a> {
         };
         let has_more = last_failed.is_some() || last_due.is_some();
 
-        let retrying = due.into_iter().filter(UndeliveredRow::is_retrying);
+        let given_up: HashSet<_> = failed.iter().map(|row| row.id.clone()).collect();
+        let retrying = due
+            .into_iter()
+            .filter(|row| row.is_retrying() && !given_up.contains(&row.id));
         let entries = self.entries(failed.into_iter().chain(retrying), None);
         Ok((entries, has_more.then_some(next_part)))
     }

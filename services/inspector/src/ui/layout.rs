@@ -318,19 +318,9 @@ fn bulk_notice(context: &RequestContext, done: &str) -> Option<String> {
     match done {
         "replayed" => Some(format!("Replay started for {deliveries}.")),
         "replayed_events" => Some(replayed_events_notice(context, total)),
-        "retried" => Some(retried_notice(context, &deliveries)),
         "cancelled" => Some(format!("Cancelled: {deliveries}.")),
         _ => None,
     }
-}
-
-fn retried_notice(context: &RequestContext, deliveries: &str) -> String {
-    let mut text = format!("Retry started for {deliveries}.");
-    if let Ok(Some(count)) = context.query.number("replaced", 1, i64::MAX) {
-        let replaced = counted(count, "delivery");
-        text += &format!(" Replaced by newer events, and not sent: {replaced}.");
-    }
-    text
 }
 
 fn replayed_events_notice(context: &RequestContext, total: i64) -> String {

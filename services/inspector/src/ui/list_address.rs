@@ -70,7 +70,7 @@ pub enum Tab {
     Pending,
     Delivered,
     Cancelled,
-    /// The events of Failed, Pending and Cancelled together. Only links lead here.
+    /// The events of Failures, Waiting and Cancelled together. Only links lead here.
     Undelivered,
     /// The events without any delivery. Only an address leads here.
     NotPushed,
@@ -91,8 +91,8 @@ impl Tab {
     fn words(self) -> (&'static str, Option<&'static str>) {
         match self {
             Self::All => ("All", None),
-            Self::Failed => ("Failed", Some("failed")),
-            Self::Pending => ("Pending", Some("pending")),
+            Self::Failed => ("Failures", Some("failed")),
+            Self::Pending => ("Waiting", Some("pending")),
             Self::Delivered => ("Delivered", Some("delivered")),
             Self::Cancelled => ("Cancelled", Some("cancelled")),
             Self::Undelivered => ("Undelivered", Some("undelivered")),

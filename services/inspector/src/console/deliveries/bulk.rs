@@ -1,13 +1,16 @@
 //! Retries and cancels many deliveries: selected ones at once, and all that match a filter after a
 //! preview.
 
+use super::retried::outcome_path;
 use crate::console::parts::group_name::NamedGroup;
 use crate::http::error::Error;
 use crate::http::{Json, Pairs, RequestContext, Response, encode};
-use crate::push::api::deliveries::{BulkMode, bulk_cancel, run_retry, state_to_cancel};
+use crate::push::api::deliveries::{
+    BulkMode, bulk_cancel, retry_matching, run_retry, state_to_cancel,
+};
 use crate::push::api::subscriptions::visible;
 use crate::push::cause::{ErrorKeys, FailureGroup};
-use crate::push::deliveries::{self, BulkFilter};
+use crate::push::deliveries::{self, BulkFilter, QueuedDelivery, RetrySummary};
 use crate::push::store::deliveries::CancelScope;
 use crate::push::{OperatorError, rights, store};
 use crate::ui::confirm::{self, Confirmation};
@@ -17,12 +20,11 @@ use crate::ui::words::{count, date_time, time_ago};
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
-use hooks_inspector_api::push::{BulkCancel, Subscription};
+use hooks_inspector_api::push::{BulkCancel, Delivery, Subscription};
 use hooks_inspector_api::quantity;
 use hooks_inspector_api::store::audit::Actor;
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
-use std::collections::HashMap;
 use time::OffsetDateTime;
 
 /// How many deliveries can be selected for one request.
@@ -49,16 +51,12 @@ fn selected_ids(form: &Pairs) -> Result<Vec<DeliveryId>, Error> {
     Ok(ids)
 }
 
-/// Sorts deliveries by their events. Workers run between the actions on them, so the order matters.
-async fn oldest_first(db: &Connection, mut ids: Vec<DeliveryId>) -> Result<Vec<DeliveryId>, Error> {
-    let sequences: HashMap<DeliveryId, i64> = store::deliveries::by_ids(db, &ids)
-        .await?
-        .into_iter()
-        .map(|delivery| (delivery.id, delivery.sequence))
-        .collect();
-
-    ids.sort_by_key(|id| sequences.get(id).copied());
-    Ok(ids)
+/// Reads deliveries in the order of their events. Workers run between the actions on them, so the
+/// order matters.
+async fn oldest_first(db: &Connection, ids: &[DeliveryId]) -> Result<Vec<Delivery>, Error> {
+    let mut found = store::deliveries::by_ids(db, ids).await?;
+    found.sort_by_key(|delivery| delivery.sequence);
+    Ok(found)
 }
 
 /// Reads which deliveries an action is for. A tab of the list selects exactly its deliveries.
@@ -233,41 +231,57 @@ async fn inactive_subscriptions(
     Ok(all.into_iter().map(|one| one.settings.name).collect())
 }
 
-/// Retries all deliveries that match the form's filter, or the selected ones.
+/// Retries all deliveries that match the form's filter, or the selected ones, and leads to the
+/// outcome.
 pub async fn retry(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
-    if form.flag("all") {
-        let result = run_retry(&context, &parse_filter(&form)?, BulkMode::Apply).await?;
-        let mut path = path_back(&context, &form, "retried", result.count);
-        if result.replaced > 0 {
-            path += &format!("&replaced={}", result.replaced);
-        }
-        return Ok(Response::see_other(path));
+    let summary = if form.flag("all") {
+        retry_matching(&context, &parse_filter(&form)?, BulkMode::Apply).await?
+    } else {
+        retry_selected(&context, &selected_ids(&form)?).await?
+    };
+
+    // A delivery can fail again for another cause, which the list must not hide.
+    let mut list = ListAddress::filters_of(&context.query).without(&[Param::Cause]);
+    if let Some(id) = form.get(Param::Subscription.name()) {
+        list = list.with(Param::Subscription, id);
     }
 
+    let path = outcome_path(&list.with_tab(Tab::Failed), &summary);
+    Ok(Response::see_other(path))
+}
+
+/// Retries these deliveries. It is an error if none of them can be retried.
+async fn retry_selected(
+    context: &RequestContext,
+    ids: &[DeliveryId],
+) -> Result<RetrySummary, Error> {
     let db = context.connection().await?;
     let actor = context.actor();
-    let mut retried = 0;
+
+    let mut summary = RetrySummary::default();
     let mut rejection = None;
-    for id in oldest_first(&db, selected_ids(&form)?).await? {
-        match deliveries::retry(&db, &actor, &id).await {
-            Ok(()) => retried += 1,
+    for delivery in oldest_first(&db, ids).await? {
+        match deliveries::retry(&db, &actor, &delivery.id).await {
+            Ok(()) => summary.add(QueuedDelivery {
+                id: delivery.id,
+                subscription_id: delivery.subscription_id,
+                source: delivery.source,
+                sequence: delivery.sequence,
+                received_at: delivery.received_at.0,
+            }),
             Err(OperatorError::Database(error)) => return Err(error.into()),
             // The caller may not see it.
-            Err(OperatorError::NoSubscription(_)) => {
-                rejection = Some(OperatorError::NoDelivery(id))
-            }
+            Err(OperatorError::NoSubscription(_)) => {}
             // It changed after the page was loaded, or its subscription is paused.
             Err(error) => rejection = Some(error),
         }
     }
 
-    match rejection {
-        Some(error) if retried == 0 => Err(error.into()),
-        _ => Ok(Response::see_other(path_back(
-            &context, &form, "retried", retried,
-        ))),
+    if summary.count == 0 {
+        return Err(rejection.map_or(Error::NotFound("delivery"), Error::from));
     }
+    Ok(summary)
 }
 
 /// The subscriptions whose deliveries the filter matches.
@@ -472,12 +486,12 @@ async fn cancel_undelivered(
 
 /// Cancels these deliveries, and returns how many of them were still pending or failed.
 async fn cancel_selected(db: &Connection, actor: &Actor, ids: &[DeliveryId]) -> Result<i64, Error> {
-    let ids = oldest_first(db, ids.to_vec()).await?;
+    let selected = oldest_first(db, ids).await?;
 
     // Newest first, because cancelling the head of a queue lets the next delivery be sent.
     let mut cancelled = 0;
-    for id in ids.iter().rev() {
-        match deliveries::cancel(db, actor, id).await {
+    for delivery in selected.iter().rev() {
+        match deliveries::cancel(db, actor, &delivery.id).await {
             Ok(()) => cancelled += 1,
             // It changed after the page was loaded, or the caller may not see it.
             Err(

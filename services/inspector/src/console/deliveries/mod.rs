@@ -2,3 +2,4 @@
 
 pub mod bulk;
 pub mod delivery;
+pub mod retried;

@@ -1,4 +1,4 @@
-//! Bounded counts, and the deliveries from which those of Failed and Pending are made.
+//! Bounded counts, and the deliveries from which those of Failures and Waiting are made.
 
 use super::view::View;
 use crate::events::undelivered::{Entries, Part};
@@ -43,15 +43,23 @@ impl Count {
     pub fn is_zero(self) -> bool {
         self.number == 0 && !self.may_be_more
     }
+
+    /// Such as `49`, `1,000+` or `up to 12`.
+    pub fn text(self) -> String {
+        let number = grouped(self.number);
+        if self.may_be_more {
+            format!("{number}+")
+        } else if self.may_be_fewer {
+            format!("up to {number}")
+        } else {
+            number
+        }
+    }
 }
 
 impl Render for Count {
     fn render(&self) -> Markup {
-        html! {
-            @if self.may_be_fewer && !self.may_be_more { "up to " }
-            (grouped(self.number))
-            @if self.may_be_more { "+" }
-        }
+        html! { (self.text()) }
     }
 }
 
@@ -67,8 +75,9 @@ pub(super) struct Undelivered {
 impl Undelivered {
     pub async fn read(view: &View<'_>, db: &Connection) -> Result<Self, Error> {
         let scope = view.scope(&view.filter);
-        let (failed, next_part) = scope.failed(db, &Part::default()).await?;
+        // In this order, a delivery that fails meanwhile is in both tabs instead of in neither.
         let untried = scope.untried(db).await?;
+        let (failed, next_part) = scope.failed(db, &Part::default()).await?;
         Ok(Self {
             failed,
             next_part,

@@ -1,12 +1,14 @@
-//! The tabs Failed and Pending, whose rows are one event for one subscription.
+//! The tabs Failures and Waiting, whose rows are one event for one subscription.
 
 use super::causes::Causes;
 use super::count::{Count, Undelivered};
 use super::empty;
 use super::event_list::select_all;
 use super::page::{ListPage, PAGE_ROWS};
+use super::tabs::Summary;
 use super::view::View;
 use crate::console::deliveries::delivery::is_shown_by_event;
+use crate::console::deliveries::retried::{RETRIED, path_with_outcome};
 use crate::console::parts::outcome::short_response;
 use crate::console::parts::rows::{Row, RowResult, facts_of, row_id};
 use crate::event_log::store::events::ListPosition;
@@ -19,12 +21,13 @@ use crate::http::{RequestContext, paging};
 use crate::push::rights::may_change;
 use crate::push::store::deliveries::{by_ids, ids_by_event};
 use crate::push::subscriptions;
+use crate::ui::confirm;
 use crate::ui::icons::icon;
 use crate::ui::layout::csrf;
 use crate::ui::links::event_path;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::phrases::counted;
-use crate::ui::words::{Tone, grouped, time_until};
+use crate::ui::words::{Tone, time_until};
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
 use hooks_inspector_api::push::{Delivery, Subscription};
@@ -40,7 +43,7 @@ pub(super) struct DeliveryList {
     deliveries: Vec<Delivery>,
 }
 
-/// Reads the requested page of the tab Failed.
+/// Reads the requested page of the tab Failures.
 pub(super) async fn failed(
     view: &View<'_>,
     db: &Connection,
@@ -75,7 +78,7 @@ pub(super) async fn failed(
     read_rows(view, db, entries, next.map(|next| next.encode())).await
 }
 
-/// Reads the requested page of the tab Pending.
+/// Reads the requested page of the tab Waiting.
 pub(super) async fn pending(
     view: &View<'_>,
     db: &Connection,
@@ -159,13 +162,16 @@ fn failed_head(view: &View<'_>, newest: &Undelivered, causes: &Causes) -> Head {
         .iter()
         .filter(|entry| entry.is_retrying)
         .count() as i64;
+    let given_up = count.number - retrying;
+    let part = |number| Count { number, ..count };
 
-    let words = html! {
-        @if view.has_search() { b { "Failed" } } @else {
-            b { (count) " failed" }
-            @if retrying > 0 { span.wide { " · " (grouped(retrying)) " still retrying" } }
+    let words = html! { b {
+        @if view.has_search() || count.number == 0 { "Failures" } @else {
+            @if retrying > 0 { (part(retrying)) " retrying" }
+            @if retrying > 0 && given_up > 0 { ", " }
+            @if given_up > 0 { (part(given_up)) " given up" }
         }
-    };
+    } };
 
     // A retry leaves out what waits for an inactive subscription, and what the caller may not
     // change. Only the confirmation knows that number.
@@ -178,15 +184,16 @@ fn failed_head(view: &View<'_>, newest: &Undelivered, causes: &Causes) -> Head {
     let takes_all =
         view.context.caller.is_admin() && count.is_exact() && !entries.items.iter().any(waits);
 
+    let retry_all = html! {
+        (icon("retry")) "Retry all" @if takes_all && entries.items.len() > 1 { " " (count) }
+    };
     let buttons = html! { @if can_act_on_all(view) && !count.is_zero() {
         // Deliveries cannot be cancelled by their cause.
         @if causes.chosen().is_none() {
-            a.button href=(view.address.at("/deliveries/cancel")) { "Cancel all…" }
+            (confirm::link(&view.address.at("/deliveries/cancel"), "Cancel all", "button"))
         }
         @if can_retry && causes.chosen().is_none_or(|chosen| chosen.group.cause.can_retry()) {
-            a.button href=(view.address.at("/deliveries/retry")) {
-                (icon("retry")) "Retry all" @if takes_all && entries.items.len() > 1 { " " (count) } "…"
-            }
+            (confirm::link(&view.address.at("/deliveries/retry"), retry_all, "button"))
         }
     } };
     Head {
@@ -198,22 +205,23 @@ fn failed_head(view: &View<'_>, newest: &Undelivered, causes: &Causes) -> Head {
 
 fn pending_head(view: &View<'_>, newest: &Undelivered) -> Head {
     let count = Count::of(&newest.untried);
-    let has_backlog = view.scope(&view.filter).lagging().next().is_some();
+    let is_lagging = view.scope(&view.filter).lagging().next().is_some();
 
     let words = html! {
-        @if view.has_search() { b { "Pending" } }
-        @else if count.is_zero() && has_backlog { b { "Backlog" } }
-        @else { b { (count) " queued" } @if has_backlog { span.wide { " · and a backlog" } } }
+        @if view.has_search() || count.is_zero() { b { "Waiting" } } @else {
+            b { (count) " waiting" }
+            @if is_lagging { span.wide { " · and more that are not queued yet" } }
+        }
     };
     let buttons = html! { @if can_act_on_all(view) && !count.is_zero() {
-        a.button href=(view.address.at("/deliveries/cancel")) { "Cancel queued…" }
+        (confirm::link(&view.address.at("/deliveries/cancel"), "Cancel queued", "button"))
     } };
 
-    // The API and the other pages count these as pending.
+    // These are part of the backlog too.
     let has_retries = newest.failed.items.iter().any(|entry| entry.is_retrying);
     let remark = html! { @if has_retries { p.hint.advice {
-        "Deliveries that wait for a retry are listed under "
-        a.link href=(view.tab_path(Tab::Failed)) { "Failed" } "."
+        "Deliveries that are retrying are listed under "
+        a.link href=(view.tab_path(Tab::Failed)) { "Failures" } "."
     } } };
     Head {
         words,
@@ -228,6 +236,7 @@ pub(super) fn render(
     list: &DeliveryList,
     newest: &Undelivered,
     causes: &Causes,
+    summary: &Summary,
     open: Option<&ListPosition>,
 ) -> Markup {
     let DeliveryList {
@@ -260,7 +269,10 @@ pub(super) fn render(
             div.rows id="rows" {
                 @if let Some(warning) = resend_warning { p.note.wait { (warning) } }
                 ol { @for entry in items { (row(view, entry, deliveries, &page.titles, open)) } }
-                @if items.is_empty() { (empty::message(view, next)) }
+                @if items.is_empty() { @match view.tab {
+                    Tab::Failed => (empty::failures_message(view, summary, next)),
+                    _ => (empty::message(view, next)),
+                } }
                 @if items.len() < PAGE_ROWS { (empty::searched_back_to(entries.end.as_ref())) }
                 (head.remark)
                 @if items.is_empty() { (empty::search_advice(view, page)) }
@@ -276,7 +288,8 @@ pub(super) fn render(
 
 /// `counts.js` shows this link when the list changes while its rows must stay in place.
 fn refresh_link(view: &View<'_>) -> Markup {
-    let path = view.path_with(Param::Cursor, view.requested.get(Param::Cursor));
+    let list = view.requested.without(&[Param::Recipient]);
+    let path = path_with_outcome(&list, view.context.query.get(RETRIED));
     html! {
         a.button.primary.outdated id="live-more" href=(path) hidden {
             (icon("retry")) "This list has changed. Refresh it"
@@ -445,9 +458,15 @@ fn result(listed_in: Tab, subscription: &Subscription, delivery: Option<&Deliver
             )
         });
 
+    let state = match (delivery.map(|delivery| delivery.state), tab) {
+        (Some(DeliveryState::Failed), _) => "Given up",
+        (_, Tab::Failed) => "Retrying",
+        _ => tab.name(),
+    };
+
     RowResult {
         icon: (tone.icon(), tone.class()),
-        state: tab.name().to_owned(),
+        state: state.to_owned(),
         words: Some(html! {
             @if let Some(response) = &response { span.cut { (response) } }
             span { @if response.is_some() { " · " } (next_step(subscription, delivery)) }
@@ -461,13 +480,13 @@ fn next_step(subscription: &Subscription, delivery: Option<&Delivery>) -> Markup
     let is_active = subscription.state == SubscriptionState::Active;
     let Some(delivery) = delivery else {
         return html! {
-            @if is_active { "backlog" } @else { (subscription.state) }
+            @if is_active { "not queued yet" } @else { (subscription.state) }
             @if subscription.settings.r#where.is_some() { ", if it matches" }
         };
     };
 
     html! { @match (delivery.state, delivery.next_attempt_at) {
-        (DeliveryState::Failed, _) => "gave up",
+        (DeliveryState::Failed, _) => "given up",
         (DeliveryState::Processing, _) => "sending",
         // It has ended since the list was read.
         (DeliveryState::Delivered | DeliveryState::Cancelled, _) => (delivery.state),

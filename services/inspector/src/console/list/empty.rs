@@ -2,16 +2,19 @@
 
 use super::page::ListPage;
 use super::query_bar::subscribe_link;
+use super::tabs::Summary;
 use super::view::View;
+use crate::console::deliveries::retried::refresh_link;
 use crate::console::parts::guide::test_command;
 use crate::event_log::hint_samples::encoding_advice;
 use crate::event_log::store::events::ListPosition;
 use crate::http::error::Error;
 use crate::ui::list_address::{ListAddress, Param, Tab};
-use crate::ui::words::{prose, time_ago};
+use crate::ui::words::{prose, sentence_case, time_ago};
 use hooks_core::api::SearchHint;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::Connection;
+use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 
 /// Explains why the list is empty, and what to do next. `next` is the address of the next page.
@@ -50,6 +53,36 @@ pub(super) fn message(view: &View<'_>, next: Option<&str>) -> Markup {
     } }
 }
 
+/// The same for the tab Failures, which is also empty while retried deliveries are on their way.
+/// That must not look like a success.
+pub(super) fn failures_message(view: &View<'_>, summary: &Summary, next: Option<&str>) -> Markup {
+    let count = summary.without_result();
+    if count.is_zero() || next.is_some() {
+        return message(view, next);
+    }
+
+    let mut subscriptions = view.scope(&view.filter).subscriptions.iter();
+    let is_sending =
+        subscriptions.any(|one| one.state == SubscriptionState::Active && one.open > 0);
+    let is_one = count.number == 1 && !count.may_be_more;
+
+    html! { div.empty id="no-rows" data-awaited[is_sending && !view.has_search()] {
+        h2 {
+            (sentence_case(&count.text()))
+            @if is_one { " delivery has" } @else { " deliveries have" } " no result yet"
+        }
+        @if summary.outcome.is_some() {
+            p { "Any that fail again will appear here." }
+        } @else {
+            p {
+                "Any that fail will move here from "
+                a href=(view.tab_path(Tab::Pending)) { "Waiting" } "."
+                (refresh_link(view.context, &view.address))
+            }
+        }
+    } }
+}
+
 fn empty_tab(view: &View<'_>) -> Markup {
     if view.subscriptions.is_empty() && view.chosen.is_none() {
         return html! {
@@ -63,11 +96,11 @@ fn empty_tab(view: &View<'_>) -> Markup {
 
     html! { @match view.tab {
         Tab::Failed => {
-            h2 { "No failed deliveries" }
-            p { "Deliveries appear here when they wait for a retry or are given up." }
+            h2 { "No failures" }
+            p { "Nothing is retrying, and nothing was given up." }
         },
         Tab::Pending => {
-            h2 { "Nothing waits for its first attempt" }
+            h2 { "Nothing is waiting" }
             p { "Events appear here when a subscription is paused or falls behind." }
         },
         _ => {

@@ -33,7 +33,7 @@ pub(super) fn chosen_cause(address: &ListAddress) -> Result<Option<FailureGroup>
     let is_possible = address.has(Param::Subscription) && address.tab() == Some(Tab::Failed);
     if cause.is_some() && !is_possible {
         return Err(Error::invalid(
-            "cause: requires a subscription and the tab Failed",
+            "cause: requires a subscription and the tab Failures",
         ));
     }
     Ok(cause)

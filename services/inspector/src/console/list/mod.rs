@@ -1,6 +1,6 @@
 //! The workspace: the only list of events, with room for one event beside it.
 //!
-//! Failed and Pending list one row for each event and subscription, and the other tabs list events.
+//! Failures and Waiting list one row for each event and subscription, and the other tabs list events.
 
 mod causes;
 mod count;

@@ -15,6 +15,7 @@ use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::words::{grouped, short_time};
 use hooks_core::db::Connection;
 use hooks_inspector_api::push::Subscription;
+use hooks_inspector_api::quantity::noun;
 use maud::{Markup, Render, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -74,7 +75,7 @@ pub(super) fn show(
         (period_chip(view))
     };
 
-    // Failed and Pending have no stream, and a search costs too much to be repeated.
+    // Failures and Waiting have no stream, and a search costs too much to be repeated.
     let stays_current = view.tab.lists_events() || !view.has_search();
     let buttons = html! {
         @if stays_current {
@@ -291,7 +292,7 @@ fn subscription_chip(view: &View<'_>, undelivered: &Undelivered) -> Markup {
             (choice(&link(Some(id)), view.filter.subscription.as_ref() == Some(id), html! {
                 span.cut { (subscription.settings.name) }
                 @if let Some(count) = failed_counts.get(id) {
-                    " " span.end.hint.num { (grouped(*count)) (more) " failed" }
+                    " " span.end.hint.num { (grouped(*count)) (more) " " (noun(*count, "failure")) }
                 }
             }))
         }

@@ -4,6 +4,7 @@ use super::count::{Count, Undelivered};
 use super::histogram::Histogram;
 use super::page::ListPage;
 use super::view::View;
+use crate::console::deliveries::retried::{RETRIED, RetryOutcome};
 use crate::events::undelivered::Entries;
 use crate::events::{self, EventFilter};
 use crate::http::error::Error;
@@ -70,10 +71,12 @@ impl Counts {
     }
 }
 
-/// The tabs and the histogram.
+/// The tabs, and the histogram or the outcome of a retry.
 pub(super) struct Summary {
     counts: Counts,
-    /// None while the matches of a search have not been counted.
+    /// Whether the matches of a search have yet to be counted.
+    is_deferred: bool,
+    pub outcome: Option<RetryOutcome>,
     histogram: Option<Histogram>,
     /// How many rows the current tab has, if that is known and they need several pages.
     pub total: Option<Count>,
@@ -85,6 +88,7 @@ impl Summary {
         db: &Connection,
         undelivered: &Undelivered,
         page: &ListPage,
+        outcome: Option<RetryOutcome>,
     ) -> Result<Self, Error> {
         let is_deferred = view.has_search() && !view.context.query.flag(COUNTS);
 
@@ -93,6 +97,8 @@ impl Summary {
         } else if view.has_search() {
             let (counts, histogram) = count_matches(view, db, undelivered).await?;
             (counts, Some(histogram))
+        } else if outcome.is_some() {
+            (Counts::read(view, db, undelivered).await?, None)
         } else {
             let histogram = Histogram::read(view, db, page).await?;
             let delivered = histogram.delivered_in_period(view).map(Count::exactly);
@@ -121,9 +127,27 @@ impl Summary {
             .filter(|_| !is_whole_list && !view.address.has(Param::Cause));
         Ok(Self {
             counts,
+            is_deferred,
+            outcome,
             histogram,
             total,
         })
+    }
+
+    /// How many deliveries have no result yet. The retry's own were read earlier than the tab
+    /// Waiting, and its filters may hide some of them.
+    pub fn without_result(&self) -> Count {
+        let waiting = self.counts.pending.unwrap_or_default();
+        let retried = self
+            .outcome
+            .as_ref()
+            .map_or(0, |outcome| outcome.tally().without_result);
+
+        if retried > waiting.number {
+            Count::exactly(retried)
+        } else {
+            waiting
+        }
     }
 
     pub fn render(&self, view: &View<'_>) -> Markup {
@@ -131,11 +155,14 @@ impl Summary {
         let counts_path = with_query(ListAddress::PATH, counts_query);
 
         html! {
-            div id="summary" data-deferred[self.histogram.is_none()] data-search[view.has_search()] {
+            div id="summary" data-deferred[self.is_deferred] data-search[view.has_search()]
+                data-retried=[view.context.query.get(RETRIED)]
+            {
                 (tabs(view, Some(view.tab), &self.counts))
-                @match &self.histogram {
-                    Some(histogram) => (histogram.render(view)),
-                    None => (Histogram::placeholder(&counts_path)),
+                @match (&self.outcome, &self.histogram) {
+                    (Some(outcome), _) => (outcome.card(view.context, &view.address)),
+                    (None, Some(histogram)) => (histogram.render(view)),
+                    (None, None) => (Histogram::placeholder(&counts_path)),
                 }
             }
         }

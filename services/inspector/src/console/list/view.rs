@@ -65,7 +65,7 @@ impl<'a> View<'a> {
         })
     }
 
-    /// The deliveries that this filter lists in Failed and Pending.
+    /// The deliveries that this filter lists in Failures and Waiting.
     pub fn scope<'b>(&'b self, filter: &'b EventFilter) -> Scope<'b> {
         let subscriptions = match &self.chosen {
             Some(chosen) => std::slice::from_ref(chosen),

@@ -10,6 +10,7 @@ use super::phrase;
 use super::query_bar::{self, Menus};
 use super::tabs::{self, Summary};
 use super::view::View;
+use crate::console::deliveries::retried::RetryOutcome;
 use crate::event_log::store::events::ListPosition;
 use crate::events::EventFilter;
 use crate::http::error::Error;
@@ -113,6 +114,9 @@ async fn read_list<'a>(
     context: &'a RequestContext,
     open: Option<&ListPosition>,
 ) -> Result<Content<'a>, Error> {
+    // It is read before the rows, so that they include every failure that it counts.
+    let outcome = RetryOutcome::read(context).await?;
+
     let address = ListAddress::filters_of(&context.query);
     // People act on these tabs, so they must not show an older state.
     let db = if address.lists_deliveries() {
@@ -127,7 +131,7 @@ async fn read_list<'a>(
     }
 
     let view = View::read(context, &db, address).await?;
-    let list = List::read(view, &db, open).await?;
+    let list = List::read(view, &db, open, outcome).await?;
     Ok(Content::List(Box::new(list)))
 }
 
@@ -178,6 +182,7 @@ impl<'a> List<'a> {
         view: View<'a>,
         db: &Connection,
         open: Option<&ListPosition>,
+        outcome: Option<RetryOutcome>,
     ) -> Result<Self, Error> {
         let undelivered = Undelivered::read(&view, db).await?;
         let causes = Causes::read(&view, db, &undelivered).await?;
@@ -191,7 +196,7 @@ impl<'a> List<'a> {
             _ => Rows::Events(event_list::read(&view, db, open).await?),
         };
 
-        let summary = Summary::read(&view, db, &undelivered, rows.page()).await?;
+        let summary = Summary::read(&view, db, &undelivered, rows.page(), outcome).await?;
         let menus = Menus::read(&view, db, rows.page()).await?;
         Ok(Self {
             view,
@@ -208,9 +213,14 @@ impl<'a> List<'a> {
         let page = self.rows.page();
         let rows = match &self.rows {
             Rows::Events(list) => event_list::render(view, list, open),
-            Rows::Deliveries(list) => {
-                delivery_list::render(view, list, &self.undelivered, &self.causes, open)
-            }
+            Rows::Deliveries(list) => delivery_list::render(
+                view,
+                list,
+                &self.undelivered,
+                &self.causes,
+                &self.summary,
+                open,
+            ),
         };
 
         html! {

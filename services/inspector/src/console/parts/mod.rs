@@ -8,6 +8,7 @@ pub mod guide;
 pub mod outcome;
 pub mod preview_row;
 pub mod problem_view;
+pub mod results;
 pub mod routes;
 pub mod rows;
 pub mod source_tile;

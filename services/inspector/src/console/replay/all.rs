@@ -4,9 +4,10 @@
 //! for each batch.
 
 use super::chosen::{SEARCH_TIME, filter_facts, search_facts, totals_text};
-use super::results::{Latest, PATH, Progress, QueuedEvents};
+use super::results::{PATH, Progress, outcome_card};
 use super::targets::{Forecasts, TargetChoices, consequence, target_fields};
 use crate::console::list::filter::parse_filter;
+use crate::console::parts::results::{QueuedEvents, Results};
 use crate::events::bulk_replay::next_batch;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, paging};
@@ -238,9 +239,14 @@ fn begin(form: &Pairs) -> Result<Progress, Error> {
     })
 }
 
-async fn read_latest(context: &RequestContext, progress: &Progress) -> Result<Latest, Error> {
+async fn read_latest(context: &RequestContext, progress: &Progress) -> Result<Results, Error> {
     let source = search_request(&context.query)?.source;
-    Latest::read(context, &source, &progress.latest).await
+
+    let mut latest = Results::default();
+    for queued in &progress.latest {
+        latest.read_more(context, &source, queued).await?;
+    }
+    Ok(latest)
 }
 
 /// Queues the next batch if the results of the latest one allow it, and shows the progress.
@@ -266,7 +272,7 @@ pub async fn advance(context: RequestContext) -> Result<Response, Error> {
 async fn queue_batch(
     context: &RequestContext,
     mut progress: Progress,
-    mut latest: Latest,
+    mut latest: Results,
 ) -> Result<Response, Error> {
     let request = BulkReplay {
         ranges: Some(vec![progress.range]),
@@ -328,7 +334,7 @@ fn recipient_facts(subscriptions: &[Subscription], progress: &Progress) -> Marku
 async fn progress_page(
     context: &RequestContext,
     progress: &Progress,
-    latest: &Latest,
+    latest: &Results,
     busy: Option<BusySubscription>,
 ) -> Result<Response, Error> {
     let recipients = recipients(context, progress).await?;
@@ -367,7 +373,7 @@ async fn progress_page(
                 (search_facts(&address)?)
                 (recipient_facts(&recipients, progress))
             }
-            (latest.show(progress.earlier))
+            (outcome_card(progress, latest, &recipients))
             @if has_more {
                 progress value=(handled) max=(total) aria-label="Progress" {}
                 p {
@@ -384,9 +390,9 @@ async fn progress_page(
                 p { "Queued " (totals_text(&progress.totals)) " You can leave this page." }
                 (csrf(&context.caller))
                 p data-notice role="status" {}
-                div.buttons { button { "Update" } }
+                div.buttons { button { "Refresh" } }
             } @else {
-                p role="status" { "Finished. Queued " (totals_text(&progress.totals)) }
+                p { "Queued " (totals_text(&progress.totals)) }
                 div.buttons { a.button href=(address.path()) { "Show events" } }
             }
             @if let Some(busy) = busy { p {

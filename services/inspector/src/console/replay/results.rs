@@ -1,16 +1,14 @@
 //! The progress and the results of a replay, which the address of its page holds (ADR 48).
 
-use crate::events::bulk_replay::results;
-use crate::http::error::Error;
-use crate::http::{RequestContext, paging};
+use crate::console::parts::results::{OutcomeCard, QueuedEvents, Results};
+use crate::http::paging;
 use crate::ui::list_address::ListAddress;
-use crate::ui::words::{Tone, sign};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::{
-    BATCH_EVENTS, BatchResults, BusySubscription, EventRange, ReplayTotals, ReplayedEvents,
-    ResultCounts, SubscriptionBatch, distinct_events,
+    EventRange, ReplayTotals, ResultCounts, SubscriptionBatch, distinct_events,
 };
 use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::push::Subscription;
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -78,108 +76,26 @@ pub fn results_path(
     Some(format!("{path}&progress={progress}"))
 }
 
-/// The events that one batch has queued for a subscription, in a form that keeps an address short.
-#[derive(Serialize, Deserialize)]
-pub struct QueuedEvents {
-    subscription: SubscriptionId,
-    /// Each run of consecutive events: how many numbers it skips, and how many it has.
-    runs: Vec<(i64, u16)>,
-}
-
-impl QueuedEvents {
-    /// `events` must be positive and ascending.
-    pub fn new(subscription: SubscriptionId, events: &[i64]) -> Self {
-        let mut runs = Vec::new();
-        let mut previous = 0;
-        for run in events.chunk_by(|earlier, later| later - earlier == 1) {
-            runs.push((run[0] - previous - 1, run.len() as u16));
-            previous = run[run.len() - 1];
-        }
-        Self { subscription, runs }
-    }
-
-    fn events(&self) -> Result<Vec<i64>, Error> {
-        let mut events = Vec::new();
-        let mut number: i64 = 0;
-        for &(skipped, length) in &self.runs {
-            if events.len() + usize::from(length) > BATCH_EVENTS {
-                return Err(Error::invalid_field("progress", "has too many events"));
+/// Shows the results of the whole replay, and links to the subscriptions that fail now.
+pub fn outcome_card(progress: &Progress, latest: &Results, recipients: &[Subscription]) -> Markup {
+    let names = recipients.iter().map(|one| one.settings.name.as_str());
+    let remarks = html! { @for batch in &latest.batches {
+        @if batch.counts.retrying > 0 || batch.counts.failed > 0 { p.hint {
+            a.link href={ "/push/" (batch.id) } target="_blank" {
+                "See why " (batch.name) " fails, and retry"
             }
+        } }
+    } };
 
-            number = number.saturating_add(skipped);
-            for _ in 0..length {
-                number = number.saturating_add(1);
-                events.push(number);
-            }
-        }
-        Ok(events)
-    }
-}
-
-/// The current results of the latest batch, for each subscription.
-pub struct Latest(Vec<BatchResults>);
-
-impl Latest {
-    pub async fn read(
-        context: &RequestContext,
-        source: &str,
-        batch: &[QueuedEvents],
-    ) -> Result<Self, Error> {
-        let mut all = Vec::new();
-        for queued in batch {
-            let replayed = ReplayedEvents {
-                source: source.to_owned(),
-                subscription: queued.subscription.clone(),
-                events: queued.events()?,
-            };
-            match results(context, &replayed).await {
-                // The subscription was deleted meanwhile.
-                Err(Error::NotFound(_)) => {}
-                result => all.push(result?),
-            }
-        }
-        Ok(Self(all))
-    }
-
-    /// A subscription whose first attempts are worth waiting for.
-    pub fn waiting_for(&self) -> Option<BusySubscription> {
-        self.0.iter().find_map(BatchResults::waiting_for)
-    }
-
-    pub fn mostly_fails(&self) -> bool {
-        self.0.iter().any(BatchResults::mostly_fails)
-    }
-
-    /// The counts of this batch and the `earlier` ones together.
-    pub fn added_to(&self, mut earlier: ResultCounts) -> ResultCounts {
-        for results in &self.0 {
-            earlier.add(&results.counts);
-        }
-        earlier
-    }
-
-    /// Shows the counts of the whole replay, and links to the subscriptions that fail now.
-    pub fn show(&self, earlier: ResultCounts) -> Markup {
-        let counts = self.added_to(earlier);
-        let tone = if counts.has_failure() {
-            Tone::Bad
-        } else if counts.queued > 0 {
-            Tone::Busy
-        } else if counts.delivered > 0 {
-            Tone::Good
-        } else {
-            Tone::Idle
-        };
-        let is_failing =
-            |results: &&BatchResults| results.counts.retrying > 0 || results.counts.failed > 0;
-
-        html! {
-            p { (sign(tone)) " " strong { (counts) "." } }
-            @for results in self.0.iter().filter(is_failing) { p {
-                a href={ "/push/" (results.id) } target="_blank" {
-                    "See why " (results.name) " fails, and retry"
-                }
-            } }
-        }
-    }
+    let card = OutcomeCard {
+        tally: latest.tally(progress.earlier),
+        recipients: names.collect(),
+        failed_words: "failed",
+        is_sending: latest.waiting_for().is_some(),
+        is_partial: progress.cursor.is_some(),
+        dismiss: None,
+        end: html! {},
+        remarks,
+    };
+    card.render()
 }

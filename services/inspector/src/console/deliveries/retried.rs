@@ -1,0 +1,170 @@
+//! The outcome of a retry. The address of the list names the deliveries, so nothing is stored.
+
+use crate::console::parts::results::{OutcomeCard, QueuedEvents, Results, Tally};
+use crate::http::error::Error;
+use crate::http::{RequestContext, paging};
+use crate::push::deliveries::{MAX_LISTED, QueuedDelivery, RetrySummary};
+use crate::ui::icons::styled_icon;
+use crate::ui::links::with_query;
+use crate::ui::list_address::{ListAddress, Param, Tab};
+use crate::ui::phrases::counted;
+use crate::ui::words::grouped;
+use hooks_inspector_api::bulk_replay::ResultCounts;
+use maud::{Markup, html};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The parameter of the list that describes a retry.
+pub const RETRIED: &str = "retried";
+/// By default, nginx refuses a redirect whose headers don't fit into 4 KiB.
+const MAX_ADDRESS_BYTES: usize = 2_000;
+
+/// A retry, as the address holds it.
+#[derive(Serialize, Deserialize)]
+struct Retried {
+    /// How many deliveries it has queued.
+    count: i64,
+    /// How many it has not queued, because newer events have replaced them.
+    replaced: i64,
+    /// The first of the queued ones, with their source.
+    first: Vec<(String, QueuedEvents)>,
+}
+
+impl Retried {
+    fn parse(text: &str) -> Option<Self> {
+        if text.len() > MAX_ADDRESS_BYTES {
+            return None;
+        }
+
+        let retried = paging::decode::<Self>(Some(text)).ok().flatten()?;
+        let listed: i64 = retried.first.iter().map(|(_, events)| events.count()).sum();
+        if listed > retried.count || listed > MAX_LISTED as i64 {
+            return None;
+        }
+        Some(retried)
+    }
+}
+
+/// The address of a list with the outcome of a retry. It names as many deliveries as fit.
+pub(super) fn outcome_path(list: &ListAddress, summary: &RetrySummary) -> String {
+    for length in (0..=summary.queued.len()).rev() {
+        let retried = Retried {
+            count: summary.count,
+            replaced: summary.replaced,
+            first: by_subscription_and_source(&summary.queued[..length]),
+        };
+
+        let path = path_with_outcome(list, Some(&paging::encode(&retried)));
+        if path.len() <= MAX_ADDRESS_BYTES {
+            return path;
+        }
+    }
+    list.path()
+}
+
+/// The address of a list, with this value of [`RETRIED`].
+pub fn path_with_outcome(list: &ListAddress, retried: Option<&str>) -> String {
+    with_query(ListAddress::PATH, list.query().with(RETRIED, retried))
+}
+
+fn by_subscription_and_source(deliveries: &[QueuedDelivery]) -> Vec<(String, QueuedEvents)> {
+    let mut sequences: BTreeMap<_, Vec<i64>> = BTreeMap::new();
+    for delivery in deliveries {
+        let key = (&delivery.subscription_id, &delivery.source);
+        sequences.entry(key).or_default().push(delivery.sequence);
+    }
+
+    let mut groups = Vec::new();
+    for ((subscription, source), mut events) in sequences {
+        events.sort_unstable();
+        groups.push((
+            source.clone(),
+            QueuedEvents::new(subscription.clone(), &events),
+        ));
+    }
+    groups
+}
+
+/// What has become of a retry so far.
+pub struct RetryOutcome {
+    retried: Retried,
+    results: Results,
+}
+
+impl RetryOutcome {
+    /// Returns none unless the address names a retry that the caller may see. Takes its own
+    /// connection.
+    pub async fn read(context: &RequestContext) -> Result<Option<Self>, Error> {
+        let Some(text) = context.query.get(RETRIED) else {
+            return Ok(None);
+        };
+        let Some(retried) = Retried::parse(text) else {
+            return Err(Error::invalid_field(RETRIED, "must come from a retry"));
+        };
+
+        let mut results = Results::default();
+        for (source, events) in &retried.first {
+            results.read_more(context, source, events).await?;
+        }
+
+        if results.batches.is_empty() && retried.count > 0 {
+            return Ok(None);
+        }
+        Ok(Some(Self { retried, results }))
+    }
+
+    /// The numbers of the deliveries that the address names.
+    pub fn tally(&self) -> Tally {
+        self.results.tally(ResultCounts::default())
+    }
+
+    /// Renders the card above `list`.
+    pub fn card(&self, context: &RequestContext, list: &ListAddress) -> Markup {
+        let tally = self.tally();
+        let is_sending = tally.waiting > 0;
+        let is_partial = tally.total < self.retried.count;
+
+        let batches = self.results.batches.iter();
+        let names: BTreeMap<_, _> = batches.map(|one| (&one.id, one.name.as_str())).collect();
+
+        let delivered = list.without(&[Param::Cause]).with_tab(Tab::Delivered);
+        let end = html! {
+            @if is_sending {
+                span.end { "This continues if you leave the page." }
+            } @else if tally.delivered > 0 {
+                a.link.end href=(delivered.path()) {
+                    "Show delivered events" (styled_icon("right", "small"))
+                }
+            }
+            @if tally.without_result > 0 || is_partial { (refresh_link(context, list)) }
+        };
+        let remarks = html! {
+            @if is_partial { p.hint {
+                "The retry has queued " (counted(self.retried.count, "delivery"))
+                ". These are the results of the first " (grouped(tally.total)) "."
+            } }
+            @if self.retried.replaced > 0 { p.hint {
+                "Replaced by newer events, and not sent: "
+                (counted(self.retried.replaced, "delivery")) "."
+            } }
+        };
+
+        let card = OutcomeCard {
+            tally,
+            recipients: names.into_values().collect(),
+            failed_words: "failed again",
+            is_sending,
+            is_partial,
+            dismiss: Some(list.path()),
+            end,
+            remarks,
+        };
+        card.render()
+    }
+}
+
+/// The link with which a browser without scripts gets newer results.
+pub fn refresh_link(context: &RequestContext, list: &ListAddress) -> Markup {
+    let path = path_with_outcome(list, context.query.get(RETRIED));
+    html! { noscript { " " a.link href=(path) { "Refresh" } } }
+}
