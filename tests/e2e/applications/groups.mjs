@@ -1,4 +1,4 @@
-// The groups of failures in the console's tab Failed.
+// The groups of failures in the console's tab Failures.
 import { signIn } from "../kit/console.mjs";
 
 const session = await signIn();

@@ -47,7 +47,7 @@ test("failed deliveries are retried by selection and by filter", async ({
   await relay.sendMany(3, "orders", "to_be_pushed");
   await relay.untilDeliveries(3, "failed");
   await page.goto("/events?push=failed");
-  await expect(rows(page).getByText("gave up")).toHaveCount(3);
+  await expect(rows(page).getByText("· given up")).toHaveCount(3);
 
   // A browser would restore a tick by its position, where another delivery may be by then.
   await ticks(page).last().check();
@@ -60,14 +60,14 @@ test("failed deliveries are retried by selection and by filter", async ({
   await ticks(page).first().check();
   await see(page, "1 selected");
   await press(page, "Retry selected");
-  await see(page, "Retry started for 1 delivery.");
+  await see(page, "The event was delivered to warehouse");
   await relay.untilDeliveries(1, "delivered");
   await page.goto("/events?push=failed");
-  await expect(rows(page).getByText("gave up")).toHaveCount(2);
+  await expect(rows(page).getByText("· given up")).toHaveCount(2);
 
   await page.getByRole("link", { name: "Retry all 2…" }).click();
   await press(page, "Retry 2 deliveries");
-  await see(page, "Retry started for 2 deliveries.");
+  await see(page, "All 2 were delivered to warehouse");
   await relay.untilDeliveries(3, "delivered");
   await page.goto("/events?push=delivered");
   await expect(rows(page)).toHaveCount(3);

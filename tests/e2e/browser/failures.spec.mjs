@@ -12,7 +12,7 @@ const crash = JSON.stringify({
   stack: "at bookInvoice (/srv/ledger/src/webhooks/invoices.js:42:18)",
 });
 
-/** How often the tabs Failed and Pending, and an event without open deliveries, are refreshed. */
+/** How often the tabs Failures and Waiting, and an event without open deliveries, are refreshed. */
 const REFRESH_MS = 15_000;
 
 const test = base.extend({
@@ -96,7 +96,7 @@ test("failures are grouped by cause, and are retried by a key or by their cause"
   await test.step("the deliveries with one cause are retried in two clicks", async () => {
     await clickOnScreen(link(page, /^Retry the 2 with the cause 500 · TypeError/));
     await clickOnScreen(page.getByRole("button", { name: "Retry 2 deliveries" }));
-    await see(page, "Retry started for 2 deliveries.");
+    await see(page, "All 2 were delivered to bookkeeping");
     await page.goto(overview);
     await expect(link(page, "422 × 2")).toBeVisible();
     await expect(page.locator(".causes li")).toHaveCount(1);
@@ -176,7 +176,7 @@ test("an empty list gets its first row although an event is open", async ({
   await expect.poll(() => warehouse.bodies).toHaveLength(2);
 });
 
-test("a search in Failed is not repeated, so it does not claim to be live", async ({
+test("a search in Failures is not repeated, so it does not claim to be live", async ({
   page,
   relay,
   warehouse,

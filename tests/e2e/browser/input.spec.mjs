@@ -46,7 +46,7 @@ test("Tab and Enter are enough to sign in, retry a failed event, and pause a sub
 
   await tabAndPress(link(page, "Events"));
   await page.waitForURL("**/events");
-  await tabAndPress(tab(page, "Failed"));
+  await tabAndPress(tab(page, "Failures"));
   await page.waitForURL(/push=failed/);
   await tabAndPress(rows(page));
   await see(page, "Payload");
@@ -55,10 +55,10 @@ test("Tab and Enter are enough to sign in, retry a failed event, and pause a sub
 
   await relay.untilDeliveries(1, "failed");
   await page.goto("/events?push=failed");
-  await expect(rows(page)).toContainText("gave up");
+  await expect(rows(page)).toContainText("given up");
   await tabAndPress(ticks(page), "Space");
   await tabAndPress(button(page, "Retry selected"));
-  await see(page, "Retry started for 1 delivery.");
+  await see(page, "1 of 1 delivery to warehouse failed again");
 
   await tabAndPress(link(page, "Subscriptions"));
   await page.waitForURL("/push");

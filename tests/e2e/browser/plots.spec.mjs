@@ -47,8 +47,8 @@ test("a bar shows its numbers on hover and focus, and opens the deliveries that 
 
   await page.keyboard.press("Enter");
   await page.waitForURL(/\/events\?.*from=.*until=/);
-  await tab(page, "Failed 7").click();
-  await see(page, "7 failed");
+  await tab(page, "Failures 7").click();
+  await see(page, "7 given up");
   await expect(rows(page).getByText("no longer stored")).toHaveCount(7);
   await rows(page).first().click();
   await see(page, "The event is no longer stored");

@@ -92,8 +92,8 @@ test("a replay of several batches continues after a pause and a reload", async (
   await relay.run("push", "resume", "night");
   await press(page, "Continue");
   await expect.poll(() => night.bodies.length, { timeout: 300_000 }).toBeGreaterThanOrEqual(EVENTS);
-  await see(page, new RegExp(`Finished. Queued ${COUNT}`));
-  await see(page, `${EVENTS} delivered.`);
+  await see(page, new RegExp(`Queued ${COUNT}`));
+  await see(page, `All ${EVENTS.toLocaleString("en")} were delivered to night`);
   await checkView(page, "replay-results");
 
   expect(new Set(night.bodies).size).toBe(EVENTS);

@@ -5,7 +5,7 @@ import { test } from "./support/fixtures.mjs";
 import { openLive } from "./support/pages.mjs";
 import { sendOrder } from "./support/samples.mjs";
 
-/** How often the overview and the tab Failed refresh themselves. */
+/** How often the overview and the tab Failures refresh themselves. */
 const REFRESH_MS = 15_000;
 /** A live list reconnects after twice this silence, but not after once. */
 const SILENCE_MS = 30_000;
@@ -83,7 +83,7 @@ test("heartbeats keep a list live, and a list whose stream falls silent says so 
   await isLive(page);
 });
 
-test("Failed is not live while its refresh hangs, even after a pause", async ({ page }) => {
+test("Failures is not live while its refresh hangs, even after a pause", async ({ page }) => {
   await stopClock(page);
   await openLive(page, "/events?push=failed");
 
@@ -98,4 +98,13 @@ test("Failed is not live while its refresh hangs, even after a pause", async ({ 
   await page.unrouteAll();
   await page.clock.fastForward(REFRESH_MS);
   await isLive(page);
+});
+
+test("Failures says that the session has ended, instead of reconnecting", async ({ page }) => {
+  await openLive(page, "/events?push=failed");
+
+  await page.context().clearCookies();
+  await page.clock.fastForward(REFRESH_MS);
+  await expect(page.locator("#live-state")).toHaveText("Signed out");
+  await see(page, "Your session has ended.");
 });

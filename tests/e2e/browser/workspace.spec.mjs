@@ -35,7 +35,7 @@ test("a search and two clicks lead from an e-mail address to the retry of its de
   await page.goto("/events?source=stripe&push=delivered");
   await expect(rows(page)).toHaveCount(5);
   await page.goto("/events?source=stripe&push=failed");
-  await expect(rows(page)).toHaveText([/503 · gave up/]);
+  await expect(rows(page)).toHaveText([/503 · given up/]);
 
   await openLive(page, "/events/stripe/5");
   for (const colorScheme of ["dark", "light"]) {

@@ -353,6 +353,11 @@ async fn retry_one_error(walker: &Walker<'_>, admin: &Browser) {
     mark(&walker.log, &format!("POST {path} cause={cause}")).await;
     let response = walker.app.form(Some(admin), path, &form).await;
     assert_eq!(response.status, 303, "{}", response.text());
+
+    let location = response.header("location").expect("a redirect");
+    mark(&walker.log, "GET /events?push=failed&retried=…").await;
+    let outcome = walker.app.get(As::Browser(admin), location).await.text();
+    assert!(outcome.contains("id=\"outcome\""), "{outcome}");
 }
 
 /// Gives keys to a backlog: the 40,000 deliveries that `run_bulk_actions` has retried.

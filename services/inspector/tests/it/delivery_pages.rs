@@ -3,6 +3,11 @@
 use crate::event_pages::{assert_order, deliver, open, page_text, subscribe};
 use crate::test_app::As;
 
+/// Counts the rows with the type `a` in the text of the tab Failures.
+pub fn count_failures(text: &str) -> usize {
+    text.matches(" a Given up: ").count() + text.matches(" a Retrying: ").count()
+}
+
 #[tokio::test]
 async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
     let (app, ada) = open(&["a", "b", "a", "a"]).await;
@@ -82,8 +87,8 @@ async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
             "Cancel all…",
             "Retry all 3…",
             "500 · retry in",
-            "500 · gave up",
-            "503 · gave up",
+            "500 · given up",
+            "503 · given up",
         ],
     );
 
@@ -114,12 +119,9 @@ async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
     let rows = [1, 3, 4].map(|sequence| format!("dlv_{id}_{sequence}"));
     let chosen: Vec<_> = rows.iter().map(|row| ("id", row.as_str())).collect();
     let done = app.form(Some(&ada), "/deliveries/retry", &chosen).await;
-    assert_eq!(
-        done.header("location"),
-        Some("/events?push=failed&done=retried&n=2"),
-        "{}",
-        done.text()
-    );
+    let location = done.header("location").expect("a redirect");
+    let outcome = page_text(&app.get(As::Browser(&ada), location).await);
+    assert_order(&outcome, &["Sending 2 deliveries"]);
     let due =
         "select count(*) from deliveries where state = 'pending' and next_attempt_at <= now()";
     assert_eq!(app.db.query_one(due, &[]).await.get::<_, i64>(0), 2);
@@ -137,10 +139,9 @@ async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
             &[("all", "1"), ("subscription", &id)],
         )
         .await;
-    assert_eq!(
-        done.header("location"),
-        Some(format!("/push/{id}?done=retried&n=1").as_str())
-    );
+    let location = done.header("location").expect("a redirect");
+    let outcome = page_text(&app.get(As::Browser(&ada), location).await);
+    assert_order(&outcome, &["Sending 1 delivery"]);
 
     app.form(Some(&ada), &format!("/push/{id}/pause"), &[])
         .await;
@@ -276,7 +277,7 @@ async fn cause_counts_lists_and_retries_the_same_deliveries() {
             "/events?subscription={id}&push=failed&cause={cause}"
         ))
         .await;
-        assert_eq!(list.matches(" a Failed: ").count(), count, "{list}");
+        assert_eq!(count_failures(&list), count, "{list}");
 
         let plan = page(format!("/deliveries/retry?subscription={id}&cause={cause}")).await;
         assert_order(&plan, &[&format!("Retry {count} deliver")]);

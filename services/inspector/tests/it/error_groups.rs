@@ -1,5 +1,6 @@
 //! Tests how the workspace splits the failures of a status by their errors.
 
+use crate::delivery_pages::count_failures;
 use crate::event_pages::{assert_order, deliver, open, page_text, subscribe};
 use crate::test_app::{As, Browser, TestApp};
 use serde_json::json;
@@ -90,7 +91,7 @@ async fn three_bugs_form_three_groups() {
 
     let one = incident.page("/events", SHIPPING_GROUP).await;
     assert!(one.contains("Cause 500 · KeyError: shipping"), "{one}");
-    assert_eq!(one.matches(" a Failed: ").count(), 3, "{one}");
+    assert_eq!(count_failures(&one), 3, "{one}");
 }
 
 #[tokio::test]
@@ -129,7 +130,7 @@ async fn other_responses_are_the_smaller_groups_and_those_without_a_key() {
 
     let list = incident.page("/events", &others).await;
     assert_order(&list, &["Cause 500 · Other responses", "Other responses 3"]);
-    assert_eq!(list.matches(" a Failed: ").count(), 3, "{list}");
+    assert_eq!(count_failures(&list), 3, "{list}");
 
     let plan = incident.page("/deliveries/retry", &others).await;
     assert_order(

@@ -675,7 +675,7 @@ async fn selected_events_are_replayed_to_one_target() {
     for part in [
         "Replay started for 2 events.",
         "no longer stored: 1 event.",
-        "0 delivered, 2 waiting.",
+        "0 delivered 2 waiting",
     ] {
         assert!(results.contains(part), "{results}");
     }

@@ -35,6 +35,7 @@ mod push;
 mod rejected;
 mod replaced;
 mod replay_results;
+mod retry_outcome;
 mod script_preview;
 mod search;
 mod settings;

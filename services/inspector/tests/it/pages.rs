@@ -457,7 +457,8 @@ async fn use_subscription_forms(app: &TestApp, ada: &Browser) {
 
     let fields = [("subscription", id.as_str()), ("all", "1")];
     let location = submit(app, ada, "/deliveries/retry", &fields).await;
-    assert_eq!(location, format!("/push/{id}?done=retried&n=1"));
+    let outcome = format!("/events?subscription={id}&push=failed&retried=");
+    assert!(location.starts_with(&outcome), "{location}");
     let delivery = app.db.query_one("select state from deliveries", &[]).await;
     assert_eq!(delivery.get::<_, &str>("state"), "pending");
 

@@ -7,7 +7,7 @@ use serde_json::json;
 const PAGE: &str = "/events/replay-all?source=alpha";
 
 /// Stores events, and then adds the subscription `shop`. Returns its id and an administrator.
-async fn start(events: usize) -> (TestApp, Browser, String) {
+pub async fn start(events: usize) -> (TestApp, Browser, String) {
     let app = TestApp::open_with("push: {allow_destinations: [loopback]}").await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     app.store("alpha", "1 hour", &vec![Stored::with_body(b"{}"); events])
@@ -22,7 +22,7 @@ async fn start(events: usize) -> (TestApp, Browser, String) {
 }
 
 /// Gives every pending delivery an attempt with this status.
-async fn attempt(app: &TestApp, status: i32) {
+pub async fn attempt(app: &TestApp, status: i32) {
     let sql = "with tried as (
             update deliveries set attempts = attempts + 1, cycle_attempts = cycle_attempts + 1,
                 state = case when $1::int = 200 then 'delivered' else 'pending' end,
@@ -57,11 +57,15 @@ async fn page_counts_results_and_stops_when_a_batch_mostly_fails() {
     let form = [("first", "1"), ("last", "502"), ("to", id.as_str())];
     let page = app.form(Some(&ada), PAGE, &form).await.text();
     let page = submit(&app, &ada, &page).await;
-    assert_page(&page, "0 delivered, 500 waiting.", true);
+    assert_page(&page, "<b>500</b> waiting", true);
 
     attempt(&app, 500).await;
     let page = submit(&app, &ada, &page).await;
-    assert_page(&page, "0 delivered, 500 retrying.", false);
+    assert_page(
+        &page,
+        "500 of the first 500 deliveries to shop failed",
+        false,
+    );
     assert_page(&page, "most of the last batch failed", false);
 
     let all = json!({"subscription": id});
@@ -69,11 +73,13 @@ async fn page_counts_results_and_stops_when_a_batch_mostly_fails() {
         .await;
     attempt(&app, 200).await;
     let page = submit(&app, &ada, &page).await;
-    assert_page(&page, "500 delivered (500 after a retry), 2 waiting.", true);
+    assert_page(&page, "<b>500</b> delivered (500 after a retry)", true);
+    assert_page(&page, "<b>2</b> waiting", true);
 
     attempt(&app, 200).await;
     let page = submit(&app, &ada, &page).await;
-    assert_page(&page, "502 delivered (500 after a retry).", false);
+    assert_page(&page, "<b>502</b> delivered (500 after a retry)", false);
+    assert_page(&page, "All 502 were delivered to shop", false);
 }
 
 #[tokio::test]

@@ -65,7 +65,7 @@ fn attributes(html: &str, before: &str, prefix: &str) -> Vec<String> {
     matching.map(|value| value.replace("&amp;", "&")).collect()
 }
 
-/// The rows of Failed or Pending, such as `alpha/1 for shop`, sorted.
+/// The rows of Failures or Waiting, such as `alpha/1 for shop`, sorted.
 fn listed(html: &str) -> Vec<String> {
     let rows = html.split("<li class=\"row").skip(1);
     let titles = rows.map(|row| attributes(row, " title=\"", "").remove(0));
@@ -139,15 +139,15 @@ async fn tabs_list_and_count_one_row_for_each_subscription() {
 
     assert_order(
         &page_text(&page("").await),
-        &["All 6", "Failed 4", "Pending 6"],
+        &["All 6", "Failures 4", "Waiting 6"],
     );
     assert_order(
         &page_text(&page(&format!("push=failed&{shop_only}")).await),
         &[
-            "Failed 3",
-            "Pending 2",
+            "Failures 3",
+            "Waiting 2",
             "503 maintenance 2",
-            "3 failed · 2 still retrying",
+            "2 retrying, 1 given up",
         ],
     );
 
@@ -159,12 +159,12 @@ async fn tabs_list_and_count_one_row_for_each_subscription() {
     // The counts of a search never delay its list.
     let search = page_text(&page("type=a").await);
     assert!(
-        !search.contains("Failed 3") && search.contains("Count the matches"),
+        !search.contains("Failures 3") && search.contains("Count the matches"),
         "{search}"
     );
     assert_order(
         &page_text(&page("type=a&counts=1").await),
-        &["All 3", "Failed 3", "Pending 3", "3 matching events"],
+        &["All 3", "Failures 3", "Waiting 3", "3 matching events"],
     );
 }
 
@@ -348,7 +348,7 @@ async fn every_failure_is_reached_beyond_the_counted_ones() {
     assert_order(
         &text,
         &[
-            "Failed 1,029+",
+            "Failures 1,029+",
             "Retry all…",
             "alpha/4000, no longer stored",
         ],

@@ -11,17 +11,17 @@ export class Receiver {
   #server = createServer((request, response) => {
     const chunks = [];
     request.on("data", (chunk) => chunks.push(chunk));
-    request.on("end", () => {
+    request.on("end", async () => {
       const body = Buffer.concat(chunks).toString();
       if (request.method !== "OPTIONS") this.bodies.push(body);
 
-      const status = typeof this.status === "function" ? this.status(body) : this.status;
+      const status = typeof this.status === "function" ? await this.status(body) : this.status;
       const text = typeof this.text === "function" ? this.text(body) : this.text;
       response.writeHead(status).end(text);
     });
   });
 
-  /** `status` is a number, or a function that chooses one for the body of a request. */
+  /** `status` is a number, or a function that chooses one for the body of a request and may take its time. */
   constructor(status) {
     this.status = status;
   }
