@@ -154,6 +154,29 @@ pub fn event_row(
     query: &str,
     is_open: bool,
 ) -> Markup {
+    render_event(schemes, event, push, titles, query, Some(is_open))
+}
+
+/// Renders the row of an event outside the workspace, where it can't be ticked or open.
+pub fn plain_event_row(
+    schemes: &Schemes,
+    event: &EventRow,
+    push: &PushState,
+    titles: &Titles,
+    query: &str,
+) -> Markup {
+    render_event(schemes, event, push, titles, query, None)
+}
+
+/// `is_open` is None outside the workspace.
+fn render_event(
+    schemes: &Schemes,
+    event: &EventRow,
+    push: &PushState,
+    titles: &Titles,
+    query: &str,
+    is_open: Option<bool>,
+) -> Markup {
     let EventRow {
         source, sequence, ..
     } = event;
@@ -170,8 +193,8 @@ pub fn event_row(
             event.delivery_id(),
             size(event.body_bytes.unsigned_abs())
         ),
-        tick: Some((label.clone(), label)),
-        is_open,
+        tick: is_open.is_some().then(|| (label.clone(), label)),
+        is_open: is_open == Some(true),
         name: match title {
             Some(title) => title.name.clone(),
             None => event_name(event.event_type.as_deref(), &event.method),

@@ -134,6 +134,8 @@ pub struct SubscriptionFacts {
     pub open_example: Option<Json<LastTry>>,
     /// How many open deliveries have been tried; 1001 means more than 1000.
     pub retrying: i64,
+    /// How many of them a user has queued again, without a try since then.
+    requeued: i64,
     /// The last response to the newest of them.
     pub newest_retry_status: Option<i32>,
     /// Its filter, if its source's provider sends only some types.
@@ -153,13 +155,19 @@ impl SubscriptionFacts {
     /// How many deliveries the tab Failed lists: those that were given up, and those that wait for
     /// a retry. Exact up to `MAX_COUNTED`.
     pub fn failures(&self) -> i64 {
-        self.failed + self.retrying
+        self.failed + self.retrying_now()
+    }
+
+    /// How many open deliveries have failed since they were queued, as the workspace counts them.
+    /// Above `MAX_COUNTED`, the rest of them are part of [`Self::untried`].
+    pub fn retrying_now(&self) -> i64 {
+        self.retrying - self.requeued
     }
 
     /// The events that the tab Pending lists, which wait for their first try.
     pub fn untried(&self) -> Lag {
         Lag {
-            events: (self.lag.events - self.retrying).max(0),
+            events: (self.lag.events - self.retrying_now()).max(0),
             ..self.lag
         }
     }

@@ -77,7 +77,7 @@ select subscription.*, now() as read_at,
     blocked.since as blocked_since, coalesce(blocked.ids, '{}') as blockers,
     script.cancels_all as script_cancels_all,
     retrying.since as retrying_since,
-    retries.total as retrying,
+    retries.total as retrying, retries.requeued,
     (select status from hooks_relay.attempts
      where delivery_id = retries.newest_id and not late
      order by number desc limit 1) as newest_retry_status,
@@ -175,9 +175,11 @@ left join lateral (
 -- Its open deliveries that have been tried. Those are due last.
 cross join lateral (
     select count(*) as total, array_agg(id) as ids,
+        count(*) filter (where tries_since_queued = 0) as requeued,
         max(id) filter (where not from_other_source) as newest_id
     from (
-        select id, from_other_source, attempts + unsent_total as tries
+        select id, from_other_source, attempts + unsent_total as tries,
+            cycle_attempts + unsent as tries_since_queued
         from hooks_relay.deliveries
         where retrying.id is not null
             and subscription_id = subscription.id and state in ('pending', 'processing')
