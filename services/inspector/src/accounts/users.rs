@@ -11,6 +11,7 @@ use hooks_inspector_api::accounts::{
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, Role};
 use serde_json::json;
+use std::collections::BTreeSet;
 use uuid::Uuid;
 
 /// Returns the user with this id, or fails with [`Error::NotFound`].
@@ -40,6 +41,13 @@ fn validate(mut change: UpdateUserRequest) -> Result<UpdateUserRequest, Error> {
     Ok(change)
 }
 
+/// Whether an update has changed anything. The order of sources means nothing.
+fn differs(before: &User, after: &User) -> bool {
+    before.name != after.name
+        || before.role != after.role
+        || BTreeSet::from_iter(&before.sources) != BTreeSet::from_iter(&after.sources)
+}
+
 /// Changes a user. The last active administrator cannot be demoted. After a demotion, also returns
 /// the tokens without an owner that the user created: they keep their rights.
 pub async fn update(
@@ -57,12 +65,16 @@ pub async fn update(
             return Err(last_admin());
         }
 
+        let before = require(&db, id).await?;
         let user = store::users::update(&db, id, &change)
             .await?
             .ok_or(Error::NotFound("user"))?;
-        let entry = AuditEntry::new("user.update", format!("user:{id}"))
-            .details(json!({"name": change.name, "role": change.role, "scopes": change.sources}));
-        record(&db, &context.actor(), entry).await?;
+        if differs(&before, &user) {
+            let entry = AuditEntry::new("user.update", format!("user:{id}")).details(
+                json!({"name": change.name, "role": change.role, "scopes": change.sources}),
+            );
+            record(&db, &context.actor(), entry).await?;
+        }
 
         let credential_in_body = credential_in_body_for(context, user.role, &user.sources);
         let mut unowned_tokens = Vec::new();

@@ -388,7 +388,7 @@ impl Edit {
 }
 
 /// Changes settings. They apply to every attempt from now on. After a change of the URL, waiting
-/// deliveries are due.
+/// deliveries are due. If no setting differs, nothing is written, not even an audit entry.
 ///
 /// # Errors
 /// As [`dry_run`], and [`OperatorError::NameTaken`].
@@ -408,6 +408,9 @@ pub async fn update(
         // Another edit may have come in between.
         let edit = edit(db, context, id, changes).await?;
         edit.check(db, context, id, Vec::new()).await?;
+        if edit.changed.is_empty() {
+            return Ok(edit);
+        }
 
         // This can take long, because removing an ordering key makes all waiting deliveries due.
         let _extra_time = allow_longer(db).await?;
