@@ -258,7 +258,9 @@ fn push_pages() -> Vec<Route> {
         route!(Get "/push/{id}/findings" Reader subscriptions::findings::show),
         route!(Post "/push/{id}/trial" Admin subscriptions::created::trial::start),
         route!(Get "/push/{id}/trial" Admin subscriptions::created::trial::show),
+        route!(Get "/push/{id}/rotate-secret" Admin subscriptions::settings::confirm_rotation),
         route!(Post "/push/{id}/rotate-secret" Admin subscriptions::list::rotate),
+        route!(Get "/push/{id}/delete" Admin subscriptions::settings::confirm_deletion),
         route!(Post "/push/{id}/delete" Admin subscriptions::list::delete),
     ]
 }

@@ -36,7 +36,7 @@ function slotOf({ dataset: { group, cause } }, slots) {
 /** @param {Document} page */
 function placeAtCauses(page) {
   const slots = all(page, "[data-finding-of]");
-  for (const slot of slots) {
+  for (const slot of slots.filter(({ hidden }) => !hidden)) {
     let shown = findings.filter((finding) => slotOf(finding, slots) === slot);
     // Above the events of one finding, the others would mislead.
     if (shown.some(isSearchedFor)) shown = shown.filter(isSearchedFor);

@@ -50,18 +50,6 @@ pub fn is_shown_by_event(delivery: &Delivery, titles: &Titles) -> bool {
     !delivery.from_other_source && titles.get(&delivery.source, delivery.sequence).is_some()
 }
 
-/// A link to a delivery that names its event: `invoice.paid · stripe/12`.
-pub fn link(row: &Delivery, titles: &Titles) -> Markup {
-    let event = format!("{}/{}", row.source, row.sequence);
-
-    html! { a href=(format!("/deliveries/{}", row.id)) {
-        @match titles.get(&row.source, row.sequence) {
-            Some(title) => { (title.name) span.quiet { " · " (event) } },
-            None => (event),
-        }
-    } }
-}
-
 /// The details of a delivery, folded.
 pub fn facts(detail: &DeliveryDetail) -> Markup {
     let delivery = &detail.delivery;

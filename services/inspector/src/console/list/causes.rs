@@ -3,89 +3,28 @@
 use super::count::{Count, Undelivered};
 use super::filter::chosen_cause;
 use super::view::View;
-use crate::console::parts::failures::{findings_link, limit_note};
-use crate::console::parts::group_name::{NamedGroup, OTHER_RESPONSES, headline_of};
-use crate::console::parts::outcome::{last_error, preview};
+use crate::console::parts::failures::{CauseCard, FailureGroups, Place, findings_link};
+use crate::console::parts::group_name::NamedGroup;
 use crate::events::undelivered::{Entries, Entry};
 use crate::http::error::Error;
-use crate::push::api::deliveries::details;
-use crate::push::cause::{Cause, ErrorKeys, FailureGroup, MAX_ERROR_GROUPS};
 use crate::push::store::deliveries::{FailureRow, failures};
 use crate::ui::icons::styled_icon;
 use crate::ui::list_address::{Param, Tab};
-use crate::ui::phrases::status_text;
-use crate::ui::words::grouped;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::DeliveryId;
-use hooks_inspector_api::push::DeliveryDetail;
-use hooks_push_api::SubscriptionState;
-use maud::{Markup, html};
+use maud::{Markup, Render, html};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
-/// How many causes show examples of their errors. The others are not split into groups, which
-/// would all look the same.
-const MAX_EXAMPLES: usize = 5;
 /// How many subscriptions get a link to their causes. The menu of subscriptions has the others.
 const MAX_SUBSCRIPTIONS: usize = 3;
 
-/// The causes of the newest failures. Only the tab Failed of one subscription has any.
+/// The causes of the newest failures. Only the tab Failures of one subscription has any.
 #[derive(Debug, Default)]
 pub(super) struct Causes {
     by_delivery: HashMap<DeliveryId, FailureRow>,
-    /// Whether there may be more failures than were read.
-    is_partial: bool,
     chosen: Option<NamedGroup>,
-    /// The groups of each cause, the most frequent cause first.
-    groups: Vec<(Cause, Vec<CountedGroup>)>,
-    /// The newest delivery of each group of the first causes.
-    examples: Vec<DeliveryDetail>,
-}
-
-/// The listed deliveries of a group.
-#[derive(Debug)]
-struct CountedGroup {
-    group: FailureGroup,
-    count: usize,
-    newest_id: DeliveryId,
-}
-
-impl CountedGroup {
-    /// Counts the group among `rows`, which begin with the newest. Returns None if it is empty.
-    fn among(rows: &[&FailureRow], group: FailureGroup) -> Option<Self> {
-        let mut members = rows
-            .iter()
-            .filter(|row| group.contains(row.cause, row.error_key));
-        let newest_id = members.next()?.id.clone();
-        let count = 1 + members.count();
-
-        Some(Self {
-            group,
-            count,
-            newest_id,
-        })
-    }
-}
-
-/// Splits the failures of one cause into its most frequent errors, and the rest.
-fn split_by_error(rows: &[&FailureRow]) -> Vec<ErrorKeys> {
-    let mut counts: BTreeMap<i64, usize> = BTreeMap::new();
-    for key in rows.iter().filter_map(|row| row.error_key) {
-        *counts.entry(key).or_default() += 1;
-    }
-    if counts.is_empty() {
-        return vec![ErrorKeys::All];
-    }
-
-    let mut keys: Vec<i64> = counts.keys().copied().collect();
-    keys.sort_by_key(|key| Reverse(counts[key]));
-    keys.truncate(MAX_ERROR_GROUPS);
-    let mut parts: Vec<_> = keys.iter().copied().map(ErrorKeys::Only).collect();
-
-    // The rest keeps its address when two errors only change places.
-    keys.sort_unstable();
-    parts.push(ErrorKeys::Except(keys));
-    parts
+    groups: FailureGroups,
 }
 
 impl Causes {
@@ -107,50 +46,17 @@ impl Causes {
         let with_id = failures.rows.into_iter().map(|row| (row.id.clone(), row));
         let mut causes = Self {
             by_delivery: with_id.collect(),
-            is_partial: failures.is_partial,
             chosen,
             ..Self::default()
         };
-        causes.groups = causes.group(&undelivered.failed);
 
-        if !causes.groups.is_empty() && !view.has_search() {
-            let newest_ids: Vec<_> = causes
-                .groups
-                .iter()
-                .take(MAX_EXAMPLES)
-                .flat_map(|(_, groups)| groups)
-                .map(|counted| counted.newest_id.clone())
-                .collect();
-            causes.examples = details(view.context, db, &newest_ids).await?;
+        let entries = undelivered.failed.items.iter();
+        let listed = entries.filter_map(|entry| causes.row_of(entry));
+        causes.groups = FailureGroups::of(listed, failures.is_partial);
+        if !view.has_search() {
+            causes.groups.read_examples(view.context, db).await?;
         }
         Ok(causes)
-    }
-
-    fn group(&self, failed: &Entries) -> Vec<(Cause, Vec<CountedGroup>)> {
-        let mut by_cause: BTreeMap<Cause, Vec<&FailureRow>> = BTreeMap::new();
-        for row in failed.items.iter().filter_map(|entry| self.row_of(entry)) {
-            if let Some(cause) = row.cause {
-                by_cause.entry(cause).or_default().push(row);
-            }
-        }
-
-        let mut causes = Vec::from_iter(by_cause);
-        causes.sort_by_key(|(_, rows)| Reverse(rows.len()));
-
-        let mut groups = Vec::new();
-        for (rank, (cause, rows)) in causes.into_iter().enumerate() {
-            let parts = if rank < MAX_EXAMPLES {
-                split_by_error(&rows)
-            } else {
-                vec![ErrorKeys::All]
-            };
-            let counted: Vec<_> = parts
-                .into_iter()
-                .filter_map(|keys| CountedGroup::among(&rows, FailureGroup { cause, keys }))
-                .collect();
-            groups.push((cause, counted));
-        }
-        groups
     }
 
     fn row_of(&self, entry: &Entry) -> Option<&FailureRow> {
@@ -160,13 +66,6 @@ impl Causes {
     /// The group that the list is limited to.
     pub fn chosen(&self) -> Option<&NamedGroup> {
         self.chosen.as_ref()
-    }
-
-    /// Whether the list is limited to this group, or to its whole cause.
-    fn is_chosen(&self, group: &FailureGroup) -> bool {
-        let whole_cause = FailureGroup::from(group.cause);
-        self.chosen()
-            .is_some_and(|chosen| [group, &whole_cause].contains(&&chosen.group))
     }
 
     /// The entries that have the chosen cause, or all if none is chosen.
@@ -188,81 +87,29 @@ impl Causes {
             return failing_subscriptions(view, undelivered);
         }
 
-        let Some(subscription) = view.chosen.as_ref().filter(|_| !self.groups.is_empty()) else {
+        let Some(subscription) = view.chosen.as_ref().filter(|_| self.groups.count() > 0) else {
             return html! {};
         };
 
-        let findings = findings_link(&subscription.id);
         if view.has_search() {
             // The link of a finding leads here.
             return html! {
                 @if let Some(chosen) = &self.chosen {
                     div.why.card data-finding-of=(chosen.group.to_string()) {}
                 }
-                (findings)
+                (findings_link(&subscription.id))
             };
         }
 
-        let is_split = self.groups.iter().any(|(_, groups)| groups.len() > 1);
-        html! {
-            section.why.card id="causes" aria-label="Why they fail" {
-                ul { @for (cause, groups) in &self.groups {
-                    @for counted in groups {
-                        (self.line(view, counted))
-                        @if matches!(counted.group.keys, ErrorKeys::Only(_)) {
-                            li data-finding-of=(counted.group.to_string()) {}
-                        }
-                    }
-                    li data-finding-of=(cause) {}
-                } }
-                @if is_split { div.advice { p.quiet { "Each group quotes its newest example." } } }
-                @if self.is_partial { div.advice { (limit_note()) } }
-            }
-            (findings)
-        }
-    }
-
-    fn line(&self, view: &View<'_>, counted: &CountedGroup) -> Markup {
-        let group = &counted.group;
-        let cause = group.cause;
-        let more = if self.is_partial { "+" } else { "" };
-        let count = format!("{}{more}", grouped(counted.count as i64));
-        let address = view.address.with(Param::Cause, &group.to_string());
-
-        let example = self
-            .examples
-            .iter()
-            .find(|detail| detail.delivery.id == counted.newest_id);
-        let text = match group.keys {
-            ErrorKeys::All => explanation(cause, example),
-            ErrorKeys::Only(_) => example.and_then(headline_of).unwrap_or_default(),
-            ErrorKeys::Except(_) => OTHER_RESPONSES.to_owned(),
+        let chosen = self.chosen().map(|chosen| &chosen.group);
+        let card = CauseCard {
+            context: view.context,
+            subscription,
+            failures: &self.groups,
+            list: &view.address,
+            place: Place::Workspace { chosen },
         };
-        let is_one_error = matches!(group.keys, ErrorKeys::Only(_));
-        let title = is_one_error.then(|| format!("Newest example: {text}"));
-
-        let mut retry_label = format!("Retry the {count} with the cause {}", cause.label());
-        if group.keys != ErrorKeys::All {
-            retry_label += &format!(" · {text}");
-        }
-
-        let state = view.chosen.as_ref().map(|subscription| subscription.state);
-        let may_retry = view.context.caller.is_operator()
-            && state == Some(SubscriptionState::Active)
-            && cause.can_retry();
-
-        html! { li.cause {
-            a href=(address.path()) aria-current=[self.is_chosen(group).then_some("true")] {
-                span.status.bad { (cause.label()) } " "
-                samp.cut title=[title] { (text) } " "
-                b { (count) }
-            }
-            @if may_retry {
-                a.button.plain href=(address.at("/deliveries/retry")) aria-label=(retry_label) {
-                    "Retry…"
-                }
-            }
-        } }
+        card.render()
     }
 }
 
@@ -295,22 +142,4 @@ fn failing_subscriptions(view: &View<'_>, undelivered: &Undelivered) -> Markup {
             } } }
         }
     } }
-}
-
-/// What the receiver said to an example, or else what the cause means.
-fn explanation(cause: Cause, example: Option<&DeliveryDetail>) -> String {
-    let error = example.and_then(|example| {
-        example
-            .queue
-            .unsent_reason
-            .as_deref()
-            .or(last_error(example))
-    });
-
-    match (cause, error, example) {
-        (Cause::Ended(_), _, Some(example)) => example.status_message.clone(),
-        (_, Some(error), _) => preview(error).lines().next().unwrap_or_default().to_owned(),
-        (Cause::Status(status), _, _) => status_text(status),
-        _ => String::new(),
-    }
 }

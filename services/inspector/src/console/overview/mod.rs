@@ -19,7 +19,7 @@ use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::period;
 use crate::ui::phrases::{counted, pending_since};
 use crate::ui::plot::{self, Span, Unit};
-use crate::ui::words::{Tone, duration, grouped, percent, status, time_ago};
+use crate::ui::words::{Tone, grouped, status, time_ago};
 use first_visit::FirstVisit;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::overview::{Overview, Period};
@@ -208,29 +208,9 @@ impl RelayStatus {
             received = received.with_legend(&format!("{} rejected", grouped(rejected)));
         }
 
-        let total = self.attempts.total();
-        let success_rate = percent(total.succeeded, total.count());
-        let mut attempts = self.attempts.attempts().with_headline(
-            "Successful attempts",
-            &ListAddress::of_tab(Tab::Failed).path(),
-            success_rate,
-        );
-        if total.count() > 0 {
-            let failed = grouped(total.failed + total.unsent);
-            attempts =
-                attempts.with_legend(&format!("{failed} of {} failed", grouped(total.count())));
-        }
-
-        let mean = total.mean_seconds();
-        let response_times = self
-            .attempts
-            .response_times()
-            .with_headline(
-                "Response time",
-                "/push",
-                mean.map_or("–".to_owned(), duration),
-            )
-            .with_legend(if mean.is_some() { "on average" } else { "" });
+        let failures = ListAddress::of_tab(Tab::Failed);
+        let attempts = self.attempts.attempts(&failures.path());
+        let response_times = self.attempts.response_times("/push");
 
         html! { (received) (attempts) (response_times) }
     }

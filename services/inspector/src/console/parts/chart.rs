@@ -4,10 +4,9 @@ use crate::http::RequestContext;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::push::store::totals::{self, Subject, Total};
-use crate::ui::list_address::ListAddress;
-use crate::ui::phrases::counted;
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::plot::{self, Attempts, Axis, Bar, Plot};
-use crate::ui::words::percent;
+use crate::ui::words::{duration, grouped, percent};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::overview::Period;
 use maud::{Markup, html};
@@ -60,12 +59,27 @@ impl AttemptChart {
         Ok(Self { period, axis, bars })
     }
 
-    pub fn attempts(&self) -> Plot {
-        plot::attempts(&self.bars, self.axis)
+    /// Plots the attempts below their success rate, with a link to `path`. A request that could not
+    /// be sent lowers the rate too.
+    pub fn attempts(&self, path: &str) -> Plot {
+        let total = self.total();
+        let rate = percent(total.succeeded, total.count());
+        let plot =
+            plot::attempts(&self.bars, self.axis).with_headline("Successful attempts", path, rate);
+        if total.count() == 0 {
+            return plot;
+        }
+
+        let failed = grouped(total.failed + total.unsent);
+        plot.with_legend(&format!("{failed} of {} failed", grouped(total.count())))
     }
 
-    pub fn response_times(&self) -> Plot {
+    /// Plots the response times below their mean, with a link to `path`.
+    pub fn response_times(&self, path: &str) -> Plot {
+        let mean = self.total().mean_seconds();
         plot::response_times(&self.bars, self.axis)
+            .with_headline("Response time", path, mean.map_or("–".to_owned(), duration))
+            .with_legend(if mean.is_some() { "on average" } else { "" })
     }
 
     pub fn spark(&self) -> Markup {
@@ -76,18 +90,19 @@ impl AttemptChart {
         Attempts::total(&self.bars)
     }
 
-    /// The share of successful attempts. A request that could not be sent lowers it too.
-    pub fn success_tile(&self) -> Markup {
-        let total = self.total();
+    /// The number of successful deliveries, with a link to their part of `list`.
+    pub fn delivered_tile(&self, list: &ListAddress) -> Markup {
+        let (last, words) = match self.period {
+            Period::Hour => ("1h", "hour"),
+            Period::Day => ("24h", "24 hours"),
+            Period::Week => ("168h", "7 days"),
+        };
+        let delivered = list.with_tab(Tab::Delivered).with(Param::Last, last);
 
-        html! { div.stat {
-            b { (percent(total.succeeded, total.count())) }
-            span { "Success rate" }
-            small {
-                @if total.count() == 0 { "no attempts counted" }
-                @else { "of " (counted(total.count(), "attempt")) }
-                ", past " (self.period.as_str())
-            }
+        html! { a.stat href=(delivered.path()) {
+            b { (grouped(self.total().succeeded)) }
+            span { "Delivered" }
+            small { "In the last " (words) }
         } }
     }
 }

@@ -8,7 +8,7 @@ use crate::ui::icons::styled_icon;
 use crate::ui::layout::csrf;
 use crate::ui::links::event_path;
 use crate::ui::list_address::ListAddress;
-use crate::ui::words::{Tone, prose, sign, time_ago, took};
+use crate::ui::words::{Tone, prose, took};
 use hooks_core::event::delivery::{DeliveryState, FailureReason};
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, LastOutcome, Subscription};
 use hooks_outgoing::handler_error::{headline, is_error, without_markup};
@@ -82,34 +82,6 @@ pub fn short_response(
         .or(error_kind.map(Cause::Network))
         .or(outcome.map(Cause::Outcome))?;
     Some(cause.label())
-}
-
-/// The state of one delivery in a list, with its last response.
-pub fn delivery_summary(row: &Delivery) -> Markup {
-    if let Some(sequence) = row.replaced_by {
-        return html! { (sign(Tone::Idle)) " " (replaced_by(&row.source, sequence)) };
-    }
-
-    let description = response(row.last_status, row.last_outcome, row.last_error_kind);
-    // Like the list of events and the filters, this counts a request in progress as backlog.
-    let state = match row.state {
-        DeliveryState::Processing if description.is_some() => "Retrying".to_owned(),
-        DeliveryState::Processing => "Waiting".to_owned(),
-        _ => row.state_label(),
-    };
-
-    html! {
-        (sign(delivery_tone(row))) " " (state)
-        @if !row.is_delivered() && let Some(description) = description {
-            ": " span title=[row.last_error.as_deref()] { (description) }
-        }
-        @if row.state == DeliveryState::Pending
-            && row.subscription_state == SubscriptionState::Active
-            && let Some(due) = row.next_attempt_at.filter(|due| due.0 > OffsetDateTime::now_utc())
-        {
-            span.quiet { ", due " @if !row.waits_for_period { "again " } (time_ago(due)) }
-        }
-    }
 }
 
 /// A result of an event that needs more than a word: what is so, and what to do about it.

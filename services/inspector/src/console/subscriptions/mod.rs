@@ -3,6 +3,7 @@
 pub mod alerts;
 pub mod created;
 mod destination;
+mod facts;
 pub mod findings;
 mod form;
 pub mod list;

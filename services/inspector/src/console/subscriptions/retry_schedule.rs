@@ -1,9 +1,10 @@
 //! A retry schedule as text: `5s, 1m`.
 
 use crate::http::RequestContext;
-use crate::ui::phrases::counted;
+use crate::ui::phrases::{counted, duration};
 use hooks_core::timing::duration::ExactDuration;
 use hooks_push_api::RetrySchedule;
+use maud::{Markup, html};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -33,18 +34,21 @@ pub fn of_relay(context: &RequestContext) -> String {
     list(context.state.config.push.retry.waits().iter().map(wait))
 }
 
-/// The schedule that applies, such as `After 5s, 1m (3 attempts)`.
-pub fn describe(context: &RequestContext, setting: Option<&Value>) -> String {
+/// The schedule that applies, such as `3 attempts over about 65 s`, above its waits.
+pub fn describe(context: &RequestContext, setting: Option<&Value>) -> Markup {
     let custom_schedule = setting.and_then(|setting| RetrySchedule::from_value(setting).ok());
     let schedule = custom_schedule
         .as_ref()
         .unwrap_or(&context.state.config.push.retry);
     let attempts = counted(schedule.max_attempts(), "attempt");
 
-    match schedule.waits() {
-        [] => format!("None ({attempts})"),
-        waits => format!("After {} ({attempts})", list(waits.iter().map(wait))),
+    let waits = schedule.waits();
+    if waits.is_empty() {
+        return html! { "None (" (attempts) ")" };
     }
+
+    let seconds: f64 = waits.iter().map(Duration::as_secs_f64).sum();
+    html! { (attempts) " over about " (duration(seconds)) small { (list(waits.iter().map(wait))) } }
 }
 
 fn list(waits: impl Iterator<Item = String>) -> String {

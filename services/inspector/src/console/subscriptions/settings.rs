@@ -1,14 +1,15 @@
-//! The tab "Settings" of a subscription.
+//! The settings of a subscription, and the questions before rotating its secret or deleting it.
 
 use super::form::{ALLOW_OVERTAKING, Entered, Form, Preview};
-use super::subscription::{Tab, header, title};
+use super::subscription::title;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::push::api::subscriptions::{change as change_settings, check, find};
 use crate::push::ordering;
-use crate::ui::fields::button;
+use crate::ui::confirm::{self, Confirmation};
 use crate::ui::form_errors::FormErrors;
-use crate::ui::layout::saved_warnings;
+use crate::ui::layout::{crumb, head, notice, saved_warnings};
+use crate::ui::phrases::pending_count;
 use crate::ui::task::TaskPage;
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::SubscriptionState;
@@ -32,9 +33,7 @@ async fn view(
     sent: &Pairs,
     result: Result<Vec<String>, Error>,
 ) -> Result<Response, Error> {
-    if subscription.state == SubscriptionState::Deleted {
-        return Err(Error::NotFound("push subscription"));
-    }
+    ensure_exists(subscription)?;
 
     let status = match result {
         Ok(_) => 200,
@@ -51,13 +50,15 @@ async fn view(
         errors: &FormErrors::new(result.as_ref().err()),
     };
 
+    let path = format!("/push/{}", subscription.id);
+    let back = (subscription.settings.name.as_str(), path.as_str());
     let page = TaskPage {
-        title: &title(subscription),
+        title: &format!("Settings · {}", title(subscription)),
         work: html! {
-            div { (header(context, subscription, Tab::Settings)) }
+            div { (crumb(back)) (head("Settings", Markup::default())) (notice(context)) }
             @if let Ok(warnings) = &result { (saved_warnings(warnings)) }
             (form.fields())
-            section { (danger_zone(context, subscription)) }
+            (other_actions(&path))
         },
         effect_label: "Preview",
         effect: form.effect(entered.changes().ok()),
@@ -65,44 +66,79 @@ async fn view(
     Ok(page.respond(context).with_status(status))
 }
 
-fn danger_zone(context: &RequestContext, subscription: &Subscription) -> Markup {
-    let action = |name: &str| format!("/push/{}/{name}", subscription.id);
-
-    html! {
-        h2.label { "Danger zone" }
-        ul.findings.danger {
-            li {
-                div {
-                    strong { "Rotate secret" } br;
-                    "Creates a new signing secret. The old one stays valid for 24 hours."
-                }
-                div.buttons {
-                    (button(
-                        context,
-                        &action("rotate-secret"),
-                        "Rotate secret",
-                        "",
-                        Some("Create a new signing secret? The old one stays valid for 24 hours."),
-                    ))
-                }
+/// Renders what the form can't do.
+fn other_actions(path: &str) -> Markup {
+    html! { div.options.card {
+        div.option {
+            span {
+                b { "Signing secret" }
+                span.quiet { "After you rotate it, the old one stays valid for 24 hours." }
             }
-            li {
-                div {
-                    strong { "Delete subscription" } br;
-                    "Cancels its pending deliveries. This cannot be undone."
-                }
-                div.buttons {
-                    (button(
-                        context,
-                        &action("delete"),
-                        "Delete",
-                        "danger",
-                        Some("Delete this subscription and cancel its pending deliveries?"),
-                    ))
-                }
-            }
+            (confirm::link(&format!("{path}/rotate-secret"), "Rotate", "button"))
         }
+        div.option {
+            span {
+                b { "Delete this subscription" }
+                span.quiet { "Its backlog is cancelled, and you can't restore it." }
+            }
+            (confirm::link(&format!("{path}/delete"), "Delete", "button danger"))
+        }
+    } }
+}
+
+/// A deleted subscription still has a page, but nothing that could be changed.
+fn ensure_exists(subscription: &Subscription) -> Result<(), Error> {
+    if subscription.state == SubscriptionState::Deleted {
+        return Err(Error::NotFound("push subscription"));
     }
+    Ok(())
+}
+
+/// Asks before the signing secret is replaced.
+pub async fn confirm_rotation(context: RequestContext) -> Result<Response, Error> {
+    let subscription = find(&context).await?;
+    ensure_exists(&subscription)?;
+    let name = &subscription.settings.name;
+
+    let confirmation = Confirmation {
+        question: format!("Rotate the signing secret of {name}?"),
+        consequence: html! { "If your receiver checks the signature, it will need the new secret." },
+        facts: vec![
+            ("New secret", html! { "Shown only once, on the next page" }),
+            ("Old secret", html! { "Stays valid for 24 hours" }),
+        ],
+        action: format!("/push/{}/rotate-secret", subscription.id),
+        back: format!("/push/{}/settings", subscription.id),
+        button: Some("Rotate secret".to_owned()),
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(&context))
+}
+
+/// Asks before the subscription is deleted.
+pub async fn confirm_deletion(context: RequestContext) -> Result<Response, Error> {
+    let subscription = find(&context).await?;
+    ensure_exists(&subscription)?;
+    let name = &subscription.settings.name;
+
+    let backlog = html! {
+        @if subscription.lag.events == 0 { "Empty" }
+        @else { (pending_count(&subscription.lag)) " waiting or retrying, which will never be sent" }
+    };
+    let confirmation = Confirmation {
+        question: format!("Delete the subscription {name}?"),
+        consequence: html! { "Your receiver will get no more events, and you can't undo this." },
+        facts: vec![
+            ("Backlog", backlog),
+            ("Events", html! { "Readable until their retention ends" }),
+        ],
+        action: format!("/push/{}/delete", subscription.id),
+        back: format!("/push/{}/settings", subscription.id),
+        button: Some(format!("Delete {name}")),
+        loses_data: true,
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(&context))
 }
 
 /// Saves the form. Shows it again if there is an error, or something to check.

@@ -7,26 +7,30 @@ use crate::http::error::Error;
 use crate::problems::Problems;
 use crate::problems::store::SubscriptionFacts;
 use crate::push;
-use crate::push::explain::next_try;
 use crate::push::store::status::Activity;
+use crate::ui::confirm;
+use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::finding;
 use crate::ui::list_address::{ListAddress, Tab};
-use crate::ui::phrases::{pending, pending_count};
-use crate::ui::words::{Tone, count, duration, prose};
-use hooks_inspector_api::problems::ProblemQuery;
+use crate::ui::phrases::{capped, counted, pending_count};
+use crate::ui::words::{Tone, count, grouped, prose, time_until};
+use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery};
 use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
-use hooks_push_api::SubscriptionState;
+use hooks_push_api::{Lag, SubscriptionState};
 use maud::{Markup, html};
 use time::OffsetDateTime;
 
-/// The top of a subscription's page.
+/// What a subscription's page says about its present state.
 #[derive(Debug)]
 pub struct StatusPanel {
     subscription: Subscription,
     problems: Problems,
     /// What it is doing.
     message: String,
-    activity: Activity,
+    pub activity: Activity,
+    waiting: Lag,
+    retrying: i64,
+    given_up: i64,
 }
 
 /// Links to the delivery that holds up an ordered subscription, if there is one.
@@ -56,7 +60,11 @@ impl StatusPanel {
         let mut statuses = push::status::read(&db, std::slice::from_ref(subscription)).await?;
         let status = statuses.pop().ok_or(Error::Internal)?;
 
+        let facts = problems.subscriptions.first();
         Ok(Self {
+            waiting: facts.map_or(subscription.lag, SubscriptionFacts::untried),
+            retrying: facts.map_or(0, SubscriptionFacts::retrying_now),
+            given_up: facts.map_or(subscription.failed, |facts| facts.failed),
             subscription: subscription.clone(),
             problems,
             message: status.message,
@@ -64,122 +72,205 @@ impl StatusPanel {
         })
     }
 
-    /// The path of the list of its deliveries in this tab.
-    fn deliveries(&self, tab: Tab) -> String {
-        ListAddress::of_subscription(&self.subscription.id)
-            .with_tab(tab)
-            .path()
+    fn list(&self, tab: Tab) -> ListAddress {
+        ListAddress::of_subscription(&self.subscription.id).with_tab(tab)
     }
 
-    /// Renders its problems, those of the relay, and what it is doing.
-    fn summary(&self, context: &RequestContext) -> Markup {
-        html! {
-            @for problem in self.problems.of_subscription(&self.subscription.id) {
-                (problem_view::line(context, problem))
-            }
-            @for problem in self.problems.of_relay() { (problem_view::line(context, problem)) }
-            (self.progress(context))
-        }
+    fn own_problems(&self) -> impl Iterator<Item = &Problem> {
+        self.problems.of_subscription(&self.subscription.id)
     }
 
-    /// Renders what the subscription is doing, as far as its problems do not say that.
-    fn progress(&self, context: &RequestContext) -> Markup {
-        let subscription = &self.subscription;
+    fn is_active(&self) -> bool {
+        self.subscription.state == SubscriptionState::Active && !self.subscription.source_paused
+    }
+
+    fn failures(&self) -> i64 {
+        self.retrying + self.given_up
+    }
+
+    /// Whether this problem says that deliveries wait for a receiver that is down.
+    fn is_outage(&self, problem: &Problem) -> bool {
+        problem.kind == ProblemKind::Failing
+            && (problem.needs_attention() || self.waiting.events > 0)
+    }
+
+    /// Whether deliveries wait for a time to pass, which an operator can cut short.
+    fn is_delayed(&self) -> bool {
         let activity = &self.activity;
-        let has_problem = self
-            .problems
-            .of_subscription(&subscription.id)
-            .next()
-            .is_some();
-        let is_active =
-            subscription.state == SubscriptionState::Active && !subscription.source_paused;
-        let is_sending = is_active && subscription.pending() > 0;
-        if has_problem && !is_sending && activity.blocked_by.is_none() {
+        let has_due = activity.due_seconds.is_some_and(|seconds| seconds > 0.0);
+        let is_idle = !has_due && activity.in_flight == 0 && !activity.waits_for_period;
+        let last_try_failed = self.subscription.failing_since.is_some();
+
+        self.is_active() && self.subscription.open > 0 && (last_try_failed || is_idle)
+    }
+
+    /// Renders what the subscription is doing as an item of a list, unless a problem says more.
+    pub fn progress(&self) -> Markup {
+        let subscription = &self.subscription;
+        if subscription.state == SubscriptionState::Deleted {
+            return html! { li { (icon("trash")) "Deleted" } };
+        }
+        if self.own_problems().next().is_some() {
             return html! {};
         }
 
         // A filter with a typo must not look healthy.
-        let has_no_match = subscription.settings.r#where.is_some() && activity.tried == 0;
-        let tone = if is_sending {
+        let has_no_match = subscription.settings.r#where.is_some() && self.activity.tried == 0;
+        let tone = if self.is_active() && subscription.pending() > 0 {
             Tone::Busy
-        } else if is_active && !has_problem && !has_no_match {
+        } else if self.is_active() && !has_no_match {
             Tone::Good
         } else {
             Tone::Idle
         };
 
-        // The tile Pending, just below, leaves out the deliveries that wait for a retry.
-        let facts = self.problems.subscriptions.first();
-        let has_only_retries =
-            facts.is_some_and(|facts| facts.retrying > 0 && facts.untried().events == 0);
-        let words = html! {
-            @if !has_problem { (prose(&self.message)) }
-            @else if is_sending {
-                @if has_only_retries { "Only retries are waiting." }
-                @else { (pending(&subscription.lag)) "." }
-                (next_try(subscription, activity, OffsetDateTime::now_utc()))
-            }
-            (blocker(subscription, activity))
-        };
-
-        let has_due = activity.due_seconds.is_some_and(|seconds| seconds > 0.0);
-        let is_idle = !has_due && activity.in_flight == 0 && !activity.waits_for_period;
-        let last_try_failed = subscription.failing_since.is_some();
-        let is_waiting = is_active && subscription.open > 0 && (last_try_failed || is_idle);
-        let retry = ListAddress::of_subscription(&subscription.id).at("/deliveries/retry");
-        let button = html! { @if is_waiting && context.caller.is_operator() {
-            a.button.primary[last_try_failed] href=(retry) { "Send backlog now" }
-        } };
-
-        finding(tone, words, button)
+        html! { li {
+            (styled_icon(tone.icon(), tone.class()))
+            span.cut title=(self.message) { (prose(self.message.trim_end_matches('.'))) }
+        } }
     }
 
-    /// Renders the status in words and in tiles.
-    pub fn tiles(&self, context: &RequestContext, attempts: &AttemptChart) -> Markup {
-        let subscription = &self.subscription;
-        let activity = &self.activity;
-        let longest = subscription.lag.oldest_seconds;
+    /// Renders the problems that the causes don't tell, including those of the relay.
+    pub fn problem_list(&self, context: &RequestContext) -> Markup {
+        let is_operator = context.caller.is_operator();
+        let path = self.list(Tab::All).at("/deliveries/retry");
+        let label = html! { (icon("send")) "Send backlog now" };
+        let send_backlog = confirm::link(&path, label, "button primary");
 
-        // The tiles count what their tabs list, so a delivery that waits for a retry has failed.
-        let facts = self.problems.subscriptions.first();
-        let untried = facts.map_or(subscription.lag, SubscriptionFacts::untried);
-        let failures = facts.map_or(subscription.failed, SubscriptionFacts::failures);
-        let retrying = facts.map_or(0, |facts| facts.retrying);
-
-        html! {
-            ul.findings { (self.summary(context)) }
-            div.stats {
-                a.stat href=(self.deliveries(Tab::Pending)) {
-                    b { (pending_count(&untried)) } span { "Pending" }
-                    @if let Some(note) = untried.note() { small { (note) } }
-                    @else if retrying > 0 { small { "not tried yet" } }
-                }
-                a class=(if failures > 0 { "stat bad" } else { "stat" })
-                    href=(self.deliveries(Tab::Failed))
-                {
-                    b { (count(failures, MAX_COUNTED)) } span { "Failed" }
-                    @if retrying > 0 { small { (count(retrying, MAX_COUNTED)) " still retrying" } }
-                }
-                div.stat {
-                    b { (longest.map_or("–".to_owned(), duration)) } span { "Longest wait" }
-                }
-                (attempts.success_tile())
-                div.stat {
-                    b { (millis(activity.median_ms)) }
-                    span { "Median response" }
-                    @if activity.p95_ms.is_some() {
-                        small { "95% within " (millis(activity.p95_ms)) }
-                    }
-                }
-                div.stat {
-                    b { (activity.in_flight) " of " (subscription.window) }
-                    span { "Requests in progress" }
-                }
+        let mut lines = Vec::new();
+        let untold = self
+            .own_problems()
+            .filter(|problem| !is_told_by_causes(problem));
+        for problem in untold.chain(self.problems.of_relay()) {
+            if is_operator && self.is_outage(problem) {
+                let words = html! {
+                    strong { (prose(&problem.message)) } br; (prose(&problem.next_step.advice))
+                };
+                lines.push(finding(
+                    problem_view::tone(problem),
+                    words,
+                    send_backlog.clone(),
+                ));
+            } else {
+                lines.push(problem_view::line(context, problem));
             }
         }
+
+        if self.activity.blocked_by.is_some() {
+            let words = html! {
+                "Later events wait, to keep the order." (blocker(&self.subscription, &self.activity))
+            };
+            lines.push(finding(Tone::Busy, words, html! {}));
+        }
+
+        // While deliveries are retrying, "Retry all" ends the delay.
+        if is_operator && self.is_delayed() && self.retrying == 0 && !self.is_down() {
+            let words = html! { "The backlog is waiting for its next attempt." };
+            lines.push(finding(Tone::Busy, words, send_backlog));
+        }
+
+        html! { @if !lines.is_empty() { ul.findings { @for line in lines { (line) } } } }
+    }
+
+    fn is_down(&self) -> bool {
+        self.own_problems().any(|problem| self.is_outage(problem))
+    }
+
+    /// When the next request starts, unless one is in progress or none will start.
+    fn next_attempt_at(&self) -> Option<OffsetDateTime> {
+        if !self.is_active() || self.activity.in_flight > 0 {
+            return None;
+        }
+
+        let backoff_until = self.subscription.backoff_until.map(|at| at.0);
+        self.activity.next_due.max(backoff_until)
+    }
+
+    /// Renders the number of deliveries in each state, with a link to the tab that lists them.
+    pub fn numbers(&self, attempts: &AttemptChart) -> Markup {
+        let failures = self.list(Tab::Failed).path();
+        let has_retries = self.retrying > 0;
+        let has_given_up = self.given_up > 0;
+        // The retries that were not counted can't be told from waiting deliveries.
+        let may_include_retries = self.retrying > MAX_COUNTED && self.waiting.events > 0;
+
+        html! { div.stats {
+            (attempts.delivered_tile(&self.list(Tab::All)))
+            a.stat href=(self.list(Tab::Pending).path()) {
+                b {
+                    @if may_include_retries { "up to " (grouped(self.waiting.events)) }
+                    @else { (pending_count(&self.waiting)) }
+                }
+                span { "Waiting" }
+                @if let Some(note) = self.waiting.note() { small { (note) } }
+                small { (counted(self.activity.in_flight, "request")) " in progress" }
+            }
+            a.stat.wait[has_retries] href=(failures) {
+                b { (count(self.retrying, MAX_COUNTED)) }
+                span { "Retrying" }
+                small { @if has_retries && let Some(at) = self.next_attempt_at() {
+                    "Next attempt " (time_until(at))
+                } }
+            }
+            a.stat.bad[has_given_up] href=(failures) {
+                b { (count(self.given_up, MAX_COUNTED)) }
+                span { "Given up" }
+                small { @if has_given_up { "Until you retry them" } }
+            }
+        } }
+    }
+
+    /// Renders the heading of the causes, with the buttons for all failures.
+    pub fn failure_head(&self, context: &RequestContext, causes: usize) -> Markup {
+        let exists = self.subscription.state != SubscriptionState::Deleted;
+        let has_buttons = exists && context.caller.is_operator() && !self.is_down();
+
+        html! { @if self.failures() > 0 { div.head {
+            h2 {
+                (capped(self.failures(), "failure"))
+                @if causes > 0 { ", with " (counted(causes as i64, "cause")) }
+            }
+            @if has_buttons { (self.bulk_buttons(context)) }
+        } } }
+    }
+
+    fn bulk_buttons(&self, context: &RequestContext) -> Markup {
+        let list = self.list(Tab::Failed);
+
+        // A retry leaves out what waits for an inactive subscription, and what the caller may not
+        // change. Only the confirmation knows that number.
+        let is_active = self.subscription.state == SubscriptionState::Active;
+        let takes_all = is_active && context.caller.is_admin();
+        let has_number = takes_all && (2..=MAX_COUNTED).contains(&self.failures());
+        let label = html! {
+            (icon("retry")) "Retry all" @if has_number { " " (grouped(self.failures())) }
+        };
+
+        html! { div.buttons {
+            (confirm::link(&list.at("/deliveries/cancel"), "Cancel all", "button"))
+            @if is_active || self.given_up > 0 {
+                (confirm::link(&list.at("/deliveries/retry"), label, "button primary"))
+            }
+        } }
+    }
+
+    /// Folds the problems that the causes tell, because their advice is on no other page.
+    pub fn failure_advice(&self, context: &RequestContext) -> Markup {
+        let told: Vec<_> = self
+            .own_problems()
+            .filter(|problem| is_told_by_causes(problem))
+            .collect();
+
+        html! { @if !told.is_empty() { details.more {
+            summary { "What to do" }
+            ul.findings { @for problem in told { (problem_view::line(context, problem)) } }
+        } } }
     }
 }
 
-fn millis(ms: Option<f64>) -> String {
-    ms.map_or("–".to_owned(), |ms| duration(ms / 1000.0))
+fn is_told_by_causes(problem: &Problem) -> bool {
+    matches!(
+        problem.kind,
+        ProblemKind::Retrying | ProblemKind::FailedDeliveries
+    )
 }

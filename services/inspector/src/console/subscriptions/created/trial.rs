@@ -1,7 +1,7 @@
 //! The test of a new subscription, which is an ordinary replay of one event.
 
 use crate::console::deliveries::delivery::trial_path;
-use crate::console::parts::outcome::{self, CANCEL_QUESTION, Card, has_failed};
+use crate::console::parts::outcome::{self, Card, has_failed};
 use crate::console::parts::problem_view;
 use crate::events::replay::replay;
 use crate::http::error::Error;
@@ -128,21 +128,16 @@ fn failure(context: &RequestContext, subscription: &Subscription, detail: &Deliv
         }
     };
 
-    let button = |action: &str, label: &str, question: Option<&str>| {
-        let path = format!(
-            "/deliveries/{}/{action}?back=trial",
-            encode(&detail.delivery.id)
-        );
-        html! { form.inline method="post" action=(path) data-confirm=[question] {
-            (csrf(&context.caller)) button data-into=(PART_IDS) { (label) }
-        } }
-    };
+    let id = encode(&detail.delivery.id);
+    let path = |action: &str| format!("/deliveries/{id}/{action}?back=trial");
     Card {
         title: html! { "Your handler didn’t accept it" },
         text,
         buttons: html! {
-            (button("retry", "Retry now", None))
-            (button("cancel", "Cancel", Some(CANCEL_QUESTION)))
+            form.inline method="post" action=(path("retry")) {
+                (csrf(&context.caller)) button data-into=(PART_IDS) { "Retry now" }
+            }
+            a.button href=(path("cancel")) data-dialog data-into=(PART_IDS) { "Cancel…" }
         },
         // The other column has the response.
         response: html! {},
