@@ -2,7 +2,7 @@
 import { expect } from "@playwright/test";
 import { see } from "../kit/browser.mjs";
 import { test as base } from "./support/fixtures.mjs";
-import { WIDE, checkView, rows, switchToPhone } from "./support/pages.mjs";
+import { WIDE, cause, checkView, rows, switchToPhone } from "./support/pages.mjs";
 import { invoice } from "./support/samples.mjs";
 
 const MESSAGE = "All 12 events that failed with 500 have data.object.currency = jpy.";
@@ -42,11 +42,9 @@ test("a finding comes after its page, stands at its cause, and outlasts a refres
   await page.route("**/findings", (route) => released.then(() => route.continue()));
   await page.goto("/push");
   await page.getByRole("link", { name: "exchange", exact: true }).click();
-  await see(page, "500 × 12");
+  await expect(cause(page, 500, 12)).toBeVisible();
   release();
-  await expect(
-    page.locator(".causes li", { hasText: "500 × 12" }).getByText(MESSAGE),
-  ).toBeVisible();
+  await expect(page.locator('.cause:has-text("500") + li')).toContainText(MESSAGE);
   await expect(page.locator(".finding")).toHaveCount(1);
   await checkView(page, "finding-subscription");
 
@@ -113,14 +111,18 @@ test("each bug behind one status has its finding beneath its error", async ({
   await relay.untilDeliveries(24, "failed");
   await relay.untilDeliveries(72, "delivered");
 
-  await page.goto(`/events?subscription=${id}&push=failed`);
+  await page.goto(`/push/${id}`);
   const beneath = (error) => page.locator(`.cause:has-text("${error}") + li`);
   await expect(beneath("no exchange rate")).toContainText("currency = jpy");
   await expect(beneath("no price list")).toContainText("plan = gift");
 
+  await page.goto(`/events?subscription=${id}&push=failed`);
+  await expect(page.locator(".finding")).toHaveCount(1);
+
   await switchToPhone(page);
   await page.getByText("no price list").click();
   await expect(rows(page)).toHaveCount(12);
-  await expect(page.locator(".finding")).toHaveCount(2);
+  await expect(beneath("no price list")).toContainText("plan = gift");
+  await expect(page.locator(".finding")).toHaveCount(1);
   await checkView(page, "error-groups-phone");
 });

@@ -98,7 +98,7 @@ test("a paused subscription explains why events wait, and its page follows once 
 
   await page.goto(`/push/${warehouse.id}`);
   await press(page, "Resume");
-  await see(page, "Up to date.");
+  await see(page, "Up to date");
   await expectAudited(page, "push.paused", "push.active");
 });
 

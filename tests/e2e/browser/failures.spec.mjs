@@ -2,7 +2,7 @@
 import { expect } from "@playwright/test";
 import { see } from "../kit/browser.mjs";
 import { test as base } from "./support/fixtures.mjs";
-import { WIDE, checkView, link, markPage, rows, switchToPhone } from "./support/pages.mjs";
+import { WIDE, cause, checkView, link, markPage, rows, switchToPhone } from "./support/pages.mjs";
 import { sendOrder } from "./support/samples.mjs";
 import { clickOnScreen, expectOnScreen } from "./support/users.mjs";
 
@@ -56,12 +56,12 @@ test("failures are grouped by cause, and are retried by a key or by their cause"
 
   await test.step("a cause has its error, and equal attempts share a line", async () => {
     await page.goto(overview);
-    await see(page, "500 × 3 · failed");
-    await see(page, "422 × 2 · failed");
+    await see(page, "5 failures, with 2 causes");
+    await expect(cause(page, 422, 2)).toBeVisible();
     await expectOnScreen(page.getByText(headline, { exact: true }));
     await checkBothSizes(page, "failures");
 
-    await clickOnScreen(link(page, "500 × 3"));
+    await clickOnScreen(cause(page, 500, 3));
     await see(page, "Cause 500");
     await checkView(page, "failures-list");
 
@@ -98,8 +98,8 @@ test("failures are grouped by cause, and are retried by a key or by their cause"
     await clickOnScreen(page.getByRole("button", { name: "Retry 2 deliveries" }));
     await see(page, "All 2 were delivered to bookkeeping");
     await page.goto(overview);
-    await expect(link(page, "422 × 2")).toBeVisible();
-    await expect(page.locator(".causes li")).toHaveCount(1);
+    await expect(cause(page, 422, 2)).toBeVisible();
+    await expect(page.locator(".cause")).toHaveCount(1);
     await expect.poll(() => ledger.bodies).toHaveLength(13);
   });
 });
@@ -114,7 +114,7 @@ test("rows stay in place while they are in use, and the list says that it has ch
   await page.goto(`/push/${ledger.id}`);
 
   await test.step("an open event holds the rows", async () => {
-    await clickOnScreen(link(page, "422 × 2"));
+    await clickOnScreen(cause(page, 422, 2));
     await see(page, "Cause 422");
     await clickOnScreen(rows(page).first());
     await see(page, "Not delivered to bookkeeping");

@@ -1,4 +1,4 @@
-// Creating a subscription, its tabs and its settings.
+// Creating a subscription, its page and its settings.
 import { expect } from "@playwright/test";
 import { press, see } from "../kit/browser.mjs";
 import { test } from "./support/fixtures.mjs";
@@ -22,8 +22,7 @@ const SCRIPT = `function handler(webhook) {
   return webhook;
 }`;
 
-const subscriptionTab = (page, name) =>
-  page.getByRole("navigation", { name: "Subscription", exact: true }).getByRole("link", { name });
+const pageLink = (page, name) => page.getByRole("main").getByRole("link", { name, exact: true });
 const errorAt = (field) => field.page().locator(".field", { has: field }).getByRole("alert");
 
 test("a subscription is created, and its secret is shown only once", async ({
@@ -50,6 +49,42 @@ test("a subscription is created, and its secret is shown only once", async ({
   await expectAudited(page, "push.create");
 });
 
+test("cancelling a test asks, and keeps the secret on the page", async ({
+  page,
+  relay,
+  newReceiver,
+}) => {
+  const receiver = await newReceiver(500);
+  await sendOrder(relay);
+  await page.goto("/push/new?source=orders");
+  await page.getByLabel("To this URL").fill(receiver.url);
+  await press(page, "Create subscription");
+  const secret = await page.locator("#secret").textContent();
+  await press(page, "Deliver this event");
+  await relay.untilDeliveries(1, "failed");
+
+  await pageLink(page, "Cancel…").click();
+  await page.locator("dialog button.danger").click();
+  await relay.untilDeliveries(1, "cancelled");
+  await expect(page.getByRole("dialog")).toBeHidden();
+  await expect(page.locator("#secret")).toHaveText(secret);
+});
+
+test("a new signing secret and deleting both ask first", async ({ page, warehouse }) => {
+  await page.goto(`/push/${warehouse.id}/settings`);
+  await pageLink(page, "Rotate…").click();
+  await press(page, "Rotate secret");
+  await expect(page.locator("#secret")).toContainText("whsec_");
+
+  await page.goto(`/push/${warehouse.id}/settings`);
+  await pageLink(page, "Delete…").click();
+  await see(page, "Delete the subscription warehouse?");
+  await checkView(page, "subscription-delete");
+  await press(page, "Delete warehouse");
+  await page.waitForURL((url) => url.pathname === "/push");
+  await expectAudited(page, "push.rotate_secret", "push.delete");
+});
+
 test("the form tries a filter on recent events", async ({ page, relay, warehouse }) => {
   await relay.send("orders", "push", { data: { id: "o-1" } });
   await sendOrder(relay);
@@ -68,7 +103,7 @@ test("the retry schedule is changed in five actions without scrolling, and appli
   const schedule = page.getByLabel("Retry schedule");
   await page.goto("/push");
   await link(page, "warehouse").click();
-  await clickOnScreen(subscriptionTab(page, "Settings"));
+  await clickOnScreen(pageLink(page, "Settings"));
   await clickOnScreen(page.getByText("Retries and failures"));
   await expectOnScreen(schedule);
   await schedule.fill("100ms, 200ms");
@@ -78,11 +113,11 @@ test("the retry schedule is changed in five actions without scrolling, and appli
   await relay.send("orders", "invoice.paid", { id: "in_1042", amount: 2599, currency: "eur" });
   await expect.poll(() => warehouse.bodies, "three attempts instead of two").toHaveLength(3);
 
-  await subscriptionTab(page, "Overview").click();
-  await see(page, "After 100ms, 200ms (3 attempts)");
+  await pageLink(page, "warehouse").click();
+  await see(page, "3 attempts over about 300 ms");
   await checkView(page, "subscription-overview");
 
-  await clickOnScreen(subscriptionTab(page, "Events"));
+  await clickOnScreen(pageLink(page, "Events"));
   await page.waitForURL(/events\?subscription=/);
   await expectOnScreen(page.getByRole("link", { name: "invoice.paid" }));
 });
@@ -113,11 +148,11 @@ test("mistakes stand at their fields, the input stays, and the corrected form is
   await schedule.fill("100ms, 200ms");
   await page.getByLabel(/^Latest only/).fill("30s");
   await press(page, "Save");
-  await subscriptionTab(page, "Overview").click();
+  await pageLink(page, "warehouse").click();
   await see(page, "Waits 30 s, then sends the newest event.");
 
   await switchToPhone(page);
-  await subscriptionTab(page, "Settings").click();
+  await pageLink(page, "Settings").click();
   await unfold(page, "Retries and failures");
   await schedule.fill("5");
   await schedule.press("Enter");

@@ -141,7 +141,7 @@ async function testDelivery(on) {
   await press(on, "Deliver this event");
   await see(on, "holds back later events with the same ordering key");
   await see(on, "TypeError: ledger is undefined");
-  await on.getByRole("button", { name: "Cancel" }).waitFor();
+  await on.getByRole("link", { name: "Cancel…" }).waitFor();
   await look(on, "subscribed-failed");
 
   handler.isBroken = false;

@@ -253,8 +253,11 @@ async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
     assert_has(
         &subscription_page(&relay).await,
         &[
-            "not tried yet 3 Failed 3 still retrying",
-            "7 min Longest wait 0% Success rate of 3",
+            "0 Waiting",
+            "3 Retrying",
+            "0 Given up",
+            "Successful attempts 0% 3 of 3 failed",
+            "Oldest in the backlog 7 min",
         ],
     );
     assert_has(
@@ -286,7 +289,7 @@ async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
     );
     assert_has(
         &subscription_page(&relay).await,
-        &["50% Success rate of 6 attempts"],
+        &["3 Delivered", "Successful attempts 50% 3 of 6 failed"],
     );
     assert_has(
         &output(&relay, "push show shop").await,

@@ -231,6 +231,8 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
         | "/push/{id}/findings"
         | "/push/{id}"
         | "/push/{id}/deliveries"
+        | "/push/{id}/rotate-secret"
+        | "/push/{id}/delete"
         | "/push/{id}/settings" => Some(
             [
                 "sub_busy",

@@ -21,15 +21,19 @@ async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
         deliver(&app, &id, sequence, state, 500).await;
     }
 
+    let outage = "update subscription_cursors set failing_since = now() - interval '1 hour'";
+    app.db.execute(outage, &[]).await;
+
     let path = format!("/deliveries/retry?subscription={id}");
     let page = app
         .get(As::Browser(&ada), &format!("/push/{id}"))
         .await
         .text();
     assert!(
-        page.contains(&format!("{path}\">Send backlog now")),
+        page.contains(&format!("{path}\" data-dialog")) && page.contains("Send backlog now…"),
         "{page}"
     );
+    assert!(!page.contains("Retry all"), "{page}");
 
     for statement in [
         r#"update push_subscriptions set filter = '{"type": "a"}'"#,
@@ -250,28 +254,28 @@ async fn cause_counts_lists_and_retries_the_same_deliveries() {
     assert_order(
         &page(format!("/push/{id}")).await,
         &[
-            "503 × 3 · 1 failed · 2 waiting for a retry",
-            "maintenance",
-            "timeout × 2",
-            "no response in 15 s",
-            "connection refused × 1",
-            "not sent × 1",
-            "expired × 1",
+            "with 5 causes",
+            "503 maintenance 3",
+            "timeout no response in 15 s 2",
+            "connection refused",
+            "2 more",
+            "not sent the script failed 1",
+            "expired",
         ],
     );
 
     let bob = app.user("member", "bob@example.com", &["alpha"]).await;
     let seen = page_text(&app.get(As::Browser(&bob), &format!("/push/{id}")).await);
     assert!(
-        seen.contains("503 × 3") && !seen.contains("Retry…"),
+        seen.contains("503 maintenance 3") && !seen.contains("Retry…"),
         "{seen}"
     );
 
     let retried =
         "select array_agg(sequence order by sequence) from deliveries where due_reason = 'replay'";
-    for (cause, count, all) in [
-        ("503", 3, vec![1, 2, 3]),
-        ("timeout", 2, vec![1, 2, 3, 4, 5]),
+    for (cause, error, count, all) in [
+        ("503", "maintenance", 3, vec![1, 2, 3]),
+        ("timeout", "no response", 2, vec![1, 2, 3, 4, 5]),
     ] {
         let list = page(format!(
             "/events?subscription={id}&push=failed&cause={cause}"
@@ -298,7 +302,7 @@ async fn cause_counts_lists_and_retries_the_same_deliveries() {
         assert!(
             !page(format!("/push/{id}"))
                 .await
-                .contains(&format!("{cause} ×"))
+                .contains(&format!("{cause} {error}"))
         );
     }
 
@@ -327,11 +331,11 @@ async fn old_failures_are_counted_up_to_a_limit_and_planned_without_one() {
     for (path, parts) in [
         (
             format!("/push/{id}"),
-            ["worker crashes × 1,000+", "up to 1,000 failed"],
+            ["1,000+ failures, with 1 cause", "up to 1,000 deliveries"],
         ),
         (
             format!("/events?subscription={id}&push=failed&cause=lost_claims"),
-            ["up to 1,000 failed", "alpha/1200"],
+            ["up to 1,000 deliveries", "alpha/1200"],
         ),
         (
             format!("/deliveries/retry?subscription={id}&cause=lost_claims"),
@@ -340,6 +344,33 @@ async fn old_failures_are_counted_up_to_a_limit_and_planned_without_one() {
     ] {
         assert_order(&page_text(&app.get(As::Browser(&ada), &path).await), &parts);
     }
+}
+
+#[tokio::test]
+async fn retried_failures_count_as_waiting_on_the_page_of_their_subscription() {
+    let (app, ada) = open(&["a"; 3]).await;
+    let id = subscribe(&app, &ada, "warehouse", "latest").await;
+    for (sequence, state) in [(1, "failed"), (2, "pending"), (3, "pending")] {
+        deliver(&app, &id, sequence, state, 500).await;
+    }
+    let path = format!("/push/{id}");
+
+    let before = page_text(&app.get(As::Browser(&ada), &path).await);
+    assert_order(
+        &before,
+        &[
+            "0 Waiting",
+            "2 Retrying",
+            "1 Given up",
+            "Retry all 3…",
+            "Newest events",
+        ],
+    );
+
+    let form = [("all", "1"), ("subscription", id.as_str())];
+    app.form(Some(&ada), "/deliveries/retry", &form).await;
+    let after = page_text(&app.get(As::Browser(&ada), &path).await);
+    assert_order(&after, &["3 Waiting", "0 Retrying", "0 Given up"]);
 }
 
 #[tokio::test]

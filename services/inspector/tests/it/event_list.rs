@@ -289,12 +289,11 @@ async fn failure_shows_its_types_and_the_start_of_an_error_page() {
         .await;
 
     let page = app.get(As::Browser(&ada), &format!("/push/{id}")).await;
+    assert_order(&page_text(&page), &["500 No &lt;img&gt;", "paid"]);
+
+    let page = app.get(As::Browser(&ada), "/events/alpha/1").await;
     assert_order(
         &page_text(&page),
-        &[
-            "Event types: paid",
-            "No &lt;img&gt; at a at b… Show all",
-            "at c",
-        ],
+        &["No &lt;img&gt; at a at b… Show all", "at c"],
     );
 }

@@ -546,9 +546,9 @@ async fn retry_schedule_is_set_and_shown_on_the_pages() {
     };
 
     for (text, shown) in [
-        ("5s, 1h30m", "After 5s, 90m (3 attempts)"),
+        ("5s, 1h30m", "3 attempts over about 90 min<small>5s, 90m<"),
         ("none", "None (1 attempt)"),
-        ("", "After 1m, 1h (3 attempts)"),
+        ("", "3 attempts over about 61 min<small>1m, 1h<"),
     ] {
         let saved = app
             .form(
@@ -567,6 +567,31 @@ async fn retry_schedule_is_set_and_shown_on_the_pages() {
             "{text}"
         );
     }
+}
+
+#[tokio::test]
+async fn only_an_update_that_changes_something_is_audited() {
+    let (app, ada) = crate::event_pages::open(&["a"]).await;
+    let id = crate::event_pages::subscribe(&app, &ada, "warehouse", "latest").await;
+
+    for path in [
+        format!("/api/push-subscriptions/{id}"),
+        format!("/api/users/{}", ada.user_id),
+    ] {
+        for _ in 0..2 {
+            let change = json!({"name": "renamed"});
+            let saved = app.call(As::Browser(&ada), "PATCH", &path, change).await;
+            assert_eq!(saved.status, 200, "{}", saved.text());
+        }
+    }
+    let path = format!("/push/{id}/change");
+    let saved = app.form(Some(&ada), &path, &[("name", "renamed")]).await;
+    assert_eq!(saved.status, 303);
+
+    let audited = "select string_agg(action, ' ' order by id) from audit
+        where action in ('push.update', 'user.update')";
+    let actions: String = app.db.query_one(audited, &[]).await.get(0);
+    assert_eq!(actions, "push.update user.update");
 }
 
 #[tokio::test]

@@ -70,6 +70,7 @@ async function outage(page, relay, accounting) {
     .first()
     .getAttribute("href");
 
+  let givenUp = 0;
   for (const [status, amounts] of [
     [500, [1500, 7400]],
     [503, [990, 12900, 4500, 2900, 5600]],
@@ -77,7 +78,8 @@ async function outage(page, relay, accounting) {
     accounting.status = status;
     for (const [n, amount] of amounts.entries())
       await sendStripe(relay, "invoice.paid", invoice(`cus_${status + n}`, amount, "eur"));
-    await reloadUntil(page, subscription, page.getByText(`${status} × ${amounts.length} · failed`));
+    givenUp += amounts.length;
+    await reloadUntil(page, subscription, page.locator(`.stat.bad > b:text-is("${givenUp}")`));
   }
   await saveForGuide(page, "failures-by-cause", 636);
 

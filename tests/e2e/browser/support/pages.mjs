@@ -88,3 +88,7 @@ export function recordLongestTask() {
       window.longestTask = Math.max(window.longestTask, duration);
   }).observe({ type: "longtask" });
 }
+
+/** The link of the cause that has this status and this many failures. */
+export const cause = (page, status, count) =>
+  page.locator(".cause > a.line", { hasText: new RegExp(`^${status} .* ${count}$`) });
