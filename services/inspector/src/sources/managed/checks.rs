@@ -104,6 +104,18 @@ pub(super) struct CheckOutcome {
 }
 
 impl Draft {
+    /// Whether saving it would change nothing. A credential that was entered again counts as a
+    /// change, because the stored one can't be read for a comparison.
+    pub(super) fn is_same_as(&self, stored: &StoredSource) -> bool {
+        let has_new_credential = matches!(self.new_verify_token, Some(Some(_)))
+            || matches!(self.new_recover_key, Some(Some(_)));
+
+        !has_new_credential
+            && self.has_verify_token == stored.has_verify_token
+            && self.verifier_text == stored.verifier
+            && stored.settings.as_object() == Some(&self.settings)
+    }
+
     /// Applies `change` to the stored settings, if there are any, and reads the result.
     pub(super) fn read(
         config: &Config,

@@ -44,6 +44,8 @@ struct ChangeSummary {
     action: &'static str,
     /// The details in the audit log.
     details: Option<Value>,
+    /// Whether the source is as it was, so that the audit log has nothing to record.
+    is_unchanged: bool,
     generated_secret: Option<Secret>,
     warnings: Vec<String>,
 }
@@ -98,6 +100,7 @@ pub async fn create(context: &RequestContext, mut new: NewSource) -> Result<Chan
             details: Some(details),
             generated_secret: if new.generate_secret { secret } else { None },
             warnings,
+            is_unchanged: false,
         })
     })
     .await
@@ -105,7 +108,7 @@ pub async fn create(context: &RequestContext, mut new: NewSource) -> Result<Chan
 
 /// Changes some settings. A new verifier erases the secrets, which are bound to the old one. They
 /// are also bound to `recover`, so that needs the secret again. Of a deleted source, only
-/// `retention` can change.
+/// `retention` can change. A request that changes nothing leaves no audit entry.
 ///
 /// # Errors
 /// [`Error::Invalid`] names the field. [`Error::Conflict`] if the source is in hooks.yaml or
@@ -140,14 +143,23 @@ pub async fn update(
         };
 
         let Some(stored) = find(db, name).await? else {
+            if names.is_empty() && secret.is_none() {
+                summary.is_unchanged = true;
+                return Ok(summary);
+            }
             if names != ["retention"] {
                 return Err(deleted_error(name));
             }
+
+            let before = store::last_retention(db, name, config.retention).await?;
             change_last_retention(context, db, name, &change).await?;
+            let after = store::last_retention(db, name, config.retention).await?;
+            summary.is_unchanged = before == after;
             return Ok(summary);
         };
 
         let draft = Draft::read(config, name, Some(&stored), &change)?;
+        summary.is_unchanged = secret.is_none() && draft.is_same_as(&stored);
         summary.warnings = replace(context, db, &stored, &draft, secret.as_deref()).await?;
         Ok(summary)
     })
@@ -261,6 +273,7 @@ pub async fn set_secret(
             ),
             generated_secret: new.generate_secret.then_some(secret),
             warnings,
+            is_unchanged: false,
         })
     })
     .await
@@ -322,9 +335,11 @@ async fn commit(
         store::lock(&db).await?;
         let mut summary = work(&db).await?;
 
-        let entry = AuditEntry::new(summary.action, format!("source:{name}"))
-            .details(summary.details.take());
-        audit::record(&db, &context.actor(), entry).await?;
+        if !summary.is_unchanged {
+            let entry = AuditEntry::new(summary.action, format!("source:{name}"))
+                .details(summary.details.take());
+            audit::record(&db, &context.actor(), entry).await?;
+        }
 
         let takes_secret = |verifier: &Value| secret_use(verifier) != SecretUse::None;
         Ok::<_, Error>(SavedChange {
