@@ -5,6 +5,7 @@ pub mod facts;
 pub mod failures;
 pub mod group_name;
 pub mod guide;
+pub mod histogram;
 pub mod newest;
 pub mod outcome;
 pub mod preview_row;
