@@ -153,6 +153,8 @@ test.describe("with traffic", () => {
     await check("/sources/payments");
     await check("/sources/code/setup");
     await check("/sources/payments/settings");
+    await check("/sources/payments/rotate");
+    await check("/sources/payments/settings/recover");
     await check("/sources/payments/delete");
 
     const forgeries = "/rejected?source=orders&cause=bad_signature";

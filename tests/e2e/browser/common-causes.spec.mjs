@@ -41,7 +41,7 @@ test("a finding comes after its page, stands at its cause, and outlasts a refres
   const released = new Promise((resolve) => (release = resolve));
   await page.route("**/findings", (route) => released.then(() => route.continue()));
   await page.goto("/push");
-  await page.getByRole("link", { name: "exchange", exact: true }).click();
+  await page.locator("a.target", { hasText: "exchange" }).click();
   await expect(cause(page, 500, 12)).toBeVisible();
   release();
   await expect(page.locator('.cause:has-text("500") + li')).toContainText(MESSAGE);

@@ -84,7 +84,7 @@ test("a paused subscription explains why events wait, and its page follows once 
   await press(page, "Pause");
   await see(page, "Paused.");
   for (const n of [1, 2]) await relay.send("orders", `held_${n}`, {});
-  await reloadUntil(page, "/push", page.getByText("Paused 2 pending"));
+  await reloadUntil(page, "/push", page.getByText("Paused, 2 waiting"));
 
   await page.goto("/events");
   await expect(

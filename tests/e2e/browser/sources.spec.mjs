@@ -51,7 +51,8 @@ test("a source's page explains a wrong secret and a wrong signature, and rotates
 
   // After a rotation both secrets work, until the previous one is ended.
   await page.goto("/sources/payments");
-  await page.getByText("Rotate the secret").click();
+  await page.locator("main").getByRole("link", { name: "Settings" }).click();
+  await link(page, "Rotate…").click();
   await page.getByLabel("New secret").fill(secrets[1]);
   await press(page, "Rotate secret");
   await see(page, "The previous secret stays valid until");
@@ -81,15 +82,15 @@ test.describe("without scripts", () => {
     await page.waitForURL(/\/setup/);
     await see(page, "The secret is set");
     expect(await page.content()).not.toContain(secret);
-    await page.goto("/sources/code");
+    await page.goto("/sources/code/settings");
     await tabAndPress(link(page, "Delete…"));
-    await tabAndPress(button(page, "Delete source"));
+    await tabAndPress(button(page, "Delete code"));
     await tabAndPress(button(page, "Restore"));
     await expectResult(page, "Needs a secret");
   });
 });
 
-test("a provider is found by search, and its source offers a subscription and lists it with a badge", async ({
+test("a provider is found by search, and its source offers a subscription and shows its route", async ({
   page,
   relay,
   newReceiver,
@@ -119,7 +120,7 @@ test("a provider is found by search, and its source offers a subscription and li
   await expect.poll(() => relay.sendAsStripe({ url, secret })).toBe(200);
 
   await page.goto("/sources/storefront");
-  await expectOnScreen(page.getByText("No subscriptions yet."));
+  await expectOnScreen(page.getByText("No subscription"));
   await clickOnScreen(page.getByRole("link", { name: "New subscription" }));
   await page.getByLabel("To this URL").fill(accounting.url);
   await unfold(page, "More options");
@@ -128,7 +129,7 @@ test("a provider is found by search, and its source offers a subscription and li
   await see(page, "Subscription created");
   await relay.sql(PAST_DELIVERIES);
   await page.goto("/sources/storefront");
-  await expectOnScreen(page.locator("#subscriptions").getByText("Has failures 7 failed"));
-  await expectOnScreen(page.locator("#subscriptions").getByRole("link", { name: "Delivered" }));
+  await expectOnScreen(page.getByRole("link", { name: /^fulfilment .*7 given up/ }));
+  await expect(page.locator(".row")).toHaveCount(1);
   await checkView(page, "source-subscriptions");
 });

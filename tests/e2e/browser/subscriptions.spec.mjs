@@ -102,7 +102,7 @@ test("the retry schedule is changed in five actions without scrolling, and appli
 }) => {
   const schedule = page.getByLabel("Retry schedule");
   await page.goto("/push");
-  await link(page, "warehouse").click();
+  await link(page, /^warehouse /).click();
   await clickOnScreen(pageLink(page, "Settings"));
   await clickOnScreen(page.getByText("Retries and failures"));
   await expectOnScreen(schedule);

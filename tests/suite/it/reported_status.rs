@@ -122,11 +122,15 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
     );
     assert_has(
         &page(&relay, "/sources").await,
-        &["150 with details for 1", "1 without details", rejecting],
+        &[
+            "150 rejected, with details for 1",
+            "1 rejected, without details",
+            rejecting,
+        ],
     );
     assert_has(
         &page(&relay, "/sources/repo").await,
-        &["150 requests rejected"],
+        &["150 requests in 24 hours"],
     );
 
     let results = [
@@ -162,7 +166,10 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
         &output(&relay, "doctor").await,
         &["door: 3 requests were rejected: too large"],
     );
-    assert_has(&page(&relay, "/sources").await, &["3 without details"]);
+    assert_has(
+        &page(&relay, "/sources").await,
+        &["3 rejected, without details"],
+    );
 
     store(&relay, 1).await;
     assert_has(&output(&relay, "sources list").await, &["door rejecting"]);

@@ -23,9 +23,9 @@ pub fn chosen(context: &RequestContext, default: Period) -> Period {
         .unwrap_or(default)
 }
 
-/// Links to the page at `path` for each period. `fragment` is empty, or `#` and the id of the
-/// plots.
-pub fn links(path: &str, fragment: &str, current: Period) -> Markup {
+/// Links to the page at `path` for each period. `rest` ends each address, and is empty, a
+/// fragment, or further parameters after `&`.
+pub fn links(path: &str, rest: &str, current: Period) -> Markup {
     let names = [
         (Period::Hour, "1 hour"),
         (Period::Day, "24 hours"),
@@ -33,7 +33,7 @@ pub fn links(path: &str, fragment: &str, current: Period) -> Markup {
     ];
 
     html! { nav.segments aria-label="Period" { @for (period, name) in names {
-        a href=(format!("{path}?span={period}{fragment}"))
+        a href=(format!("{path}?span={period}{rest}"))
             aria-current=[(period == current).then_some("true")]
         {
             (name)

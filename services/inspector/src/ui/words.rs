@@ -154,11 +154,6 @@ pub fn status(tone: Tone, words: impl Render) -> Markup {
     html! { span.state { (sign(tone)) " " (words) } }
 }
 
-/// A status in a word or two, for lists.
-pub fn badge(tone: Tone, words: impl Render) -> Markup {
-    html! { span class=(format!("badge {}", tone.class())) { (sign(tone)) " " (words) } }
-}
-
 /// A URL as people read it: `example.com/webhooks`.
 pub fn without_scheme(url: &str) -> &str {
     let (_, rest) = url.split_once("://").unwrap_or(("", url));

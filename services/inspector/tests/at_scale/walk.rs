@@ -116,7 +116,7 @@ pub fn paths(places: &Places) -> Vec<(String, bool)> {
         let paths = requests(route, places)
             .unwrap_or_else(|| panic!("GET {}: add its requests to walk.rs", route.path));
         let is_for_members = route.access == Access::Reader
-            && (!route.is_page() || ["/", "/events"].contains(&route.path));
+            && (!route.is_page() || ["/", "/events", "/sources", "/push"].contains(&route.path));
         all.extend(paths.into_iter().map(|path| (path, is_for_members)));
     }
     all
@@ -177,8 +177,10 @@ fn queries_for(route: &Route, path: &str) -> Option<Vec<&'static str>> {
         "/me/tokens" => queries(&["", "include_revoked=1"]),
         "/users" => queries(&["", "role=admin", "role=member"]),
         "/invites" => queries(&["", "consumed=true", "consumed=false"]),
-        "/sources" | "/push" | "/me" | "/me/sessions" | "/login" | "/signup" | "/enter"
-        | "/device" | "/oidc" | "/openapi.json" => queries(&[""]),
+        "/sources" if route.is_page() => queries(&["", "span=hour", "span=week"]),
+        "/push" => queries(&["", "span=hour", "span=week", "source=alpha"]),
+        "/sources" | "/me" | "/me/sessions" | "/login" | "/signup" | "/enter" | "/device"
+        | "/oidc" | "/openapi.json" => queries(&[""]),
         _ => None,
     }
 }
@@ -255,7 +257,15 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
             "/push/sub_down/trial?delivery={}",
             places.failed_delivery
         )]),
+        "/sources/{name}" if route.is_page() => Some(
+            ["alpha", "alpha?span=week", "theta"]
+                .map(|name| route.path.replace("{name}", name))
+                .to_vec(),
+        ),
         "/sources/{name}"
+        | "/sources/{name}/rotate"
+        | "/sources/{name}/recover"
+        | "/sources/{name}/settings/recover"
         | "/sources/{name}/setup"
         | "/sources/{name}/settings"
         | "/sources/{name}/delete" => Some(
@@ -268,7 +278,9 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
                 .map(|name| format!("/api/sources/{name}/filter?where=data.kind=ping&last=1000"))
                 .to_vec(),
         ),
-        "/sources/{source}/rejected" => Some(vec![route.path.replace("{source}", "alpha")]),
+        "/sources/{source}/rejected" | "/sources/{source}/renew-secret" => {
+            Some(vec![route.path.replace("{source}", "alpha")])
+        }
         "/sources/{source}/rejected/{id}" => Some(
             ["latest", "1"]
                 .map(|id| route.path.replace("{source}", "alpha").replace("{id}", id))

@@ -127,6 +127,7 @@ const OPERATOR: &[&str] = &[
     "POST /push/{id}/test",
     "GET /push/{id}/tests/{test}",
     "POST /api/sources/{name}/recover",
+    "GET /sources/{name}/recover",
     "POST /sources/{name}/recover",
 ];
 
@@ -165,11 +166,15 @@ const ADMIN: &[&str] = &[
     "GET /problems/{id}/dismiss",
     "POST /problems/{id}/dismiss",
     "POST /api/sources/{source}/renew-secret",
+    "GET /sources/{source}/renew-secret",
     "POST /sources/{source}/renew-secret",
+    "GET /sources/{name}/settings/recover",
     "POST /sources/{name}/settings/recover",
     "POST /sources",
     "GET /sources/{name}/setup",
     "POST /sources/{name}/secret",
+    "GET /sources/{name}/rotate",
+    "POST /sources/{name}/rotate",
     "GET /sources/{name}/settings",
     "POST /sources/{name}/settings",
     "GET /sources/{name}/delete",

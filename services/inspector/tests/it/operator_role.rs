@@ -156,7 +156,7 @@ async fn each_route_works_only_within_the_operators_sources() {
             );
 
             let (own, changed) = team.visit(route, &team.operator, form).await;
-            if route.path.ends_with("/recover") {
+            if route.path.ends_with("/recover") && route.method.changes() {
                 assert_eq!(own.json()["error"]["code"], "no_recovery");
                 continue;
             }

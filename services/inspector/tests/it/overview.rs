@@ -460,7 +460,7 @@ async fn plots_of_a_page_share_one_axis() {
 }
 
 #[tokio::test]
-async fn list_of_subscriptions_shows_recent_traffic_and_the_last_delivery() {
+async fn list_of_subscriptions_shows_the_traffic_of_the_period_and_names_what_is_undelivered() {
     let app = TestApp::open().await;
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
     app.store("alpha", "10 minutes", &[EVENT]).await;
@@ -470,25 +470,33 @@ async fn list_of_subscriptions_shows_recent_traffic_and_the_last_delivery() {
     add_totals(&app, "alpha", 800, 100, "1 minute").await;
     add_totals(&app, "beta", 7, 0, "1 minute").await;
 
-    // The last one is a replay from a source that the member may not see.
+    // A user has queued the third one again, so it counts as waiting although it has been tried.
     let deliveries = "insert into deliveries (id, subscription_id, source, sequence, received_at,
-            state, completed_at)
-         select id, 'sub_alpha1', source, sequence, now(), state, now() - age::interval
-         from (values ('dlv_old', 'alpha', 1, 'cancelled', '9 hours'),
-             ('dlv_new', 'alpha', 2, 'delivered', '3 hours 30 minutes'),
-             ('dlv_other', 'beta', 3, 'cancelled', '1 minute')
-         ) as given (id, source, sequence, state, age)";
+            state, failure, completed_at, next_attempt_at, attempts, cycle_attempts)
+         values
+            ('dlv_1', 'sub_alpha1', 'alpha', 1, now(), 'failed', 'exhausted', now(), now(), 1, 1),
+            ('dlv_2', 'sub_alpha1', 'alpha', 2, now(), 'pending', null, null, now(), 1, 1),
+            ('dlv_3', 'sub_alpha1', 'alpha', 3, now(), 'pending', null, null, now(), 1, 0)";
     app.db.execute(deliveries, &[]).await;
+    let attempts = "insert into attempts (delivery_id, number, claim_token, started_at, duration_ms,
+            outcome, status, url, worker, late)
+         select id, 1, gen_random_uuid(), now(), 5, 'http_error', 500, '', 'w', false from deliveries";
+    app.db.execute(attempts, &[]).await;
 
-    for path in ["/push", "/sources/alpha"] {
-        let page = app.get(As::Browser(&member), path).await;
-        let busy = "2,000 90% succeeded Delivered 3 h ago";
-        assert_order(&page_text(&page), &["alpha-1", busy, "alpha-2", "0 none"]);
-        assert!(
-            page.text().contains("href=\"/deliveries/dlv_new\""),
-            "{path}"
+    for path in ["/push", "/sources/alpha", "/?span=day"] {
+        let page = page_text(&app.get(As::Browser(&member), path).await);
+        let parts = "1 retrying, 1 given up, 1 waiting";
+        assert_order(
+            &page,
+            &["1,800 delivered 20 ms", parts, "alpha-2", "0 delivered"],
         );
     }
+
+    let hour = page_text(&app.get(As::Browser(&member), "/push?span=hour").await);
+    assert_order(&hour, &["alpha-1", " 800 delivered"]);
+    let sources = page_text(&app.get(As::Browser(&member), "/sources").await);
+    assert_order(&sources, &["2 subscriptions alpha-1 needs attention"]);
+    assert!(!sources.contains("Rejected"), "{sources}");
 }
 
 #[tokio::test]
@@ -543,12 +551,16 @@ async fn plots_cover_the_chosen_period() {
 
     let page = async |caller: &Browser, path: &str| app.get(As::Browser(caller), path).await.text();
     // An axis also has the slot that has not ended.
-    for (path, minutes) in [
-        ("/", 60 + 2),
-        ("/?span=week", 10_080 + 360),
-        ("/sources/alpha", 1_440 + 60),
-    ] {
+    for (path, minutes) in [("/", 60 + 2), ("/?span=week", 10_080 + 360)] {
         assert_eq!(plotted_minutes(&page(&ada, path).await), minutes, "{path}");
+    }
+
+    for (path, legend) in [
+        ("/sources/alpha", "0 events Last 24 hours"),
+        ("/sources/alpha?span=week", "3 events Last 7 days"),
+    ] {
+        let text = page_text(&app.get(As::Browser(&ada), path).await);
+        assert_order(&text, &["Newest events", legend]);
     }
 
     let week = page_text(&app.get(As::Browser(&ada), "/?span=week").await);
@@ -562,11 +574,7 @@ async fn plots_cover_the_chosen_period() {
         let minutes = plotted_minutes(&page(&member, &format!("/?span={span}")).await);
         assert_eq!(minutes, expected, "{span}");
     }
-    assert!(
-        page(&ada, "/?span=week")
-            .await
-            .contains("Pending deliveries: max 77")
-    );
+    assert!(page(&ada, "/?span=week").await.contains("Backlog: max 77"));
 
     for (caller, rate) in [(&ada, 5.0), (&member, 2.0)] {
         let overview = app

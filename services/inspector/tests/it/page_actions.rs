@@ -297,7 +297,7 @@ async fn rejected_request_is_explained_only_to_administrators() {
     assert_eq!(app.get(As::Browser(&member), &path).await.status, 403);
     let members = app.get(As::Browser(&member), "/sources/alpha").await.text();
     assert!(
-        !members.contains("newline") && !members.contains("Rejected requests"),
+        !members.contains("newline") && !members.contains("Rejected"),
         "{members}"
     );
 
@@ -466,7 +466,7 @@ async fn captured_secret_is_reported_but_never_shown() {
     let bob = app.user("member", "bob@example.com", &["alpha"]).await;
 
     let page = app.get(As::Browser(&ada), "/sources/alpha").await.text();
-    let action = "action=\"/sources/alpha/renew-secret\"";
+    let action = "href=\"/sources/alpha/renew-secret\"";
     assert!(
         page.contains("only the first one is accepted") && page.contains(action),
         "{page}"
@@ -718,10 +718,15 @@ async fn first_events_of_a_source_are_plotted_once() {
 
     app.form(Some(&ada), "/start/hide", &[]).await;
 
+    for (path, peak) in [("/api/sources/new", 12), ("/api/sources/old", 0)] {
+        let source = app.get(As::Browser(&ada), path).await.json();
+        let points = source["rate"].as_array().expect("a list");
+        let rates = points.iter().filter_map(|point| point["value"].as_f64());
+        assert_eq!(rates.fold(0.0, f64::max) as i64, peak, "{source}");
+    }
+
     for (path, text) in [
         ("/", "Events received: max 12"),
-        ("/sources/new", "Events per minute: max 12"),
-        ("/sources/old", "Events per minute: max 0"),
         ("/events?source=unused", "hooksctl send unused"),
     ] {
         let page = app.get(As::Browser(&ada), path).await.text();

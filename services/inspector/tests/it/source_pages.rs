@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 const SECRET: &str = "whsec_c2VjcmV0LW9mLXRoZS1wYWdlcw";
+const RECOVERY_IS_OFF: &str = r#"id="recovery">Off"#;
 
 /// An inspector with a signed-in administrator.
 struct Admin {
@@ -359,11 +360,82 @@ async fn settings_form_saves_only_what_changed() {
 }
 
 #[tokio::test]
+async fn unchanged_settings_leave_no_audit_entry() {
+    let ada = Admin::open("").await;
+    ada.add_stripe(SECRET).await;
+    let form = [
+        ("verifier", "stripe"),
+        ("record_rejected", "true"),
+        ("resign", "true"),
+        ("retention", "7d"),
+    ];
+
+    let updates_after = async |change: Value| {
+        let caller = As::Browser(&ada.browser);
+        let response = ada
+            .app
+            .call(caller, "PATCH", "/api/sources/pay", change)
+            .await;
+        assert_eq!(response.status, 200, "{}", response.text());
+
+        let updates = "select from audit where action = 'source.update'";
+        ada.app.db.query(updates, &[]).await.len()
+    };
+
+    assert_eq!(updates_after(json!({"retention": "7d"})).await, 1);
+    ada.submit("/sources/pay/settings", &form).await;
+    assert_eq!(updates_after(json!({"retention": "7d"})).await, 1);
+
+    ada.submit("/sources/pay/delete", &[]).await;
+    ada.submit("/sources/pay/settings", &form).await;
+    assert_eq!(updates_after(json!({"retention": "7d"})).await, 1);
+    assert_eq!(updates_after(json!({"retention": "8d"})).await, 2);
+}
+
+#[tokio::test]
+async fn rejected_rotation_asks_again() {
+    let ada = Admin::open("retention: 12d").await;
+    ada.add_stripe(SECRET).await;
+
+    let response = ada.post("/sources/pay/rotate", &[("secret", "")]).await;
+    assert_eq!(response.status, 400);
+    assert_has(
+        &response.text(),
+        &["Rotate the secret of pay?", "New secret is empty"],
+    );
+
+    ada.submit("/sources/pay/rotate", &[("secret", "whsec_next")])
+        .await;
+    assert_has(
+        &ada.page("/sources/pay/settings").await,
+        &["The previous one also works until", "The default is 12d."],
+    );
+}
+
+#[tokio::test]
+async fn list_of_sources_has_pages() {
+    let ada = Admin::open("").await;
+    let heads = "insert into source_heads select 'many' || n, 0 from generate_series(1, 60) n";
+    ada.app.db.execute(heads, &[]).await;
+
+    let first = ada.page("/sources?span=week").await;
+    assert_eq!(first.matches(r#"class="source""#).count(), 50);
+    assert_has(&first, &["/sources?span=week&amp;page=2"]);
+    assert_has(&ada.page("/sources?page=2").await, &["51 to ", "Previous"]);
+
+    let beyond = ada.app.get(As::Browser(&ada.browser), "/sources?page=3");
+    assert_eq!(beyond.await.status, 404);
+}
+
+#[tokio::test]
 async fn deleted_source_is_restored_with_its_settings() {
     let ada = Admin::open("").await;
     ada.add_stripe(SECRET).await;
 
-    assert_has(&ada.page("/sources/pay/delete").await, &["Delete pay?"]);
+    assert_has(
+        &ada.page("/sources/pay/delete").await,
+        &["Delete the source pay?"],
+    );
     assert_eq!(ada.source("pay").await["status"], "active");
 
     assert_has(
@@ -434,7 +506,7 @@ async fn source_of_the_file_is_read_only() {
     let page = ada.page("/sources/alpha").await;
     assert_has(&page, &["It is read-only here"]);
 
-    for action in ["secret", "settings", "delete"] {
+    for action in ["secret", "rotate", "settings", "delete"] {
         let path = format!("/sources/alpha/{action}");
         assert!(!page.contains(&path), "{path}");
 
@@ -451,7 +523,7 @@ async fn page_turns_recovery_on_requests_a_run_and_shows_its_result() {
     ada.add_stripe(SECRET).await;
     assert_has(
         &ada.page("/sources/pay").await,
-        &["Recovery is off", "Turn on recovery"],
+        &[RECOVERY_IS_OFF, "Turn on recovery"],
     );
 
     let form = "/sources/pay/settings/recover";
@@ -464,13 +536,22 @@ async fn page_turns_recovery_on_requests_a_run_and_shows_its_result() {
         .post(form, &[key, ("signing_secret", "whsec_mistyped")])
         .await;
     assert_has(&mistyped.text(), &["newest signing secret"]);
-    assert_has(&ada.page("/sources/pay").await, &["Recovery is off"]);
+    assert_has(&ada.page("/sources/pay").await, &[RECOVERY_IS_OFF]);
 
     let page = ada
         .submit(form, &[key, secret, ("hook", "we_7"), ("every", "")])
         .await;
-    assert_has(&page, &["Ask Stripe for missed events", "None yet", "we_7"]);
-    assert!(![page, rejected].concat().contains("rk_private"));
+    assert_has(&page, &["Ask Stripe for missed events", "No run yet"]);
+    let change = ada.page(form).await;
+    assert_has(
+        &change,
+        &["Change the recovery of pay?", "we_7", "Turn it off"],
+    );
+    assert_has(
+        &ada.page("/sources/pay/recover").await,
+        &["Only count them"],
+    );
+    assert!(![page, rejected, change].concat().contains("rk_private"));
 
     let response = ada
         .post("/sources/pay/recover", &[("since_seconds", "3600")])
@@ -515,7 +596,7 @@ async fn page_turns_recovery_on_requests_a_run_and_shows_its_result() {
 
     assert_has(
         &ada.submit(form, &[secret, ("off", "1")]).await,
-        &["Recovery is off"],
+        &[RECOVERY_IS_OFF],
     );
 }
 
@@ -536,7 +617,7 @@ async fn deleting_an_overridden_source_leaves_that_of_the_file_unchanged() {
         .expect("inserted");
 
     assert_has(
-        &ada.page("/sources/alpha").await,
+        &ada.page("/sources/alpha/settings").await,
         &["Delete the overridden source"],
     );
     assert_has(
@@ -626,7 +707,7 @@ async fn link_beside_the_secret_cancels_failed_pending_and_unreached_events() {
 
     let link = "/deliveries/cancel?source=pay&undelivered=1";
     assert_has(
-        &ada.page("/sources/pay").await,
+        &ada.page("/sources/pay/rotate").await,
         &[&link.replace('&', "&amp;")],
     );
     assert_has(

@@ -4,7 +4,7 @@ use super::count::Undelivered;
 use super::tabs::Counts;
 use super::view::View;
 use super::{query_bar, tabs};
-use crate::console::sources::rejected::{SourceColumn, cause_table, request_table};
+use crate::console::sources::rejected::{cause_table, request_table};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, paging};
 use crate::sources::store;
@@ -54,7 +54,7 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
     };
 
     let table = match &rows {
-        Rows::Causes(causes) => cause_table(&context, source, causes, SourceColumn::Shown),
+        Rows::Causes(causes) => cause_table(&context, source, causes),
         Rows::Requests(verdict, requests) => request_table(source, verdict, requests),
     };
     let main = html! { main.workspace.alone id="main" {

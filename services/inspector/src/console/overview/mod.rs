@@ -4,7 +4,7 @@ pub mod first_visit;
 
 use crate::console::parts::chart::AttemptChart;
 use crate::console::parts::problem_view;
-use crate::console::parts::routes::Routes;
+use crate::console::parts::routes::{self, Detail, Route, SUBSCRIPTION_COLUMNS};
 use crate::console::subscriptions::alerts;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
@@ -13,7 +13,7 @@ use crate::problems::Problems;
 use crate::sources;
 use crate::sources::api::sources::{count_received, visible};
 use crate::ui::confirm::Confirmation;
-use crate::ui::icons::styled_icon;
+use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::{page, page_with};
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::period;
@@ -24,10 +24,14 @@ use first_visit::FirstVisit;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::overview::{Overview, Period};
 use hooks_inspector_api::problems::{NextAction, Problem, ProblemKind, ProblemQuery};
-use hooks_inspector_api::sources::Source;
+use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_push_api::Lag;
 use maud::{Markup, html};
+use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
+
+/// How many sources the page shows.
+const MAX_SOURCES: usize = 8;
 
 /// Everything that the page shows, as far as the caller may see it.
 struct RelayStatus {
@@ -102,10 +106,16 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     drop(db);
 
     let attempts = AttemptChart::of_caller(&context, period, span.axis).await?;
-    let routes = Routes::read(&context, &sources, &problems, period, span).await?;
+
+    let listed = listed_sources(&sources, &problems);
+    let shown = &listed[..listed.len().min(MAX_SOURCES)];
+    let mut routes = Route::read_all(&context, shown, period, Detail::Summary).await?;
+    for route in &mut routes {
+        route.read_targets(&context, &problems).await?;
+    }
 
     let last_step = visit.and_then(|visit| Some(visit.last_step(visit.provider()?)));
-    let routes = routes.render(&context, &problems, &received);
+    let routes = route_section(&context, &problems, &routes, listed.len());
     let alerts = alerts::offer(&context, &sources);
 
     // The relay's own events are not what users look for here.
@@ -141,6 +151,50 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
 
     let periods = period::links("/", "", period);
     Ok(page_with(&context, "Overview", periods, content))
+}
+
+/// The sources that have a route: first those with a problem on it, then those with the newest
+/// events.
+fn listed_sources<'a>(sources: &'a [Source], problems: &Problems) -> Vec<&'a Source> {
+    let mut listed = Vec::from_iter(sources);
+    listed.retain(|source| {
+        let is_user_source = source.name != SYSTEM_SOURCE && source.status != SourceStatus::Deleted;
+        is_user_source || source.push_subscriptions > 0
+    });
+
+    listed.sort_by_key(|source| Reverse(source.last_received_at));
+    routes::sort_by_urgency(&mut listed, problems);
+    listed
+}
+
+/// Renders the first of `total` routes.
+fn route_section(
+    context: &RequestContext,
+    problems: &Problems,
+    shown: &[Route<'_>],
+    total: usize,
+) -> Markup {
+    let content = html! {
+        @for route in shown {
+            @let problem = problems.of_source(&route.source.name).next();
+            (route.render(context, problem, &route.targets(context)))
+        }
+        @if total > shown.len() { p.foot {
+            "Showing " (shown.len()) " of " (grouped(total as i64)) " sources. "
+            a.link.end href="/sources" { "All sources" }
+        } }
+    };
+
+    html! {
+        div.head {
+            h2 { "Routes" }
+            @if context.caller.is_admin() { div.buttons {
+                a.button.plain href="/sources?new" { (icon("plus")) span.sr { "New " } "Source" }
+                a.button.plain href="/push/new" { (icon("plus")) span.sr { "New " } "Subscription" }
+            } }
+        }
+        (routes::card(SUBSCRIPTION_COLUMNS, content))
+    }
 }
 
 impl RelayStatus {
@@ -249,7 +303,7 @@ impl RelayStatus {
                 } } }
             } }
             div.plots {
-                (plot::line("Pending deliveries", &self.overview.pending_series, Unit::Number, span))
+                (plot::line("Backlog", &self.overview.pending_series, Unit::Number, span))
                 (plot::line("Longest wait", &self.overview.lag_series, Unit::Seconds, span))
                 (plot::line("Workers running", &self.overview.workers_series, Unit::Number, span))
             }

@@ -1,5 +1,4 @@
-//! Renders problems: as badges, as single lines of a list, and with their advice on the page of
-//! their subject.
+//! Renders problems: as single lines of a list, and with their advice on the page of their subject.
 
 use crate::http::{RequestContext, encode};
 use crate::ui::confirm;
@@ -7,7 +6,7 @@ use crate::ui::icons::styled_icon;
 use crate::ui::layout::finding;
 use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::phrases::counted;
-use crate::ui::words::{self, Tone, grouped, prose, time_ago};
+use crate::ui::words::{Tone, grouped, prose, time_ago};
 use hooks_inspector_api::problems::{
     NextAction, Problem, ProblemKind, Severity, Subject, SubjectKind,
 };
@@ -37,19 +36,6 @@ pub fn tone(problem: &Problem) -> Tone {
         Severity::Notice if is_brief_failure(problem) => Tone::Busy,
         Severity::Notice => Tone::Idle,
     }
-}
-
-/// The badge of a subject whose most urgent problem this is.
-pub fn badge(problem: &Problem) -> Markup {
-    let title = problem.message.replace('`', "");
-    html! { span data-badge=(problem.kind) data-subject=(problem.subject.name) title=(title) {
-        (words::badge(tone(problem), &problem.label))
-    } }
-}
-
-/// The badge of a subject without problems.
-pub fn plain_badge(name: &str, tone: Tone, label: &str) -> Markup {
-    html! { span data-badge="none" data-subject=(name) { (words::badge(tone, label)) } }
 }
 
 /// Lists the problems that need attention, and folds all but a few. Empty if there are none.

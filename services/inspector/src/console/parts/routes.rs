@@ -1,48 +1,46 @@
-//! Where the events of each source go, and the state of each route.
+//! Where the events of each source go, and the state of each route. The overview, both lists and a
+//! source's page consist of these.
 
 use super::chart::AttemptChart;
 use super::problem_view;
-use super::source_tile::source_tile;
-use super::status_list::{StatusList, StatusRow};
+use super::source_tile::{provider_name, source_tile};
+use super::status_list::StatusRow;
 use crate::http::error::Error;
 use crate::http::{RequestContext, encode};
 use crate::problems::Problems;
 use crate::push::api::subscriptions::url_for_caller;
-use crate::sources::api::sources::visible_listeners;
+use crate::sources::api::sources::{count_received, visible_listeners};
+use crate::sources::store::sources::select_heads;
 use crate::sources::{laptops, series};
 use crate::ui::fields::filter_text;
-use crate::ui::icons::{icon, styled_icon};
-use crate::ui::links::new_subscription_path;
+use crate::ui::icons::styled_icon;
+use crate::ui::links::{new_subscription_path, with_query};
 use crate::ui::period;
 use crate::ui::phrases::counted;
 use crate::ui::plot::{Span, spark_line};
-use crate::ui::words::{Tone, duration, grouped, time_ago, without_scheme};
+use crate::ui::words::{Tone, duration, grouped, time_ago, to_the_second, without_scheme};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::overview::{Period, Point};
+use hooks_inspector_api::problems::Problem;
 use hooks_inspector_api::sources::{Listener, Source, SourceStatus};
 use maud::{Markup, html};
-use std::cmp::Reverse;
 use std::collections::HashMap;
+use std::ops::Range;
 
-/// How many sources the page shows.
-const MAX_SOURCES: usize = 8;
-/// How many subscriptions it shows of each source.
-const MAX_SUBSCRIPTIONS: i64 = 4;
-/// How many `forward`s it names of each source.
-const MAX_FORWARDS: usize = 3;
+/// How many rows a page of a list has.
+pub const PAGE_ROWS: i64 = 50;
+/// Keeps the offset of a page from overflowing.
+const MAX_PAGE: i64 = 1_000_000;
 /// How many values the small plot of a source has.
 const SPARK_POINTS: i64 = 30;
 /// The height of a destination's row in pixels, as in `overview.css`. The wires end at their middle.
 const ROW_HEIGHT: usize = 44;
 
-fn is_listed(source: &Source) -> bool {
-    let is_user_source = source.name != SYSTEM_SOURCE && source.status != SourceStatus::Deleted;
-    is_user_source || source.push_subscriptions > 0
-}
+/// The names of the columns beside the wires, if the targets are subscriptions.
+pub const SUBSCRIPTION_COLUMNS: [&str; 4] = ["Subscription", "Delivered", "Response", "Status"];
 
-/// The sources to show: first those with a problem on their route, then those with the
-/// newest events.
-fn choose<'a>(sources: &'a [Source], problems: &Problems) -> Vec<&'a Source> {
+/// Moves the sources with a problem on their route to the front. The others keep their order.
+pub fn sort_by_urgency(sources: &mut [&Source], problems: &Problems) {
     let mut ranks: HashMap<&str, usize> = HashMap::new();
     for (rank, problem) in problems.all.iter().enumerate() {
         if let Some(source) = &problem.subject.source {
@@ -50,201 +48,318 @@ fn choose<'a>(sources: &'a [Source], problems: &Problems) -> Vec<&'a Source> {
         }
     }
 
-    let mut chosen: Vec<&Source> = sources.iter().filter(|source| is_listed(source)).collect();
-    chosen.sort_by_key(|source| {
-        let rank = ranks.get(source.name.as_str()).copied();
-        (rank.unwrap_or(usize::MAX), Reverse(source.last_received_at))
+    sources.sort_by_key(|source| {
+        ranks
+            .get(source.name.as_str())
+            .copied()
+            .unwrap_or(usize::MAX)
     });
-    chosen
 }
 
-/// The first few sources, each with its subscriptions and listeners.
-pub struct Routes<'a> {
-    routes: Vec<Route<'a>>,
-    /// How many sources there are, including those that are not shown.
-    source_count: usize,
-    spark_span: Span,
+/// How much a route says about its targets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Detail {
+    /// A few targets, on a page that lists their problems itself.
+    Summary,
+    /// A page of targets, each with its problem as a tooltip.
+    Full,
 }
 
-struct Route<'a> {
-    source: &'a Source,
-    rate: Vec<Point>,
-    subscriptions: Vec<(StatusRow, AttemptChart)>,
-    forwards: Vec<Listener>,
-}
-
-impl<'a> Routes<'a> {
-    /// Takes its own connections.
-    pub async fn read(
-        context: &RequestContext,
-        sources: &'a [Source],
-        problems: &Problems,
-        period: Period,
-        span: Span,
-    ) -> Result<Self, Error> {
-        let all = choose(sources, problems);
-        let spark_span = Span::fitted(period::length(period), Some(span.from), SPARK_POINTS);
-
-        let mut routes = Vec::new();
-        for &source in all.iter().take(MAX_SOURCES) {
-            let db = context.connection().await?;
-            let rate = series::rate(&db, "sequence", &[&source.name], spark_span).await?;
-            drop(db);
-
-            routes.push(Route {
-                source,
-                rate,
-                subscriptions: read_subscriptions(context, source, problems, period, span).await?,
-                forwards: read_forwards(context, source).await?,
-            });
-        }
-        Ok(Self {
-            routes,
-            source_count: all.len(),
-            spark_span,
-        })
-    }
-
-    /// `received` has the number of events of each source in the period.
-    pub fn render(
-        &self,
-        context: &RequestContext,
-        problems: &Problems,
-        received: &HashMap<String, i64>,
-    ) -> Markup {
-        html! {
-            div.head {
-                h2 { "Routes" }
-                @if context.caller.is_admin() { div.buttons {
-                    a.button.plain href="/sources?new" { (icon("plus")) span.sr { "New " } "Source" }
-                    a.button.plain href="/push/new" { (icon("plus")) span.sr { "New " } "Subscription" }
-                } }
-            }
-            section.routes.card aria-label="Routes" {
-                (column_names())
-                @for route in &self.routes { div.route {
-                    @let spark = spark_line(&route.rate, self.spark_span);
-                    @let count = received.get(&route.source.name).copied().unwrap_or(0);
-                    @let targets = targets(context, route);
-                    (origin(context, route.source, problems, spark, count))
-                    (wires(&targets))
-                    ul { @for target in &targets { li { (target.row) } } }
-                } }
-                @if self.source_count > self.routes.len() { p.foot {
-                    "Showing " (self.routes.len()) " of " (grouped(self.source_count as i64)) " sources. "
-                    a.link.end href="/sources" { "All sources" }
-                } }
-            }
-        }
-    }
-}
-
-/// The first few subscriptions of a source, with their attempts.
-async fn read_subscriptions(
-    context: &RequestContext,
-    source: &Source,
-    problems: &Problems,
+/// A source with its traffic in a period, and the targets that have been read.
+pub struct Route<'a> {
+    pub source: &'a Source,
+    detail: Detail,
     period: Period,
     span: Span,
-) -> Result<Vec<(StatusRow, AttemptChart)>, Error> {
-    if source.push_subscriptions == 0 {
-        return Ok(Vec::new());
-    }
-
-    let name = &source.name;
-    let list = StatusList::load(context, problems, Some(name), 0..MAX_SUBSCRIPTIONS).await?;
-
-    let mut subscriptions = Vec::new();
-    for row in list.rows {
-        let id = &row.subscription.id;
-        let chart = AttemptChart::of_subscription(context, id, name, period, span.axis).await?;
-        subscriptions.push((row, chart));
-    }
-    Ok(subscriptions)
-}
-
-/// The first few `forward`s of a source, the caller's own first.
-async fn read_forwards(context: &RequestContext, source: &Source) -> Result<Vec<Listener>, Error> {
-    if source.listeners == 0 {
-        return Ok(Vec::new());
-    }
-
-    let mut forwards = visible_listeners(context, Some(&source.name)).await?;
-    forwards.retain(|listener| listener.forward_target.is_some());
-    forwards.sort_by_key(|listener| !laptops::is_own_forward(context, listener));
-    forwards.truncate(MAX_FORWARDS);
-    Ok(forwards)
-}
-
-fn column_names() -> Markup {
-    html! { div.route.route-head aria-hidden="true" {
-        p.line { span { "Source" } span.end { "Events" } }
-        p.target {
-            span { "Subscription" } span {} span.right { "Delivered" } span.right { "Response" }
-            span.health { "Status" }
-        }
-    } }
-}
-
-fn origin(
-    context: &RequestContext,
-    source: &Source,
-    problems: &Problems,
-    spark: Markup,
+    rate: Vec<Point>,
     received: i64,
-) -> Markup {
-    let problem = problems.of_source(&source.name).next();
-
-    html! { a.source href={ "/sources/" (encode(&source.name)) } {
-        (source_tile(&context.state.schemes, &source.name))
-        span {
-            b.cut { (source.name) } " "
-            span.hint.cut { @match (problem, source.last_received_at) {
-                (Some(problem), _) => span class=(problem_view::tone(problem).class()) { (problem.label) },
-                (None, Some(at)) => { "Last event " (time_ago(at)) },
-                (None, None) => "No events yet",
-            } }
-        }
-        (spark)
-        " " span.num { (grouped(received)) span.sr { " received" } }
-    } }
+    subscriptions: Vec<(StatusRow, AttemptChart)>,
+    listeners: Vec<Listener>,
 }
 
 /// Where the events of a source go.
-struct Target {
+pub struct Target {
     /// The CSS class of the wire that leads to it.
-    wire: &'static str,
-    row: Markup,
+    pub wire: &'static str,
+    pub row: Markup,
 }
 
-fn targets(context: &RequestContext, route: &Route<'_>) -> Vec<Target> {
-    let source = route.source;
-    let name = &source.name;
+impl<'a> Route<'a> {
+    /// Reads a route without targets for each source. Takes its own connection.
+    pub async fn read_all(
+        context: &RequestContext,
+        sources: &[&'a Source],
+        period: Period,
+        detail: Detail,
+    ) -> Result<Vec<Self>, Error> {
+        let names: Vec<&str> = sources.iter().map(|source| source.name.as_str()).collect();
+        let length = period::length(period);
 
-    let mut targets = Vec::new();
-    for (row, chart) in &route.subscriptions {
-        targets.push(subscription(context, row, chart));
+        let db = context.connection().await?;
+        let sampled = series::span(&db, "sequence", &names, period).await?;
+        let span = Span::fitted(length, Some(sampled.from), SPARK_POINTS);
+
+        let only = if names.len() == 1 {
+            Some(names[0])
+        } else {
+            None
+        };
+        let mut heads = select_heads(&db, only).await?;
+        heads.retain(|head| names.contains(&head.source.as_str()));
+        let (received, _) = count_received(&db, &heads, span.to - length).await?;
+
+        let mut routes = Vec::new();
+        for &source in sources {
+            let rate = series::rate(&db, "sequence", &[&source.name], span).await?;
+            routes.push(Self {
+                source,
+                detail,
+                period,
+                span,
+                rate,
+                received: received.get(&source.name).copied().unwrap_or(0),
+                subscriptions: Vec::new(),
+                listeners: Vec::new(),
+            });
+        }
+        Ok(routes)
     }
 
-    let unlisted = source.push_subscriptions - targets.len() as i64;
-    if unlisted > 0 {
-        let path = format!("/push?source={}", encode(name));
-        let text = counted(unlisted, "more subscription");
-        targets.push(Target {
-            wire: "none",
-            row: html! { a.target href=(path) { span.link { (text) } } },
-        });
+    /// Reads the most urgent subscriptions, and the listeners with the caller's own first.
+    pub async fn read_targets(
+        &mut self,
+        context: &RequestContext,
+        problems: &Problems,
+    ) -> Result<(), Error> {
+        let source = self.source;
+        let name = Some(source.name.as_str());
+        let (max_subscriptions, max_listeners) = match self.detail {
+            Detail::Summary => (4, 3),
+            Detail::Full => (PAGE_ROWS, PAGE_ROWS as usize),
+        };
+
+        if source.push_subscriptions > 0 {
+            for row in StatusRow::read_page(context, problems, name, 0..max_subscriptions).await? {
+                self.add_subscription(context, row).await?;
+            }
+        }
+
+        if source.listeners > 0 {
+            self.listeners = visible_listeners(context, name).await?;
+            self.listeners.sort_by_key(|listener| {
+                let is_own = laptops::is_own_forward(context, listener);
+                (!is_own, listener.forward_target.is_none())
+            });
+            self.listeners.truncate(max_listeners);
+        }
+        Ok(())
     }
-    if source.listeners > 0 {
-        targets.extend(listeners(context, source, &route.forwards));
+
+    /// Adds a subscription of the source, and reads its attempts.
+    pub async fn add_subscription(
+        &mut self,
+        context: &RequestContext,
+        row: StatusRow,
+    ) -> Result<(), Error> {
+        let id = &row.subscription.id;
+        let name = &self.source.name;
+        let chart =
+            AttemptChart::of_subscription(context, id, name, self.period, self.span.axis).await?;
+
+        self.subscriptions.push((row, chart));
+        Ok(())
     }
-    if targets.is_empty() {
-        targets.push(nowhere(context, source));
+
+    /// The subscriptions that have been read.
+    pub fn subscriptions(&self, context: &RequestContext) -> Vec<Target> {
+        self.subscriptions
+            .iter()
+            .map(|(row, chart)| subscription(context, row, chart, self.detail))
+            .collect()
     }
-    targets
+
+    /// The subscriptions and listeners that have been read, and how many others there are.
+    pub fn targets(&self, context: &RequestContext) -> Vec<Target> {
+        let source = self.source;
+        let name = encode(&source.name);
+
+        let mut targets = self.subscriptions(context);
+        let unlisted = source.push_subscriptions - self.subscriptions.len() as i64;
+        if unlisted > 0 {
+            let text = counted(unlisted, "more subscription");
+            targets.push(Target {
+                wire: "none",
+                row: html! { a.target href={ "/push?source=" (name) } { span.link { (text) } } },
+            });
+        }
+
+        targets.extend(self.listeners.iter().map(|one| listener(context, one)));
+        let unlisted = source.listeners - self.listeners.len() as i64;
+        if unlisted > 0 {
+            let text = counted(unlisted, "more listener");
+            targets.push(Target {
+                wire: "local",
+                row: html! { div.target { span.quiet { (text) } } },
+            });
+        }
+
+        if targets.is_empty() {
+            targets.push(Target {
+                wire: "none",
+                row: html! { div.target { (no_subscription(context, source)) } },
+            });
+        }
+        targets
+    }
+
+    /// Renders the source with a wire to each target. A `problem` of the source replaces the line
+    /// below its name.
+    pub fn render(
+        &self,
+        context: &RequestContext,
+        problem: Option<&Problem>,
+        targets: &[Target],
+    ) -> Markup {
+        let name = &self.source.name;
+
+        html! { div.route {
+            a.source href={ "/sources/" (encode(name)) } {
+                (source_tile(&context.state.schemes, name))
+                span {
+                    b.cut { (name) } " "
+                    span.hint.cut { @match problem {
+                        Some(problem) => span class=(problem_view::tone(problem).class()) { (problem.label) },
+                        None => (sender_and_age(self.source)),
+                    } }
+                }
+                (spark_line(&self.rate, self.span))
+                " " span.num { (grouped(self.received)) span.sr { " received" } }
+            }
+            (wires(targets))
+            ul { @for target in targets { li { (target.row) } } }
+        } }
+    }
 }
 
-fn subscription(context: &RequestContext, row: &StatusRow, chart: &AttemptChart) -> Target {
+/// The card around some routes and their foot, with the names of the columns beside the wires.
+pub fn card([target, first_number, second_number, status]: [&str; 4], content: Markup) -> Markup {
+    html! { section.routes.card aria-label="Routes" {
+        div.route.route-head aria-hidden="true" {
+            p.line { span { "Source" } span.end { "Events" } }
+            p.target {
+                span { (target) } span {} span.right { (first_number) } span.right { (second_number) }
+                span.health { (status) }
+            }
+        }
+        (content)
+    } }
+}
+
+/// The page of a list that the address asks for, counted from 1.
+#[derive(Debug, Clone, Copy)]
+pub struct PageNumber(i64);
+
+impl PageNumber {
+    pub fn of(context: &RequestContext) -> Result<Self, Error> {
+        Ok(Self(
+            context.query.number("page", 1, MAX_PAGE)?.unwrap_or(1),
+        ))
+    }
+
+    pub fn is_first(self) -> bool {
+        self.0 == 1
+    }
+
+    /// The positions of its rows in the whole list.
+    pub fn positions(self) -> Range<i64> {
+        (self.0 - 1) * PAGE_ROWS..self.0 * PAGE_ROWS
+    }
+
+    /// Says how long the list is, and links to the neighbouring pages.
+    pub fn summary(self, context: &RequestContext, total: i64, noun: &str) -> Markup {
+        let Range { start, end } = self.positions();
+        let query = context.query.only(&["source", "span"]);
+        let link = |page: i64| {
+            with_query(
+                &context.incoming.path,
+                query.with("page", Some(&page.to_string())),
+            )
+        };
+
+        html! {
+            @if total > PAGE_ROWS { (grouped(start + 1)) " to " (grouped(end.min(total))) " of " }
+            (counted(total, noun))
+            @if total > 1 { ", the most urgent first" }
+            @if !self.is_first() { " " a.link href=(link(self.0 - 1)) rel="prev" { "Previous" } }
+            @if end < total { " " a.link href=(link(self.0 + 1)) rel="next" { "Next" } }
+        }
+    }
+}
+
+/// The last cell of a target's row.
+pub struct Health<'a> {
+    pub tone: Tone,
+    pub icon: &'static str,
+    pub text: &'a str,
+    /// The most urgent problem of the source or subscription.
+    pub problem: Option<&'a Problem>,
+}
+
+impl Health<'_> {
+    /// Its CSS class. What is merely busy needs nobody, so it gets no colour.
+    fn colour(&self) -> &'static str {
+        if self.problem.is_some() {
+            self.tone.class()
+        } else {
+            ""
+        }
+    }
+
+    /// With the name of its `subject`, the cell also identifies and explains the problem.
+    pub fn render(&self, subject: Option<&str>) -> Markup {
+        let icon_colour = if self.tone == Tone::Good { "good" } else { "" };
+        let (kind, tooltip) = match (subject, self.problem) {
+            (None, _) => (None, None),
+            (Some(_), None) => (Some("none"), None),
+            (Some(_), Some(problem)) => (
+                Some(problem.kind.as_str()),
+                Some(problem.message.replace('`', "")),
+            ),
+        };
+
+        html! {
+            " "
+            span class={ "health " (self.colour()) } data-badge=[kind] data-subject=[subject] title=[tooltip] {
+                (styled_icon(self.icon, icon_colour)) span.cut { (self.text) }
+            }
+        }
+    }
+}
+
+/// Who sends the events of a source, and when the last one arrived.
+fn sender_and_age(source: &Source) -> Markup {
+    let sender = match source.verifier.as_deref() {
+        Some("publish") => Some("Your application"),
+        Some(_) => Some(provider_name(source).unwrap_or("Custom")),
+        None if source.name == SYSTEM_SOURCE => Some("hooks"),
+        None => None,
+    };
+
+    html! {
+        @if let Some(sender) = sender { (sender) " · " }
+        @match source.last_received_at {
+            Some(at) => (time_ago(at)),
+            None => "No events yet",
+        }
+    }
+}
+
+fn subscription(
+    context: &RequestContext,
+    row: &StatusRow,
+    chart: &AttemptChart,
+    detail: Detail,
+) -> Target {
     let settings = &row.subscription.settings;
     let url = url_for_caller(context, settings, &row.subscription.source);
     let mut details = vec![without_scheme(&url).to_owned()];
@@ -259,70 +374,85 @@ fn subscription(context: &RequestContext, row: &StatusRow, chart: &AttemptChart)
         details.push("in order".to_owned());
     }
 
-    // A subscription that is merely sending needs nobody, so it gets no colour.
-    let (tone, health) = row.health();
-    let colour = if row.has_problem() { tone.class() } else { "" };
-    let icon_colour = if tone == Tone::Good { "good" } else { "" };
+    let (tone, text) = row.health();
+    let health = Health {
+        tone,
+        icon: tone.icon(),
+        text: &text,
+        problem: row.problem.as_ref(),
+    };
+    let subject = (detail == Detail::Full).then_some(settings.name.as_str());
     let total = chart.total();
 
     Target {
-        wire: colour,
-        row: html! { a.target href=(row.path()) {
+        wire: health.colour(),
+        row: html! { a.target href=(format!("/push/{}", row.subscription.id)) {
             span { b.cut { (settings.name) } " " span.hint.cut { (details.join(" · ")) } }
             (chart.spark())
             " " span.num { (grouped(total.succeeded)) span.sr { " delivered" } }
             " " span.num.quiet { (total.mean_seconds().map_or("–".to_owned(), duration)) }
-            " " span class={ "health " (colour) } {
-                (styled_icon(tone.icon(), icon_colour)) span.cut { (health) }
-            }
+            (health.render(subject))
         } },
     }
 }
 
-/// A route for each of these `forward`s, and one for all other listeners.
-fn listeners(context: &RequestContext, source: &Source, forwards: &[Listener]) -> Vec<Target> {
-    let mut targets = Vec::new();
-    for listener in forwards {
-        let is_own = laptops::is_own_forward(context, listener);
-        let token_name = listener.token_name.as_deref().unwrap_or_default();
-        let name = laptops::name(is_own, listener.owner_email.as_deref(), token_name);
-        let place = without_scheme(listener.forward_target.as_deref().unwrap_or_default());
-        targets.push(connected(&name, &format!("hooksctl forward · {place}")));
-    }
+fn listener(context: &RequestContext, listener: &Listener) -> Target {
+    let token = listener.token_name.as_deref().unwrap_or("Deleted token");
+    let owner = listener.owner_email.as_deref();
+    let (icon, name, details) = match &listener.forward_target {
+        Some(url) => (
+            "laptop",
+            laptops::name(laptops::is_own_forward(context, listener), owner, token),
+            format!("hooksctl forward · {}", without_scheme(url)),
+        ),
+        None => (
+            "terminal",
+            token.to_owned(),
+            format!("Reading the stream · {}", owner.unwrap_or("no owner")),
+        ),
+    };
 
-    let others = source.listeners - forwards.len() as i64;
-    if others > 0 {
-        let noun = if forwards.is_empty() {
-            "listener"
-        } else {
-            "more listener"
-        };
-        targets.push(connected(&counted(others, noun), "Reading the stream"));
-    }
-    targets
-}
+    let (tone, text) = if listener.behind > 0 {
+        (Tone::Busy, counted(listener.behind, "event") + " behind")
+    } else {
+        (Tone::Good, "Up to date".to_owned())
+    };
+    let health = Health {
+        tone,
+        icon,
+        text: &text,
+        problem: None,
+    };
+    let tooltip = format!(
+        "Last event: {}/{}. Last contact: {} UTC. Token: {token}.",
+        listener.source,
+        listener.cursor,
+        to_the_second(listener.seen_at.0)
+    );
 
-fn connected(name: &str, details: &str) -> Target {
     Target {
         wire: "local",
-        row: html! { a.target href="/sources#listeners" {
-            span { b.cut { (name) } " " span.hint.cut { (details) } }
-            " " span.health { (styled_icon("laptop", "good")) "Connected" }
+        row: html! { div.target title=(tooltip) {
+            span {
+                b.cut { (name) } " "
+                span.hint.cut { (details) " · connected " (time_ago(listener.since.0)) }
+            }
+            (health.render(None))
         } },
     }
 }
 
-fn nowhere(context: &RequestContext, source: &Source) -> Target {
-    let row = html! { div.target { span.quiet {
+/// The first cell of a route that leads nowhere.
+pub fn no_subscription(context: &RequestContext, source: &Source) -> Markup {
+    html! { span.quiet {
         "No subscription"
-        @if context.caller.is_admin() {
+        @if context.caller.is_admin() && source.status != SourceStatus::Deleted {
             " · "
             a.link href=(new_subscription_path(&source.name)) {
                 "Add one" span.sr { " for " (source.name) }
             }
         }
-    } } };
-    Target { wire: "none", row }
+    } }
 }
 
 /// Draws a wire from the source to each target. The first is the most urgent, so it lies on top.

@@ -1,7 +1,8 @@
-//! The icon that stands for a source.
+//! The icon and the provider that stand for a source.
 
 use crate::event_log::schemes::Schemes;
 use crate::ui::icons::icon;
+use hooks_inspector_api::sources::Source;
 use maud::{Markup, html};
 
 /// The kinds of providers that have their own icon, each with its presets.
@@ -68,6 +69,11 @@ pub fn source_icon(schemes: &Schemes, source: &str) -> &'static str {
 pub fn preset_icon(preset: &str) -> &'static str {
     let kind = KINDS.iter().find(|(_, presets)| presets.contains(&preset));
     kind.map_or("bolt", |(name, _)| name)
+}
+
+/// The name of a source's provider, if its verifier is a preset.
+pub fn provider_name(source: &Source) -> Option<&'static str> {
+    Some(hooks_verify::preset(source.verifier.as_deref()?)?.title)
 }
 
 #[cfg(test)]

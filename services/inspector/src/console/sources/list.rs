@@ -1,140 +1,145 @@
-//! The lists of sources and of listeners.
+//! The list of sources.
 
 use super::rejected::rejected_today;
-use super::status::{last_event, provider};
-use super::{add_source, status as source_status};
+use super::{add_source, path, status};
 use crate::console::parts::problem_view;
+use crate::console::parts::routes::{self, Detail, Health, PAGE_ROWS, PageNumber, Route, Target};
 use crate::http::error::Error;
-use crate::http::{RequestContext, Response, encode};
+use crate::http::{RequestContext, Response};
 use crate::problems::Problems;
-use crate::sources::api::sources::{visible, visible_listeners};
+use crate::sources::api::sources::visible;
+use crate::ui::icons::icon;
 use crate::ui::layout::page_with;
 use crate::ui::links::SOURCES;
-use crate::ui::list_address::ListAddress;
+use crate::ui::period;
 use crate::ui::phrases::counted;
-use crate::ui::words::{Tone, grouped, status, time_ago};
-use hooks_inspector_api::overview::Rejections;
-use hooks_inspector_api::problems::ProblemKind;
-use hooks_inspector_api::sources::{Listener, Source};
+use crate::ui::words::grouped;
+use hooks_inspector_api::overview::{Period, Rejections};
+use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery};
+use hooks_inspector_api::sources::{Source, SourceStatus};
 use maud::{Markup, html};
 
 pub async fn list(context: RequestContext) -> Result<Response, Error> {
-    if context.caller.is_admin() && context.query.raw("new").is_some() {
+    let is_admin = context.caller.is_admin();
+    if is_admin && context.query.raw("new").is_some() {
         return Ok(add_source::page(&context));
     }
 
+    let page = PageNumber::of(&context)?;
+    let period = period::chosen(&context, Period::Day);
     let sources = visible(&context).await?;
-    let problems = Problems::read(&context, &sources, None).await?;
+    let problems = Problems::read(&context, &sources, Some(&ProblemQuery::default())).await?;
     let rejected = rejected_today(&context).await?;
-    let listeners = visible_listeners(&context, None).await?;
 
+    let mut sorted = Vec::from_iter(&sources);
+    routes::sort_by_urgency(&mut sorted, &problems);
+    let rest = sorted.into_iter().skip(page.positions().start as usize);
+    let listed = Vec::from_iter(rest.take(PAGE_ROWS as usize));
+    if listed.is_empty() && !page.is_first() {
+        return Err(Error::NotFound("page"));
+    }
+    let shown = Route::read_all(&context, &listed, period, Detail::Full).await?;
+
+    let rejected_column = if is_admin { "Rejected" } else { "" };
+    let columns = ["Goes to", "", rejected_column, "Status of the source"];
+    let list = html! {
+        @for route in &shown {
+            (route.render(&context, None, &[summary(&context, route.source, &problems, &rejected)]))
+        }
+        p.foot {
+            (page.summary(&context, sources.len() as i64, "source"))
+            @if is_admin { " " span.end.wide { "Rejected requests are counted for 24 hours." } }
+        }
+    };
+
+    let own_problems = problems
+        .all
+        .iter()
+        .filter(|problem| !is_of_subscription(problem));
     let unknown_sources = problems
         .of_relay()
         .find(|problem| problem.kind == ProblemKind::UnknownSources);
-
-    let is_admin = context.caller.is_admin();
-    let add_button =
-        html! { @if is_admin { a.button.primary href="/sources?new" { "Add a source" } } };
     let content = html! {
-        (problem_view::attention_list(&context, &problems.all))
-        div.card.scroll { table.records {
-            thead { tr {
-                th { "Source" } th { "Provider" } th { "Status" } th { "Last event" }
-                th.num { "Last hour" }
-                @if is_admin { th.num { "Rejected (24 h)" } }
-                th.num { "Subscriptions" }
-            } }
-            tbody {
-                @for source in &sources { tr {
-                    td.lead {
-                        a href=(format!("/sources/{}", encode(&source.name))) { (source.name) }
-                    }
-                    td { (provider(source)) }
-                    td { (source_status::short(source, &problems)) }
-                    td data-l="last event" { (last_event(source)) }
-                    td.num data-l="last hour" { (source.last_hour.map_or("–".to_owned(), grouped)) }
-                    @if is_admin {
-                        td.num data-l="rejected" { (rejected_count(&rejected, &source.name)) }
-                    }
-                    td.num data-l="subscriptions" { (source.push_subscriptions) }
-                } }
-                @if sources.is_empty() { tr {
-                    td.none colspan="7" {
-                        @if is_admin {
-                            "No sources yet. A source receives the webhooks of one provider. "
-                            (add_button)
-                        }
-                        @else { "You do not have access to any source yet. Ask an administrator." }
-                    }
-                } }
-            }
-        } }
+        (problem_view::attention_list(&context, own_problems))
+        @if sources.is_empty() { div.card { p {
+            @if is_admin { "No sources yet. A source receives the webhooks of one provider." }
+            @else { "You do not have access to any source yet. Ask an administrator." }
+        } } } @else { (routes::card(columns, list)) }
         @if let Some(problem) = unknown_sources { p.hint { (problem_view::text(problem)) } }
-        h2 id="listeners" { "Listeners" }
-        p.quiet { "Programs that receive events now, such as " code { "hooksctl forward" } "." }
-        (listener_table(&listeners, &sources, None))
     };
-    Ok(page_with(&context, SOURCES.0, add_button, content))
+
+    let actions = html! {
+        (period::links(SOURCES.1, "", period))
+        @if is_admin { a.button.primary href="/sources?new" { (icon("plus")) "Add a source" } }
+    };
+    Ok(page_with(&context, SOURCES.0, actions, content))
 }
 
-fn rejected_count(rejected: &[Rejections], source: &str) -> Markup {
-    html! { @match rejected.iter().find(|recent| recent.source == source) {
-        Some(recent) => a href=(ListAddress::of_source(source).at("/rejected")) {
-            (status(Tone::Warning, grouped(recent.requests)))
-            @if let Some(note) = recent.note() { " " small { (note) } }
-        },
-        None => "0",
+fn is_of_subscription(problem: &Problem) -> bool {
+    problem.subject.subscription_id.is_some()
+}
+
+/// One target that stands for all subscriptions and listeners, with the source's own status.
+fn summary(
+    context: &RequestContext,
+    source: &Source,
+    problems: &Problems,
+    rejected: &[Rejections],
+) -> Target {
+    let (tone, text) = status::short(source, problems);
+    let needs_secret = source.status == SourceStatus::NeedsSecret;
+    let health = Health {
+        tone,
+        icon: if needs_secret { "key" } else { tone.icon() },
+        text,
+        problem: problems.of_source(&source.name).next(),
+    };
+    let cells = html! {
+        span.num {} span.num {} " "
+        @if context.caller.is_admin() { (rejected_count(rejected, source)) }
+        (health.render(Some(&source.name)))
+    };
+
+    let mut receivers = Vec::new();
+    if source.push_subscriptions > 0 {
+        receivers.push(counted(source.push_subscriptions, "subscription"));
+    }
+    if source.listeners > 0 {
+        receivers.push(counted(source.listeners, "listener"));
+    }
+    if receivers.is_empty() {
+        let row = html! { div.target { (routes::no_subscription(context, source)) (cells) } };
+        return Target { wire: "none", row };
+    }
+
+    let trouble = problems.all.iter().find(|problem| {
+        let is_on_route = problem.subject.source.as_ref() == Some(&source.name);
+        is_on_route && is_of_subscription(problem) && problem.needs_attention()
+    });
+    let wire = trouble.map_or("", |problem| problem_view::tone(problem).class());
+    let row = html! { a.target href=(path(&source.name)) {
+        span {
+            b.cut { (receivers.join(", ")) }
+            @if let Some(problem) = trouble {
+                " " small.cut { span class=(wire) { (problem.subject.name) " needs attention" } }
+            }
+        }
+        (cells)
+    } };
+    Target { wire, row }
+}
+
+fn rejected_count(rejected: &[Rejections], source: &Source) -> Markup {
+    let Some(recent) = rejected.iter().find(|recent| recent.source == source.name) else {
+        return html! { span.num.quiet { "0" span.sr { " rejected" } } };
+    };
+
+    html! { span.num.wait[source.rejecting.is_some()] title=[recent.note()] {
+        (grouped(recent.requests)) span.sr { " rejected" (recent.qualifier()) }
     } }
 }
 
-/// Redirects to the list of listeners, which is part of the page of sources.
+/// Redirects to the sources, whose routes have the listeners.
 pub async fn listeners(_: RequestContext) -> Result<Response, Error> {
-    Ok(Response::see_other("/sources#listeners"))
-}
-
-/// The listeners of one source, or of all with their sources.
-pub(super) fn listener_table(
-    listeners: &[Listener],
-    sources: &[Source],
-    source: Option<&str>,
-) -> Markup {
-    let example = source
-        .or(sources.first().map(|source| source.name.as_str()))
-        .unwrap_or("SOURCE");
-
-    html! { div.card.scroll { table.records {
-        thead { tr {
-            th { "Name" }
-            @if source.is_none() { th { "Source" } }
-            th { "Status" } th { "Owner" } th { "Connected" } th { "Last event" } th { "Last seen" }
-        } }
-        tbody {
-            @for listener in listeners { tr {
-                td.lead { (listener.token_name.as_deref().unwrap_or("Deleted token")) }
-                @if source.is_none() {
-                    td {
-                        a href=(format!("/sources/{}", encode(&listener.source))) {
-                            (listener.source)
-                        }
-                    }
-                }
-                td {
-                    @if listener.behind > 0 {
-                        @let events = counted(listener.behind, "event");
-                        (status(Tone::Busy, format!("{events} behind")))
-                    } @else {
-                        (status(Tone::Good, "Up to date"))
-                    }
-                }
-                td data-l="owner" { (listener.owner_email.as_deref().unwrap_or("No owner")) }
-                td data-l="connected" { (time_ago(listener.since.0)) }
-                td data-l="last event" { (listener.source) "/" (listener.cursor) }
-                td data-l="last seen" { (time_ago(listener.seen_at.0)) }
-            } }
-            @if listeners.is_empty() { tr { td.none colspan="7" {
-                "Nobody is connected. To get events on your computer, run "
-                code { "hooksctl forward " (example) " --to http://localhost:3000/webhooks" } "."
-            } } }
-        }
-    } } }
+    Ok(Response::see_other(SOURCES.1))
 }

@@ -1,10 +1,12 @@
 //! The pages of sources and listeners.
 
 pub mod add_source;
+pub mod connection;
 pub mod list;
 pub mod recovery;
 pub mod rejected;
 pub mod removal;
+pub mod rotation;
 mod secret_form;
 pub mod settings;
 pub mod setup;
@@ -18,6 +20,11 @@ use hooks_inspector_api::sources::{ManagedBy, Source};
 /// The path of a source's page.
 fn path(name: &str) -> String {
     format!("/sources/{}", encode(name))
+}
+
+/// The path of a source's settings.
+fn settings_path(name: &str) -> String {
+    format!("{}/settings", path(name))
 }
 
 /// Whether the caller may change the source on these pages.

@@ -1,21 +1,20 @@
-//! The section of a source's page that asks its provider for missed events.
+//! Asks a source's provider for missed events, and shows and changes how that is done.
 
 use super::add_source::text_field;
 use super::setup::{self, Baseline};
-use super::{form_again, is_editable, path, secret_form};
+use super::{form_again, is_editable, path, secret_form, settings_path};
 use crate::http::error::Error;
 use crate::http::{OptionalJson, Pairs, RequestContext, Response};
 use crate::sources::api::sources::describe;
 use crate::sources::{api, managed};
-use crate::ui::fields::Field;
+use crate::ui::confirm::{self, Confirmation};
+use crate::ui::fields::{Field, choice};
 use crate::ui::form_errors::FormErrors;
-use crate::ui::layout::{csrf, detail, sentence};
+use crate::ui::layout::sentence;
 use crate::ui::words::{Tone, status, time_ago};
 use hooks_core::config::Recover;
 use hooks_ingest_api::recovery::{Recovery, RecoveryReport, RecoveryRequest};
-use hooks_inspector_api::sources::{
-    Source, SourceChange, SourceDetail, SourceSettings, SourceStatus,
-};
+use hooks_inspector_api::sources::{Source, SourceChange, SourceSettings, SourceStatus};
 use hooks_inspector_api::store::recovery::FINISHED_WITHIN;
 use hooks_verify::Preset;
 use maud::{Markup, html};
@@ -32,7 +31,7 @@ const PERIODS: [(&str, &str); 4] = [
 ];
 
 /// The source's provider, if ingest can ask it.
-fn provider(context: &RequestContext, name: &str) -> Option<Preset> {
+pub fn provider(context: &RequestContext, name: &str) -> Option<Preset> {
     let preset = hooks_verify::preset(&context.state.schemes.get(name)?.verifier)?;
     if !matches!(preset.name, "github" | "stripe") || !context.state.knows_source(name) {
         return None;
@@ -44,45 +43,64 @@ fn section_path(name: &str) -> String {
     format!("{}#recovery", path(name))
 }
 
-/// A link to the section, if the source has one.
+/// A link to the recovery on the source's page, if it can have one.
 pub fn link(context: &RequestContext, name: &str) -> Option<Markup> {
     let provider = provider(context, name)?;
     Some(html! { a href=(section_path(name)) { "Ask " (provider.title) " for missed events" } })
 }
 
-pub fn section(context: &RequestContext, detail: &SourceDetail) -> Markup {
-    let source = &detail.source;
+/// The row among the facts of a source. `recovery` is None if it is off, and for members.
+pub fn fact(context: &RequestContext, source: &Source, recovery: Option<&Recovery>) -> Markup {
     let Some(provider) = provider(context, &source.name) else {
         return html! {};
     };
-    if !context.caller.is_admin() && detail.recovery.is_none() {
-        return html! {};
+    if let Some(recovery) = recovery {
+        return html! { dt { "Recovery" } (runs(source, provider, recovery)) };
     }
 
-    html! { div.card id="recovery" {
-        h2 { "Missed events" }
-        @if let Some(recovery) = &detail.recovery {
-            (runs(recovery))
-            @if source.status == SourceStatus::Active { (request_form(context, source, provider)) }
-        } @else { p {
-            "Recovery is off. With it, hooks asks " (provider.title)
-            " for events that never arrived."
-            @if !is_editable(context, source) {
-                " Set " code { "recover" } " for this source in hooks.yaml."
+    html! { @if context.caller.is_admin() {
+        dt { "Recovery" }
+        dd id="recovery" {
+            "Off " small { "With it, hooks asks " (provider.title) " for events that never arrived." }
+            @if is_editable(context, source) {
+                (confirm::link(&form_path(&source.name), "Turn on recovery", "link"))
+            } @else {
+                small { "Set " code { "recover" } " for this source in hooks.yaml." }
             }
-        } }
-        @if is_editable(context, source) { details {
-            summary {
-                @if detail.recovery.is_some() { "Change recovery" } @else { "Turn on recovery" }
-            }
-            @let values = stored_values(source);
-            (settings_form(context, source, provider, &values, &FormErrors::default()))
-        } }
+        }
     } }
 }
 
-/// The last scheduled run, and the last one that a user has requested.
-fn runs(recovery: &Recovery) -> Markup {
+fn form_path(name: &str) -> String {
+    format!("{}/recover", settings_path(name))
+}
+
+fn request_path(name: &str) -> String {
+    format!("{}/recover", path(name))
+}
+
+/// The row of the settings that offers to change the recovery, which is None if it is off.
+pub fn option(source: &Source, recovery: Option<&Recovery>) -> Markup {
+    let form = form_path(&source.name);
+    let Some(recovery) = recovery else {
+        return html! { div.option { span { b { "Off" } } (confirm::link(&form, "Turn on", "button")) } };
+    };
+
+    let values = stored_values(source);
+    html! { div.option {
+        span {
+            b { "On, every " (values.get("every").unwrap_or("5 minutes")) }
+            span.quiet { @match (recovery.ran_at, &recovery.report) {
+                (Some(at), Some(report)) => { "The last run was " (time_ago(at.0)) ": " (outcome(report)) },
+                _ => "It has not run yet.",
+            } }
+        }
+        (confirm::link(&form, "Change", "button"))
+    } }
+}
+
+/// The last scheduled run, the last one that a user has requested, and the link to request another.
+fn runs(source: &Source, provider: Preset, recovery: &Recovery) -> Markup {
     let unanswered_since = match (recovery.requested_at, recovery.result_at) {
         (Some(requested_at), Some(result_at)) if result_at.0 >= requested_at.0 => None,
         (requested_at, _) => requested_at,
@@ -91,16 +109,14 @@ fn runs(recovery: &Recovery) -> Markup {
         unanswered_since.is_some_and(|at| OffsetDateTime::now_utc() < at.0 + FINISHED_WITHIN);
     let refresh_seconds = if is_running { 2 } else { 30 };
 
-    html! { dl.facts id="recovery-runs" data-fresh=(refresh_seconds) {
-        dt { "Last run" }
-        dd { @match (recovery.ran_at, &recovery.report) {
-            (Some(at), Some(report)) => { (time_ago(at.0)) ": " (outcome(report)) },
-            _ => "None yet.",
-        } }
+    html! { dd id="recovery" data-fresh=(refresh_seconds) {
+        @match (recovery.ran_at, &recovery.report) {
+            (Some(at), Some(report)) => { "Last run " (time_ago(at.0)) " " small { (outcome(report)) } },
+            _ => div { "No run yet" },
+        }
         @if let Some(at) = recovery.requested_at {
-            dt { "Last request" }
-            dd {
-                (time_ago(at.0)) ": "
+            "Last request " (time_ago(at.0)) " "
+            small {
                 @if recovery.request_id.is_some() { (status(Tone::Busy, "Waiting for ingest")) }
                 @else if is_running { (status(Tone::Busy, "Running")) }
                 @else if unanswered_since.is_none() && let Some(result) = &recovery.result {
@@ -108,6 +124,10 @@ fn runs(recovery: &Recovery) -> Markup {
                 }
                 @else { (status(Tone::Warning, "Interrupted")) " Ask again." }
             }
+        }
+        @if source.status == SourceStatus::Active {
+            @let text = format!("Ask {} for missed events", provider.title);
+            (confirm::link(&request_path(&source.name), text, "link"))
         }
     } }
 }
@@ -120,26 +140,35 @@ fn outcome(report: &RecoveryReport) -> Markup {
     }
 }
 
-fn request_form(context: &RequestContext, source: &Source, provider: Preset) -> Markup {
+/// Asks for which period to recover events. Without recovery, the source's page says why.
+pub async fn confirm_request(context: RequestContext) -> Result<Response, Error> {
+    let name = describe(&context, context.param("name")).await?.name;
+    let provider = match provider(&context, &name) {
+        Some(provider) if context.state.recovers(&name) => provider,
+        _ => return Ok(Response::see_other(path(&name))),
+    };
+
     let periods = if provider.name == "github" {
         &PERIODS[..3]
     } else {
         &PERIODS[..]
     };
-    let hint = "Your receivers get the events that are not in the log, even those from before this \
-        source existed.";
+    let default_period = RecoveryRequest::default().since_seconds.to_string();
 
-    html! { form.stack method="post" action=(format!("{}/recover", path(&source.name))) {
-        (csrf(&context.caller))
-        (Field::new("since_seconds", "Period")
-            .hint(hint)
-            .value(&RecoveryRequest::default().since_seconds.to_string())
-            .select(periods, &FormErrors::default()))
-        div.buttons {
-            button { "Ask " (provider.title) " for missed events" }
-            button name="dry_run" value="1" { "Only count them" }
-        }
-    } }
+    let confirmation = Confirmation {
+        question: format!("Ask {} for missed events?", provider.title),
+        consequence: html! {
+            "Your receivers get the events that are not in the log, even those from before this \
+             source existed."
+        },
+        fields: choice("since_seconds", "Period", periods, Some(&default_period)),
+        action: request_path(&name),
+        back: path(&name),
+        button: Some(format!("Ask {}", provider.title)),
+        second_button: html! { button.large name="dry_run" value="1" { "Only count them" } },
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(&context))
 }
 
 pub async fn request(context: RequestContext) -> Result<Response, Error> {
@@ -182,8 +211,7 @@ fn github_fields(values: &Pairs, errors: &FormErrors) -> Markup {
     let field = |name, label, hint| text_field(name, label, hint, values, errors);
     let repository_hint = "For example acme/shop. Or fill in one of the next two fields.";
     let hook_hint = "The number at the end of the webhook's page. An app has none.";
-    let key_hint = "A token that may read and write webhooks, or the app's private key. It is \
-        stored encrypted.";
+    let key_hint = "A token that may read and write webhooks, or the app's private key.";
 
     html! {
         (field("repository", "Repository", repository_hint))
@@ -194,48 +222,46 @@ fn github_fields(values: &Pairs, errors: &FormErrors) -> Markup {
     }
 }
 
-fn stripe_fields(values: &Pairs, errors: &FormErrors) -> Markup {
-    let key_hint = "It must read Events and Webhook Endpoints. It is stored encrypted.";
-    let hook_hint = "Such as we_123. By default, the endpoint with this source's path.";
+fn fields(source: &Source, provider: Preset, values: &Pairs, errors: &FormErrors) -> Markup {
+    let is_github = provider.name == "github";
+    let key = secret_form::field(
+        "key",
+        "Restricted key",
+        "It must read Events and Webhook Endpoints.",
+    );
+    let secret = secret_form::field(
+        "signing_secret",
+        "Signing secret",
+        "Both are stored encrypted.",
+    );
+    let every = Field::new("every", "Check every")
+        .hint("From 1m to 1d.")
+        .placeholder("5m")
+        .value(values.get("every").unwrap_or_default());
+    let hook_hint = "By default, the endpoint with this source's path.";
 
     html! {
-        (secret_form::input("key", "Restricted key", key_hint, errors))
-        (text_field("hook", "Endpoint id (optional)", hook_hint, values, errors))
+        @if is_github { (github_fields(values, errors)) } @else { (key.placeholder("rk_…").input(errors)) }
+        (secret.placeholder(secret_form::example(source)).input(errors))
+        details.more open[errors.has_any()] {
+            summary { @if is_github { "Interval" } @else { "Endpoint and interval" } }
+            div.stack {
+                @if !is_github { (text_field("hook", "Endpoint id", hook_hint, values, errors)) }
+                (every.input(errors))
+            }
+        }
     }
 }
 
-fn settings_form(
-    context: &RequestContext,
-    source: &Source,
-    provider: Preset,
-    values: &Pairs,
-    errors: &FormErrors,
-) -> Markup {
-    let secret_hint = "Every change needs the source's newest secret again. Earlier secrets stop \
-        working at once.";
-
-    html! { form.stack method="post" action=(format!("{}/settings/recover", path(&source.name))) {
-        (csrf(&context.caller))
-        @if provider.name == "github" {
-            (github_fields(values, errors))
-        } @else {
-            (stripe_fields(values, errors))
+/// Asks for the settings of the recovery.
+pub async fn confirm_change(context: RequestContext) -> Result<Response, Error> {
+    let source = describe(&context, context.param("name")).await?;
+    Ok(match provider(&context, &source.name) {
+        Some(provider) if is_editable(&context, &source) => {
+            form_page(&context, &source, provider, &stored_values(&source), None)
         }
-        (text_field(
-            "every",
-            "Check every (optional)",
-            "From 1m to 1d. The default is 5m.",
-            values,
-            errors,
-        ))
-        (secret_form::input("signing_secret", "Signing secret", secret_hint, errors))
-        div.buttons {
-            button { "Save recovery" }
-            @if context.state.recovers(&source.name) {
-                button name="off" value="1" { "Turn off recovery" }
-            }
-        }
-    } }
+        _ => Response::see_other(path(&source.name)),
+    })
 }
 
 fn parse_form(provider: Preset, form: &Pairs) -> SourceChange {
@@ -278,27 +304,39 @@ pub async fn save(context: RequestContext) -> Result<Response, Error> {
         }
         Ok(changed) => setup::after_change(&context, changed, baseline, "changed").await,
         Err(error) => form_again(error, |error| {
-            error_page(&context, &source, provider, &values, error)
+            form_page(&context, &source, provider, &values, Some(error))
         }),
     }
 }
 
-/// Shows the form on a page of its own, with what was wrong with it.
-fn error_page(
+fn form_page(
     context: &RequestContext,
     source: &Source,
     provider: Preset,
     values: &Pairs,
-    error: &Error,
+    error: Option<&Error>,
 ) -> Response {
-    let errors = &FormErrors::new(Some(error))
+    let errors = &FormErrors::new(error)
         .rename("recover.token", "key")
         .rename("recover.", "")
         .rename("secrets", "signing_secret")
         .rename("secret", "signing_secret");
-    let form = html! { div.card { (settings_form(context, source, provider, values, errors)) } };
 
     let name = &source.name;
-    let title = format!("Recovery of {name}");
-    detail(context, (name, &path(name)), &title, errors.above(form))
+    let is_on = context.state.recovers(name);
+    let verb = if is_on { "Change" } else { "Turn on" };
+
+    let confirmation = Confirmation {
+        question: format!("{verb} the recovery of {name}?"),
+        consequence: html! {
+            "Every change needs the source's newest secret again. Earlier secrets stop working at once."
+        },
+        fields: errors.above(fields(source, provider, values, errors)),
+        action: form_path(name),
+        back: settings_path(name),
+        button: Some("Save recovery".to_owned()),
+        second_button: html! { @if is_on { button.large name="off" value="1" { "Turn it off" } } },
+        ..Confirmation::default()
+    };
+    confirmation.respond(context)
 }

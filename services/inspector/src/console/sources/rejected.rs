@@ -21,26 +21,11 @@ use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 
-/// Whether a table names the source in each row. The page of a source does not need that.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SourceColumn {
-    Shown,
-    Hidden,
-}
-
 /// A table of the causes of one source, or of all. Each row explains its newest request.
-pub fn cause_table(
-    context: &RequestContext,
-    source: Option<&str>,
-    causes: &[Cause],
-    source_column: SourceColumn,
-) -> Markup {
-    let with_source = source_column == SourceColumn::Shown;
-
+pub fn cause_table(context: &RequestContext, source: Option<&str>, causes: &[Cause]) -> Markup {
     html! { div.card.scroll { table.records {
         thead { tr {
-            th { "Cause" }
-            @if with_source { th { "Source" } }
+            th { "Cause" } th { "Source" }
             th.num { "Response" } th.num { "Samples" } th { "Newest" }
         } }
         tbody {
@@ -49,7 +34,7 @@ pub fn cause_table(
                     a href=(rejection_path(newest)) { (verdict_name(&newest.verdict)) }
                     small { (explanation(newest)) }
                 }
-                @if with_source { td { (newest.source) } }
+                td { (newest.source) }
                 td.num data-l="response" { (newest.status) }
                 td.num { a.more href=(cause_path(newest)) { (counted(*samples, "request")) } }
                 td { (time_ago(newest.at)) }
@@ -132,7 +117,7 @@ fn rejection_path(rejection: &RejectedRequest) -> String {
 }
 
 /// Why a request was rejected. Of several explanations, the first is the most helpful one.
-fn explanation(rejection: &RejectedRequest) -> Markup {
+pub(super) fn explanation(rejection: &RejectedRequest) -> Markup {
     html! {
         @match rejection.reasons.first() {
             Some(first) => (sentence(first)),

@@ -2,47 +2,49 @@
 
 use super::add_source::{self, RESTORE_HINT};
 use super::setup::{self, Baseline};
-use super::{form_again, is_editable, path};
+use super::{form_again, is_editable, path, settings_path};
+use crate::console::parts::source_tile::provider_name;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::sources::api::sources::describe;
 use crate::sources::managed;
+use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::button;
-use crate::ui::layout::{detail, finding};
-use crate::ui::words::{Tone, prose};
+use crate::ui::layout::finding;
+use crate::ui::words::{Tone, grouped, prose};
 use hooks_inspector_api::sources::{ManagedBy, NewSource, Source, SourceStatus};
 use maud::{Markup, html};
 
 /// What deleting does to a managed source that hooks.yaml overrides.
-const OVERRIDDEN: &str = "Erases the settings and secrets of the managed source. The source in \
-    hooks.yaml continues unchanged.";
+const OVERRIDDEN: &str = "The settings and secrets of the managed source are erased. The source \
+    in hooks.yaml continues unchanged.";
 
-/// The last section of a source's page.
-pub fn danger_zone(context: &RequestContext, source: &Source) -> Markup {
-    html! { @if is_deletable(context, source) {
-        h2 { "Danger zone" }
-        ul.findings.danger { li {
-            @if source.overrides_managed {
-                div { strong { "Delete the overridden source" } br; (OVERRIDDEN) }
-            } @else {
-                div {
-                    strong { "Delete source" } br;
-                    "Stops receiving and erases its secrets. Its events stay."
-                }
-            }
-            div.buttons { a.button href=(format!("{}/delete", path(&source.name))) { "Delete…" } }
-        } }
+/// The row of the settings that offers to delete the source.
+pub fn option(source: &Source) -> Markup {
+    let (title, effect) = if source.overrides_managed {
+        ("Delete the overridden source", OVERRIDDEN)
+    } else {
+        (
+            "Delete this source",
+            "It stops receiving webhooks. Its events stay until their retention ends.",
+        )
+    };
+
+    html! { div.option {
+        span { b { (title) } span.quiet { (effect) } }
+        (confirm::link(&format!("{}/delete", path(&source.name)), "Delete", "button danger"))
     } }
 }
 
-fn is_deletable(context: &RequestContext, source: &Source) -> bool {
+/// Whether the caller may delete the source, or the managed one that it overrides.
+pub fn is_deletable(context: &RequestContext, source: &Source) -> bool {
     if source.overrides_managed && context.caller.is_admin() {
         return true;
     }
     is_editable(context, source) && source.status != SourceStatus::Deleted
 }
 
-/// Asks whether to delete the source. It is a page of its own, because a dialog needs scripts.
+/// Asks whether to delete the source.
 pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let here = path(&source.name);
@@ -50,23 +52,50 @@ pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
         return Ok(Response::see_other(here));
     }
 
-    let content = html! { div.card {
-        @if source.overrides_managed { p { (OVERRIDDEN) } } @else { ul {
-            li { "Webhooks get 404. Some providers then disable the endpoint." }
-            li { "Its secrets are erased. You can restore the source, but not its secrets." }
-            li {
-                "Its events stay readable until their retention ends, and pending deliveries \
-                 finish."
-            }
-        } }
-        div.buttons {
-            (button(&context, &format!("{here}/delete"), "Delete source", "danger"))
-            a.button href=(here) { "Back" }
-        }
-    } };
+    let name = &source.name;
+    let mut confirmation = Confirmation {
+        action: format!("{here}/delete"),
+        back: settings_path(name),
+        button: Some(format!("Delete {name}")),
+        loses_data: true,
+        ..Confirmation::default()
+    };
+    if source.overrides_managed {
+        confirmation.question = format!("Delete the overridden source {name}?");
+        confirmation.consequence = html! { (OVERRIDDEN) };
+    } else {
+        confirmation.question = format!("Delete the source {name}?");
+        confirmation.consequence = consequence(&source);
+        confirmation.facts = facts(&source);
+    }
+    Ok(confirmation.respond(&context))
+}
 
-    let title = format!("Delete {}?", source.name);
-    Ok(detail(&context, (&source.name, &here), &title, content))
+fn consequence(source: &Source) -> Markup {
+    html! {
+        @if let Some(name) = provider_name(source) {
+            (name) "'s webhooks will get 404, and " (name) " may then disable the endpoint."
+        } @else {
+            "Requests will get 404, and their sender may then disable the endpoint."
+        }
+    }
+}
+
+fn facts(source: &Source) -> Vec<(&'static str, Markup)> {
+    let subscriptions = match source.push_subscriptions {
+        0 => "None".to_owned(),
+        1 => "The only one finishes its backlog".to_owned(),
+        count => format!("All {} finish their backlog", grouped(count)),
+    };
+
+    vec![
+        (
+            "Secrets",
+            html! { "Erased for good, even if you restore the source" },
+        ),
+        ("Events", html! { "Readable until their retention ends" }),
+        ("Subscriptions", html! { (subscriptions) }),
+    ]
 }
 
 pub async fn delete(context: RequestContext) -> Result<Response, Error> {

@@ -51,6 +51,7 @@ impl SecretOptions {
     }
 }
 
+/// The form as a step of the setup guide.
 pub fn form(
     context: &RequestContext,
     source: &Source,
@@ -58,10 +59,23 @@ pub fn form(
     errors: &FormErrors,
 ) -> Markup {
     let is_first = source.status == SourceStatus::NeedsSecret;
-    let preset = source.verifier.as_deref().and_then(hooks_verify::preset);
 
     html! { form.stack.secret-form method="post" action=(format!("{}/secret", path(&source.name))) {
         (csrf(&context.caller))
+        (fields(source, options, errors))
+        div.buttons {
+            button.primary[is_first] { @if is_first { "Save secret" } @else { "Rotate secret" } }
+            (generate_button(options, ""))
+        }
+    } }
+}
+
+/// The new secret, and what becomes of the previous one.
+pub fn fields(source: &Source, options: SecretOptions, errors: &FormErrors) -> Markup {
+    let is_first = source.status == SourceStatus::NeedsSecret;
+    let preset = source.verifier.as_deref().and_then(hooks_verify::preset);
+
+    html! {
         @if let Some(key) = preset.and_then(|preset| preset.setup?.key_in_place_of_secret()) {
             p { (prose(&key.text)) }
             @let hint = "Enter one value. It takes the place of a secret.";
@@ -70,15 +84,24 @@ pub fn form(
             (Field::new("secret", "Public key").textarea(4, errors))
         } @else {
             @let label = if is_first { "Secret" } else { "New secret" };
-            (input("secret", label, "It is stored encrypted.", errors))
+            (field("secret", label, "It is stored encrypted.").placeholder(example(source)).input(errors))
         }
         @if !is_first { (overlap_choice(source, errors)) }
-        div.buttons {
-            button.primary[is_first] { @if is_first { "Save secret" } @else { "Rotate secret" } }
-            @if options.can_generate {
-                button name="generate_secret" value="1" { "Generate a secret" }
-            }
-        }
+    }
+}
+
+/// How the provider's secrets begin, if that tells them from its other keys.
+pub fn example(source: &Source) -> &'static str {
+    match source.verifier.as_deref() {
+        Some("stripe") => "whsec_…",
+        _ => "",
+    }
+}
+
+/// The button that lets the relay choose the secret, if it can.
+pub fn generate_button(options: SecretOptions, class: &str) -> Markup {
+    html! { @if options.can_generate {
+        button class=(class) name="generate_secret" value="1" { "Generate a secret" }
     } }
 }
 
@@ -95,25 +118,31 @@ fn overlap_choice(source: &Source, errors: &FormErrors) -> Markup {
         @let hint = "No event is lost while you switch.";
         (check("radio", "previous", "overlap", "Stays valid for 24 hours", hint, has_worked))
 
-        @let hint = "For a secret that is wrong or has leaked.";
-        (check("radio", "previous", "now", "Stops working now", hint, !has_worked))
-
-        @if source.last_sequence > 0 && source.push_subscriptions > 0 { p.quiet {
-            "If it stops now, push no longer renews the signatures of its events. "
-            "If it has leaked, also " a href=(cancel_path) { "cancel the undelivered events" }
-            " afterwards."
-        } }
+        label.check {
+            input type="radio" name="previous" value="now" checked[!has_worked];
+            span { "Stops working now " small {
+                "For a secret that is wrong or has leaked."
+                @if source.last_sequence > 0 && source.push_subscriptions > 0 {
+                    " The signatures of its events are no longer renewed. After a leak, also "
+                    a.link href=(cancel_path) { "cancel the undelivered events" } "."
+                }
+            } }
+        }
     };
     Field::new("previous", "The previous secret").group(errors, choices)
 }
 
 /// A field for a secret. `new-password` keeps browsers from filling in the user's own password.
-pub fn input(name: &str, label: &str, hint: &str, errors: &FormErrors) -> Markup {
+pub fn field<'a>(name: &'a str, label: &'a str, hint: &'a str) -> Field<'a> {
     Field::new(name, label)
         .hint(hint)
         .kind("password")
         .autocomplete("new-password")
-        .input(errors)
+}
+
+/// Renders a [`field`].
+pub fn input(name: &str, label: &str, hint: &str, errors: &FormErrors) -> Markup {
+    field(name, label, hint).input(errors)
 }
 
 /// The secret in a form, without the spaces that copying often adds.

@@ -1,14 +1,18 @@
 //! Edits the settings of a managed source.
 
 use super::add_source::{split_list, text_field};
-use super::{form_again, is_editable, path, secret_form};
+use super::secret_form::{self, SecretOptions};
+use super::{form_again, is_editable, path, recovery, removal, rotation, settings_path};
+use crate::console::parts::source_tile::provider_name;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
-use crate::sources::api::sources::describe;
+use crate::sources::api::sources::{describe, last_runs};
 use crate::sources::managed;
 use crate::ui::fields::Field;
 use crate::ui::form_errors::FormErrors;
+use crate::ui::icons::styled_icon;
 use crate::ui::layout::{csrf, detail};
+use hooks_ingest_api::recovery::Recovery;
 use hooks_inspector_api::sources::{Source, SourceChange, SourceSettings, SourceStatus};
 use maud::{Markup, html};
 use serde_json::{Map, Value};
@@ -45,19 +49,19 @@ const COMMON: &[Setting] = &[
         name: "retention",
         kind: FieldKind::Text,
         label: "Retention",
-        hint: "How long events are stored, such as 7d or forever.",
+        hint: "Such as 7d or forever.",
     },
     Setting {
         name: "expect_every",
         kind: FieldKind::Text,
         label: "Expect an event every",
-        hint: "A longer silence raises an alert. For example 1h.",
+        hint: "Such as 1h. A longer silence raises an alert.",
     },
     Setting {
         name: "paused",
         kind: FieldKind::Flag { default: false },
-        label: "Paused",
-        hint: "Events are stored and delivered later.",
+        label: "Pause deliveries and streams",
+        hint: "Webhooks are still accepted and stored, and are delivered when you resume.",
     },
     Setting {
         name: "record_rejected",
@@ -228,12 +232,21 @@ fn changes(source: &Source, values: &Pairs) -> Map<String, Value> {
     changes
 }
 
+/// Whether the caller can do anything on this page. Of a source in hooks.yaml, only the managed one
+/// that it overrides can be deleted.
+pub fn is_offered(context: &RequestContext, source: &Source) -> bool {
+    is_editable(context, source) || removal::is_deletable(context, source)
+}
+
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
-    if !is_editable(&context, &source) {
+    if !is_offered(&context, &source) {
         return Ok(Response::see_other(path(&source.name)));
     }
-    Ok(page(&context, &source, &stored_values(&source), None))
+
+    let runs = last_runs(&context, &*context.connection().await?, &source.name).await?;
+    let values = stored_values(&source);
+    Ok(page(&context, &source, runs.as_ref(), &values, None))
 }
 
 pub async fn save(context: RequestContext) -> Result<Response, Error> {
@@ -250,7 +263,10 @@ pub async fn save(context: RequestContext) -> Result<Response, Error> {
             path(&source.name)
         ))),
         Err(error) if is_editable(&context, &source) => {
-            form_again(error, |error| page(&context, &source, &values, Some(error)))
+            let runs = last_runs(&context, &*context.connection().await?, &source.name).await?;
+            form_again(error, |error| {
+                page(&context, &source, runs.as_ref(), &values, Some(error))
+            })
         }
         Err(error) => Err(error),
     }
@@ -259,34 +275,106 @@ pub async fn save(context: RequestContext) -> Result<Response, Error> {
 fn page(
     context: &RequestContext,
     source: &Source,
+    runs: Option<&Recovery>,
     values: &Pairs,
     error: Option<&Error>,
 ) -> Response {
     let errors = &FormErrors::new(error);
-    let here = path(&source.name);
-    let Sections { common, rare } = sections(source);
-    let has_problem = error.is_some() || source.status == SourceStatus::Invalid;
+    let name = &source.name;
+    let card = |option: Markup| html! { div.options.card { (option) } };
+    let mut parts = Vec::new();
 
-    let content = html! {
-        form.card.stack method="post" action=(format!("{here}/settings")) {
-            (csrf(&context.caller))
-            p.hint { "An empty field uses the default." }
-            (fields(common, values, errors))
-            @if !rare.is_empty() { details open[has_problem] {
-                summary { "More settings" }
-                div.stack { (fields(rare, values, errors)) }
-            } }
-            div.buttons { button.primary { "Save" } a.button href=(here) { "Back" } }
+    if let Some(options) = SecretOptions::of(context, source) {
+        let usage = match provider_name(source) {
+            Some(provider) if source.body_protected && !options.is_public_key => {
+                format!("{provider} signs every webhook with it.")
+            }
+            _ => "hooks verifies every webhook with it.".to_owned(),
+        };
+        let purpose = format!("{usage} It is stored encrypted, and never shown again.");
+        parts.push(section("Secret", &purpose, card(rotation::option(source))));
+    }
+
+    if is_editable(context, source) {
+        if let Some(provider) = recovery::provider(context, name) {
+            let purpose = format!(
+                "hooks asks {} for the events that never arrived, for example during an outage.",
+                provider.title
+            );
+            let option = recovery::option(source, runs);
+            parts.push(section("Recovery", &purpose, card(option)));
         }
-    };
 
-    let title = format!("Settings of {}", source.name);
-    detail(
-        context,
-        (&source.name, &here),
-        &title,
-        errors.above(content),
-    )
+        let purpose = "How long they are kept, and when a silence is worth an alert. An empty \
+            field uses the default.";
+        let form = form(context, source, values, errors);
+        parts.push(section("Events", purpose, form));
+    }
+
+    if removal::is_deletable(context, source) {
+        let purpose = if source.overrides_managed {
+            "hooks.yaml overrides a managed source of the same name."
+        } else {
+            "You can restore a deleted source, but not its secrets."
+        };
+        parts.push(section("Delete", purpose, card(removal::option(source))));
+    }
+
+    let title = format!("Settings of {name}");
+    let content = errors.above(html! { @for part in &parts { (part) } });
+    detail(context, (name, &path(name)), &title, content)
+}
+
+fn section(title: &str, purpose: &str, card: Markup) -> Markup {
+    html! { section.setting id=(title.to_lowercase()) {
+        header { h2 { (title) } p.quiet { (purpose) } }
+        (card)
+    } }
+}
+
+fn form(context: &RequestContext, source: &Source, values: &Pairs, errors: &FormErrors) -> Markup {
+    let Sections { common, rare } = sections(source);
+    let is_flag = |setting: &&Setting| matches!(setting.kind, FieldKind::Flag { .. });
+    let (flags, texts): (Vec<&Setting>, Vec<&Setting>) = common.iter().partition(is_flag);
+
+    html! { form.options.card method="post" action=(settings_path(&source.name)) {
+        div.columns { @for setting in texts { (common_field(context, setting, values, errors)) } }
+        @for Setting { name, label, hint, .. } in flags { label.option {
+            span { b { (label) } " " span.quiet { (hint) } }
+            input type="checkbox" role="switch" name=(name) value="true" checked[values.flag(name)];
+        } }
+        @if !rare.is_empty() {
+            details.fold open[errors.has_any() || source.status == SourceStatus::Invalid] {
+                summary {
+                    (styled_icon("right", "small turn")) b { "More settings" } " "
+                    span.quiet.cut { "Duplicates, clock tolerance, body size, methods, responses, verifier" }
+                }
+                div.more-options { (fields(rare, values, errors)) }
+            }
+        }
+        div.buttons { (csrf(&context.caller)) button.primary { "Save" } }
+    } }
+}
+
+/// The retention or the expected interval, with what applies while the field is empty.
+fn common_field(
+    context: &RequestContext,
+    setting: &Setting,
+    values: &Pairs,
+    errors: &FormErrors,
+) -> Markup {
+    let field =
+        Field::new(setting.name, setting.label).value(values.get(setting.name).unwrap_or_default());
+    if setting.name != "retention" {
+        return field
+            .hint(setting.hint)
+            .placeholder("No alert")
+            .input(errors);
+    }
+
+    let default = context.state.config.retention.to_string();
+    let hint = format!("{} The default is {default}.", setting.hint);
+    field.hint(&hint).placeholder(&default).input(errors)
 }
 
 fn fields(settings: &[Setting], values: &Pairs, errors: &FormErrors) -> Markup {

@@ -1,334 +1,174 @@
 //! The page of a source.
 
-use super::list::listener_table;
-use super::rejected::{SourceColumn, rejected_today};
-use super::secret_form::{self, SecretOptions};
-use super::status::{CUSTOM, last_event, previous_secret, provider};
-use super::{is_editable, recovery, rejected, removal, setup};
-use crate::console::parts::status_list::{PAGE_ROWS, StatusList};
-use crate::console::parts::{guide, problem_view};
+use super::connection::{Connection, first_handshake};
+use super::{path, removal, settings, settings_path, status};
+use crate::console::parts::histogram::Bars;
+use crate::console::parts::newest::NewestEvents;
+use crate::console::parts::problem_view;
+use crate::console::parts::routes::{self, Detail, Route, SUBSCRIPTION_COLUMNS};
+use crate::console::parts::source_tile::source_icon;
+use crate::events::{EventFilter, EventPage};
 use crate::http::error::Error;
-use crate::http::{RequestContext, Response, encode};
+use crate::http::{RequestContext, Response};
 use crate::problems::Problems;
-use crate::sources::api::sources::{describe, last_runs, open_renewal, visible_listeners};
-use crate::sources::store::sources::CapturedSecret;
-use crate::sources::{series, store};
-use crate::ui::fields::{button, copyable};
-use crate::ui::form_errors::FormErrors;
-use crate::ui::layout::{detail_with, finding};
-use crate::ui::links::SOURCES;
+use crate::sources::api::sources::describe;
+use crate::sources::store::sources::{first_handshake_until, select_heads};
+use crate::ui::icons::{icon, styled_icon};
+use crate::ui::layout::{crumb, full_page, notice};
+use crate::ui::links::{SOURCES, event_path, new_subscription_path};
 use crate::ui::list_address::ListAddress;
 use crate::ui::period;
-use crate::ui::phrases::counted;
-use crate::ui::plot::{self, Unit};
-use crate::ui::words::{Tone, date_and_age, time_ago};
-use hooks_core::config::SYSTEM_SOURCE;
+use crate::ui::words::{Tone, grouped, time_ago};
 use hooks_inspector_api::overview::Period;
 use hooks_inspector_api::problems::{Problem, ProblemQuery};
-use hooks_inspector_api::sources::{ManagedBy, Source, SourceDetail, SourceStatus};
+use hooks_inspector_api::quantity::noun;
+use hooks_inspector_api::sources::{Source, SourceStatus};
 use maud::{Markup, html};
 use time::OffsetDateTime;
 
+/// How many events the page lists, which makes them about as high as the facts beside them.
+const NEWEST_EVENTS: usize = 8;
+
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
+    let name = &source.name;
+    let period = period::chosen(&context, Period::Day);
+
     let query = ProblemQuery {
-        source: Some(source.name.clone()),
+        source: Some(name.clone()),
         subscription: None,
     };
     let problems = Problems::read(&context, std::slice::from_ref(&source), Some(&query)).await?;
-    let list = StatusList::load(&context, &problems, Some(&source.name), 0..PAGE_ROWS).await?;
+    let handshake_until = first_handshake_until(&*context.connection().await?, name).await?;
 
-    let name = source.name.clone();
-    let listeners = visible_listeners(&context, Some(&name)).await?;
-    let rejections_today = rejected_today(&context)
-        .await?
-        .into_iter()
-        .find(|recent| recent.source == name);
+    let mut routes = Route::read_all(&context, &[&source], period, Detail::Full).await?;
+    let mut route = routes.pop().ok_or(Error::NotFound("source"))?;
+    route.read_targets(&context, &problems).await?;
+
+    let newest = NewestEvents::read(&context, name, None, NEWEST_EVENTS).await?;
+    let bars = read_bars(&context, name, period, &newest.events).await?;
+    let connection = Connection::read(&context, &source).await?;
+
+    let main = html! { main.page id="main" {
+        (crumb(SOURCES))
+        div.head { (heading(&context, &source, &problems)) (actions(&context, &source, period)) }
+        (notice(&context))
+        (findings(&context, &source, &problems, handshake_until))
+        (route_card(&context, &route))
+        div.split {
+            section { (newest.render(&context, histogram(name, &bars))) }
+            (connection.render())
+        }
+    } };
+    Ok(full_page(
+        &context,
+        &format!("{name} · {}", SOURCES.0),
+        main,
+    ))
+}
+
+async fn read_bars(
+    context: &RequestContext,
+    name: &str,
+    period: Period,
+    newest: &EventPage,
+) -> Result<Bars, Error> {
+    let mut bars = Bars::new(period, OffsetDateTime::now_utc());
+
+    // If the page lists all events, their own times are more exact than the samples.
+    if newest.next.is_none() {
+        for (event, _) in &newest.rows {
+            bars.add(event.received_at, 1);
+        }
+        return Ok(bars);
+    }
 
     let db = context.connection().await?;
-    let captured = store::sources::captured_secret(&db, &name).await?;
-    let handshake_until = store::sources::first_handshake_until(&db, &name).await?;
-    let rejected = if context.caller.is_admin() {
-        Some(store::rejected::causes(&db, Some(&name), None).await?)
-    } else {
-        None
-    };
-
-    let period = period::chosen(&context, Period::Day);
-    let span = series::span(&db, "sequence", &[name.as_str()], period).await?;
-    let rate = series::rate(&db, "sequence", &[name.as_str()], span).await?;
-
-    let recovery = last_runs(&context, &db, &name).await?;
-    let detail = SourceDetail {
-        source,
-        handshakes: store::sources::handshakes(&db, &name).await?,
-        rate,
-        recovery,
-    };
-    drop(db);
-
-    let events = ListAddress::of_source(&name);
-    let here = format!("/sources/{}", encode(&name));
-    let content = html! {
-        (findings(&context, &detail.source, &problems, handshake_until))
-        @if name != SYSTEM_SOURCE && detail.source.status != SourceStatus::Deleted {
-            (address(&context, &detail.source))
-        }
-        (subscriptions(&context, &detail.source, &list))
-        (rotation(&context, &detail.source))
-        (recovery::section(&context, &detail))
-        div.head id="activity" { h2 { "Activity" } (period::links(&here, "#activity", period)) }
-        div.plots {
-            (plot::lines("Events per minute", &detail.rate, ("", &[]), Unit::Number, span, &events))
-        }
-        @if let Some(rejected) = &rejected && name != SYSTEM_SOURCE {
-            h2 { "Rejected requests" }
-            @if let Some(recent) = &rejections_today { p.quiet {
-                (counted(recent.requests, "request")) " rejected in the last 24 hours"
-                (recent.qualifier()) "."
-            } }
-            (rejected::cause_table(&context, Some(&name), rejected, SourceColumn::Hidden))
-        }
-        (handshake(&context, &detail, captured.as_ref()))
-        h2 { "Listeners" }
-        (listener_table(&listeners, &[], Some(&name)))
-        (removal::danger_zone(&context, &detail.source))
-    };
-
-    let actions = html! {
-        a.button href=(events.path()) { "View events" }
-        @if context.caller.is_admin() && setup::has_guide(&detail.source) {
-            a.button href=(format!("{here}/setup")) { "Setup guide" }
-        }
-        @if is_editable(&context, &detail.source) {
-            a.button href=(format!("{here}/settings")) { "Edit settings" }
-        }
-    };
-    Ok(detail_with(&context, SOURCES, &name, actions, content))
+    let heads = select_heads(&db, Some(name)).await?;
+    bars.read_events(&db, &heads, false).await?;
+    Ok(bars)
 }
 
-fn subscriptions(context: &RequestContext, source: &Source, list: &StatusList) -> Markup {
-    let exists = source.status != SourceStatus::Deleted;
-
-    html! { @if exists || !list.rows.is_empty() { section id="subscriptions" {
-        div.head {
-            h2 { "Subscriptions" } @if exists { (list.add_button(context, Some(&source.name))) }
-        }
-        (list.table(context, Some(&source.name)))
-    } } }
+fn histogram(name: &str, bars: &Bars) -> Markup {
+    let count: i64 = bars.iter().map(|bar| bar.count).sum();
+    let legend = html! {
+        span.swatch { b { (grouped(count)) } " " (noun(count, "event")) }
+        " " span.end { (bars.span_name()) }
+    };
+    bars.render(
+        legend,
+        &ListAddress::of_source(name),
+        &EventFilter::default(),
+    )
 }
 
-/// The form that rotates the secret. A source gets its first one on the page of its guide.
-fn rotation(context: &RequestContext, source: &Source) -> Markup {
-    if source.status == SourceStatus::NeedsSecret {
-        return html! {};
+fn heading(context: &RequestContext, source: &Source, problems: &Problems) -> Markup {
+    let name = &source.name;
+    let icon_name = source_icon(&context.state.schemes, name);
+
+    // A tick claims that the source works, which takes a provider's event and a healthy relay.
+    let (mut tone, label) = status::short(source, problems);
+    let is_relay_troubled = problems.of_relay().any(Problem::needs_attention);
+    if tone == Tone::Good && (source.last_provider_sequence.is_none() || is_relay_troubled) {
+        tone = Tone::Idle;
     }
 
-    html! { @if let Some(options) = SecretOptions::of(context, source) { div.card {
-        h2 { "Secret" }
-        (previous_secret(source))
-        details {
-            summary { "Rotate the secret" }
-            (secret_form::form(context, source, options, &FormErrors::default()))
-        }
-    } } }
-}
-
-/// Where the source is defined, and so where to change it.
-fn management(source: &Source) -> Markup {
-    html! {
-        dt { "Managed" }
-        dd {
-            @match source.managed_by {
-                ManagedBy::Api => {
-                    "By administrators: on this page, with " code { "hooksctl" }
-                    " or through the API."
-                },
-                ManagedBy::File => {
-                    "In " code { "hooks.yaml" }
-                    ". It is read-only here; edit the file to change it."
-                },
-            }
-            @if source.overrides_managed {
-                " The file overrides a managed source of the same name."
+    html! { div.block {
+        span class={ "tile " (icon_name) " large" } { (icon(icon_name)) }
+        div {
+            h1 { (name) }
+            ul.facts {
+                li { (styled_icon(tone.icon(), tone.class())) (label) }
+                li { span { @match source.last_received_at {
+                    Some(at) if source.last_sequence > 0 => {
+                        "Last event "
+                        a href=(event_path(name, source.last_sequence, "")) { (time_ago(at.0)) }
+                    },
+                    _ => "No events yet",
+                } } }
             }
         }
-    }
+    } }
 }
 
-/// Whether the source receives events, and what is wrong if it does not.
+fn actions(context: &RequestContext, source: &Source, period: Period) -> Markup {
+    let name = &source.name;
+
+    html! { div.buttons {
+        (period::links(&path(name), "", period))
+        @if context.caller.is_admin() && source.status != SourceStatus::Deleted {
+            a.button href=(new_subscription_path(name)) { (icon("plus")) "New subscription" }
+        }
+        @if settings::is_offered(context, source) { a.button href=(settings_path(name)) { "Settings" } }
+    } }
+}
+
+/// What keeps the source from receiving events. Empty if nothing does.
 fn findings(
     context: &RequestContext,
     source: &Source,
     problems: &Problems,
     handshake_until: Option<OffsetDateTime>,
 ) -> Markup {
-    let mut relevant = problems.of_source(&source.name).chain(problems.of_relay());
-    let is_healthy =
-        source.status == SourceStatus::Active && !relevant.any(Problem::needs_attention);
-    let tone = if source.last_provider_sequence.is_some() && is_healthy {
-        Tone::Good
-    } else {
-        Tone::Idle
+    let relevant = problems.of_source(&source.name).chain(problems.of_relay());
+    let mut lines = Vec::from_iter(relevant.map(|problem| problem_view::line(context, problem)));
+    if source.status == SourceStatus::Deleted {
+        lines.push(removal::deleted_finding(context, source));
+    } else if let Some(until) = handshake_until {
+        lines.push(first_handshake(context, &source.name, until));
+    }
+
+    html! { @if !lines.is_empty() { ul.findings { @for line in &lines { (line) } } } }
+}
+
+fn route_card(context: &RequestContext, route: &Route<'_>) -> Markup {
+    let source = route.source;
+    let content = html! {
+        (route.render(context, None, &route.targets(context)))
+        @if source.listeners == 0 && source.status != SourceStatus::Deleted { p.foot { span.cut {
+            "To get events on your computer, run "
+            code { "hooksctl forward " (source.name) " --to 3000" } "."
+        } } }
     };
-
-    html! { ul.findings {
-        @for problem in problems.of_source(&source.name) { (problem_view::line(context, problem)) }
-        @for problem in problems.of_relay() { (problem_view::line(context, problem)) }
-        @if source.status == SourceStatus::Deleted { (removal::deleted_finding(context, source)) }
-        @else if let Some(until) = handshake_until {
-            (first_handshake(context, &source.name, until))
-        }
-        (finding(
-            tone,
-            html! {
-                @if source.last_sequence > 0 { "Last event: " (last_event(source)) }
-                @else { "No events yet." }
-            },
-            html! {},
-        ))
-    } }
-}
-
-/// The address to which an application publishes its events.
-fn publish_address(context: &RequestContext, source: &Source) -> Markup {
-    let url = source
-        .url
-        .clone()
-        .unwrap_or_else(|| format!("https://YOUR-HOST/publish/{}", source.name));
-
-    html! { div.card {
-        h2 { "Address for your application" }
-        div.command { (copyable("url", &url)) }
-        p {
-            "Requests need a publish token. This source accepts no webhooks. To publish a test \
-             event:"
-        }
-        div.command { (copyable("send", &guide::test_command(context, &source.name))) }
-        dl.facts { (management(source)) }
-    } }
-}
-
-/// The address to enter at the provider, and what its signature protects.
-fn address(context: &RequestContext, source: &Source) -> Markup {
-    if context.state.is_published(&source.name) {
-        return publish_address(context, source);
-    }
-
-    let url = source
-        .url
-        .clone()
-        .unwrap_or_else(|| guide::address(context, &source.name));
-    html! { div.card {
-        h2 { "Address" @if provider(source) != CUSTOM { " for " (provider(source)) } }
-        div.command { (copyable("url", &url)) }
-        (guide::public_address_hint(context))
-        dl.facts {
-            dt { "Verification" }
-            dd {
-                @for check in &source.checks { div { (check) } }
-                @if source.verifier.is_some() { div.quiet { (protection(source)) } }
-            }
-            (management(source))
-        }
-    } }
-}
-
-fn protection(source: &Source) -> &'static str {
-    match (source.body_protected, source.time_protected) {
-        (true, true) => "The signature covers the body and the time.",
-        (true, false) => {
-            "The signature covers the body, not the time. An old request could be sent again."
-        }
-        (false, true) => {
-            "The signature covers the time, not the body. The body could be changed on the way."
-        }
-        (false, false) => {
-            "No signature covers the body. Whoever sees one request can forge others."
-        }
-    }
-}
-
-/// The provider's challenges, and the secret that it may have sent with one.
-fn handshake(
-    context: &RequestContext,
-    detail: &SourceDetail,
-    captured: Option<&CapturedSecret>,
-) -> Markup {
-    let expects_handshakes = context
-        .state
-        .schemes
-        .get(&detail.source.name)
-        .is_some_and(|scheme| !scheme.handshakes.is_empty());
-    if !expects_handshakes && captured.is_none() && detail.handshakes.is_empty() {
-        return html! {};
-    }
-
-    let renewable_until = captured
-        .and_then(|secret| secret.renewable_until)
-        .filter(|until| *until > OffsetDateTime::now_utc());
-
-    html! {
-        h2 { "Handshakes" }
-        p.quiet { (hooks_verify::HANDSHAKE_NOTE) }
-        @if let Some(secret) = captured { div.card {
-            dl.facts {
-                dt { "Secret received" } dd { (date_and_age(secret.captured_at)) }
-                dt { "New secret" }
-                dd { @match renewable_until {
-                    Some(until) => { "accepted until " (date_and_age(until)) },
-                    None => "rejected: only the first one is accepted",
-                } }
-            }
-            @if renewable_until.is_none() && context.caller.is_admin() {
-                div.buttons { (renewal_button(context, &detail.source.name)) }
-            }
-        } }
-        div.card.scroll { table.records {
-            thead { tr { th { "Time" } th { "Kind" } th { "Result" } } }
-            tbody {
-                @for handshake in &detail.handshakes { tr {
-                    td { (time_ago(handshake.at.0)) } td { (handshake.kind) }
-                    td.wrap { (handshake.outcome) }
-                } }
-                @if detail.handshakes.is_empty() { tr { td.none colspan="3" {
-                    "None yet. " (provider(&detail.source))
-                    " sends one when you enter the address there."
-                } } }
-            }
-        } }
-    }
-}
-
-/// Whether the provider can still send the first secret.
-fn first_handshake(context: &RequestContext, source: &str, until: OffsetDateTime) -> Markup {
-    if until > OffsetDateTime::now_utc() {
-        let words = html! {
-            "The provider's handshake is accepted until " (date_and_age(until)) "."
-        };
-        return finding(Tone::Idle, words, html! {});
-    }
-
-    let words = html! {
-        "The time for the provider's handshake expired at " (date_and_age(until))
-        ". An administrator can open it again here or with "
-        code { "hooksctl sources set-secret --from-provider " (source) } "."
-    };
-    let actions = html! { @if context.caller.is_admin() { (renewal_button(context, source)) } };
-    finding(Tone::Warning, words, actions)
-}
-
-fn renewal_button(context: &RequestContext, source: &str) -> Markup {
-    let path = format!("/sources/{}/renew-secret", encode(source));
-    let question = "Accept a new secret for ten minutes? Anybody who sends a handshake in that \
-        time can set it. A current secret stays valid until then.";
-    button(context, &path, "Accept a new secret", "", Some(question))
-}
-
-pub async fn renew_secret(context: RequestContext) -> Result<Response, Error> {
-    open_renewal(&context).await?;
-    Ok(Response::see_other(format!(
-        "/sources/{}?done=renewable",
-        encode(context.param("source"))
-    )))
+    routes::card(SUBSCRIPTION_COLUMNS, content)
 }

@@ -1,22 +1,18 @@
-//! What both the list and its own page say about a source: status, provider and last event.
+//! What several pages say about the state of a source.
 
 use crate::console::parts::problem_view;
-use crate::http::encode;
 use crate::problems::Problems;
 use crate::problems::source::removal_label;
-use crate::ui::words::{Tone, date_and_age, time_ago};
-use hooks_core::config::SYSTEM_SOURCE;
+use crate::ui::words::{Tone, date_and_age};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use maud::{Markup, html};
 
-/// The status for a cell of a table.
-pub fn short(source: &Source, problems: &Problems) -> Markup {
+/// The status in a word or two.
+pub fn short<'a>(source: &Source, problems: &'a Problems) -> (Tone, &'a str) {
     match problems.of_source(&source.name).next() {
-        Some(problem) => problem_view::badge(problem),
-        None if source.status == SourceStatus::Deleted => {
-            problem_view::plain_badge(&source.name, Tone::Idle, removal_label(source))
-        }
-        None => problem_view::plain_badge(&source.name, Tone::Good, "Active"),
+        Some(problem) => (problem_view::tone(problem), &problem.label),
+        None if source.status == SourceStatus::Deleted => (Tone::Idle, removal_label(source)),
+        None => (Tone::Good, "Active"),
     }
 }
 
@@ -24,31 +20,5 @@ pub fn short(source: &Source, problems: &Problems) -> Markup {
 pub fn previous_secret(source: &Source) -> Markup {
     html! { @if let Some(until) = source.previous_secret_expires_at {
         p { "The previous secret stays valid until " (date_and_age(until)) "." }
-    } }
-}
-
-/// The provider of a source whose verifier is not a preset.
-pub const CUSTOM: &str = "Custom";
-
-/// The name of the provider, if the verifier is a preset.
-pub fn provider(source: &Source) -> &str {
-    match source.verifier.as_deref() {
-        Some("publish") => "Your application",
-        Some(name) => hooks_verify::preset(name).map_or(CUSTOM, |preset| preset.title),
-        None if source.name == SYSTEM_SOURCE => "hooks",
-        None => "–",
-    }
-}
-
-/// A link to the newest event, with its age.
-pub fn last_event(source: &Source) -> Markup {
-    html! { @match source.last_received_at {
-        Some(at) if source.last_sequence > 0 => {
-            a href=(format!("/events/{}/{}", encode(&source.name), source.last_sequence)) {
-                (source.name) "/" (source.last_sequence)
-            }
-            ", " (time_ago(at.0))
-        },
-        _ => span.quiet { "none yet" },
     } }
 }

@@ -4,7 +4,8 @@ use super::alerts;
 use super::new_subscription::PREFILLED;
 use crate::console::parts::outcome::{full_text, response_preview};
 use crate::console::parts::problem_view;
-use crate::console::parts::status_list::{PAGE_ROWS, StatusList};
+use crate::console::parts::routes::{self, Detail, PageNumber, Route, SUBSCRIPTION_COLUMNS};
+use crate::console::parts::status_list::StatusRow;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, encode};
 use crate::problems::Problems;
@@ -13,20 +14,22 @@ use crate::push::api::subscriptions::{
     secret_advice,
 };
 use crate::push::{subscriptions, test_requests};
+use crate::sources::api::sources::select;
 use crate::ui::fields::{button, copyable};
+use crate::ui::icons::icon;
 use crate::ui::layout::{csrf, detail, finding, page_with, sentence};
-use crate::ui::links::{SUBSCRIPTIONS, with_query};
+use crate::ui::links::{SUBSCRIPTIONS, new_subscription_path, with_query};
+use crate::ui::period;
 use crate::ui::phrases::status_text;
 use crate::ui::words::{Tone, prose, took};
 use hooks_core::{ExposeSecret as _, Secret};
+use hooks_inspector_api::overview::Period;
 use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::{
     REDIRECT_ADVICE, Subscription, SubscriptionTest, TestResult, TestState,
 };
+use hooks_inspector_api::sources::Source;
 use maud::{Markup, html};
-
-/// Keeps the offset of a page from overflowing.
-const MAX_PAGE: i64 = 1_000_000;
 
 /// Lists subscriptions. `?alerts` shows administrators a form instead, and `?new` is where 1.0.0
 /// had the form for a new subscription.
@@ -40,29 +43,74 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
     }
 
     let source = context.query.text("source")?;
-    let page = context.query.number("page", 1, MAX_PAGE)?.unwrap_or(1);
-    let positions = (page - 1) * PAGE_ROWS..page * PAGE_ROWS;
+    let page = PageNumber::of(&context)?;
+    let period = period::chosen(&context, Period::Day);
 
     let query = ProblemQuery {
         source: source.clone(),
         subscription: None,
     };
-    let problems = Problems::read(&context, &[], Some(&query)).await?;
-    let statuses = StatusList::load(&context, &problems, source.as_deref(), positions).await?;
-    if statuses.rows.is_empty() && page > 1 {
+    let source = source.as_deref();
+    let sources = select(&context, source).await?;
+    let problems = Problems::read(&context, &sources, Some(&query)).await?;
+    let rows = StatusRow::read_page(&context, &problems, source, page.positions()).await?;
+    if rows.is_empty() && !page.is_first() {
         return Err(Error::NotFound("page"));
     }
 
-    let table = statuses.table(&context, source.as_deref());
-    let new = statuses.add_button(&context, source.as_deref());
+    let total = rows.first().map_or(0, |row| row.subscription.total);
+    let shown = group_by_source(&context, &sources, rows, period).await?;
+
+    let list = html! {
+        @for route in &shown {
+            @let problem = problems.of_source(&route.source.name).next();
+            (route.render(&context, problem, &route.subscriptions(&context)))
+        }
+        p.foot { (page.summary(&context, total, "subscription")) }
+    };
     let content = html! {
         (problem_view::attention_list(&context, problems.of_relay()))
-        @if let Some(source) = &source {
+        @if let Some(source) = source {
             p { "Subscriptions of " strong { (source) } ". " a href="/push" { "Show all" } }
         }
-        (table)
+        @if total > 0 { (routes::card(SUBSCRIPTION_COLUMNS, list)) } @else { div.card { p {
+            "No subscriptions yet. A subscription sends a source's events to a URL, with retries."
+            @if !context.caller.is_admin() { " Ask an administrator for one." }
+        } } }
     };
-    Ok(page_with(&context, SUBSCRIPTIONS.0, new, content))
+
+    let filter = source.map(|name| format!("&source={}", encode(name)));
+    let new_path = source.map_or("/push/new".to_owned(), new_subscription_path);
+    let actions = html! {
+        (period::links(SUBSCRIPTIONS.1, &filter.unwrap_or_default(), period))
+        @if context.caller.is_admin() {
+            a.button.primary href=(new_path) { (icon("plus")) "New subscription" }
+        }
+    };
+    Ok(page_with(&context, SUBSCRIPTIONS.0, actions, content))
+}
+
+/// Reads a route for each source of these rows, in the order of its first row.
+async fn group_by_source<'a>(
+    context: &RequestContext,
+    sources: &'a [Source],
+    rows: Vec<StatusRow>,
+    period: Period,
+) -> Result<Vec<Route<'a>>, Error> {
+    let first_row = |name: &str| rows.iter().position(|row| row.subscription.source == name);
+    let mut listed = Vec::from_iter(sources);
+    listed.retain(|source| first_row(&source.name).is_some());
+    listed.sort_by_key(|source| first_row(&source.name));
+
+    let mut routes = Route::read_all(context, &listed, period, Detail::Full).await?;
+    for row in rows {
+        let name = &row.subscription.source;
+        let route = routes.iter_mut().find(|route| route.source.name == *name);
+        if let Some(route) = route {
+            route.add_subscription(context, row).await?;
+        }
+    }
+    Ok(routes)
 }
 
 /// Shows a rotated signing secret, which is stored encrypted and never shown again.

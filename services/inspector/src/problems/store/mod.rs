@@ -152,12 +152,6 @@ impl SubscriptionFacts {
         )))
     }
 
-    /// How many deliveries the tab Failed lists: those that were given up, and those that wait for
-    /// a retry. Exact up to `MAX_COUNTED`.
-    pub fn failures(&self) -> i64 {
-        self.failed + self.retrying_now()
-    }
-
     /// How many open deliveries have failed since they were queued, as the workspace counts them.
     /// Above `MAX_COUNTED`, the rest of them are part of [`Self::untried`].
     pub fn retrying_now(&self) -> i64 {

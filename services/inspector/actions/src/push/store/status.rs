@@ -1,18 +1,17 @@
 //! The status of push subscriptions.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
+use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::query;
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::BlockedKey;
 use hooks_push_api::settings::{StoredSettings, SubscriptionSettings};
 use std::collections::HashMap;
-use time::{Duration, OffsetDateTime};
+use time::OffsetDateTime;
 use uuid::Uuid;
 
 hooks_core::statements! {
     PAGE = include_str!("status_page.sql");
-    TRAFFIC = include_str!("traffic.sql");
 
     /// A delivery with its subscription's ordering key. Finds no replay from another source,
     /// because the caller may not be allowed to see that event.
@@ -90,6 +89,8 @@ pub struct ListedSubscription {
     /// Its settings, with the whole URL.
     #[from_row(from = "StoredSettings")]
     pub settings: SubscriptionSettings,
+    /// Whether it has a filter and no stored delivery, which must not look healthy.
+    pub has_no_match: bool,
     /// The number of subscriptions on all pages.
     pub total: i64,
 }
@@ -112,47 +113,6 @@ pub async fn page(
         visible,
         limit,
         offset: positions.start
-    });
-    Ok(db.list(query).await?)
-}
-
-/// What a subscription has sent lately.
-#[derive(Debug, FromRow)]
-pub struct Traffic {
-    /// Id of the subscription.
-    pub subscription_id: SubscriptionId,
-    /// Number of attempts, including the tries that failed before a request was sent.
-    pub attempts: i64,
-    /// How many of them succeeded.
-    pub succeeded: i64,
-    /// The delivery of its newest event; None if it has no stored delivery.
-    pub last_delivery_id: Option<DeliveryId>,
-    /// The state of that delivery.
-    pub last_state: Option<DeliveryState>,
-    /// When that delivery ended, or else when it was created.
-    pub last_at: Option<OffsetDateTime>,
-}
-
-/// Reads the traffic of these subscriptions. Attempts come from the totals of periods of this
-/// `length` that start at `from` or later (ADR 41).
-///
-/// # Errors
-/// If a statement fails.
-pub async fn traffic(
-    db: &Connection,
-    subscriptions: &[&ListedSubscription],
-    from: OffsetDateTime,
-    length: Duration,
-) -> Result<Vec<Traffic>, StoreError> {
-    let ids: Vec<_> = subscriptions.iter().map(|listed| &listed.id).collect();
-    let sources: Vec<_> = subscriptions.iter().map(|listed| &listed.source).collect();
-    let minutes = length.whole_minutes();
-
-    let query = query!(TRAFFIC {
-        ids,
-        sources,
-        minutes,
-        from
     });
     Ok(db.list(query).await?)
 }

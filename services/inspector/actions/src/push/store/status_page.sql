@@ -12,6 +12,13 @@ with page as (
     limit $limit::bigint offset $offset::bigint
 )
 select subscription.id, subscription.source, page.total,
+    -- The order makes this read the end of one index.
+    subscription.filter is not null and (
+        select delivery.sequence from hooks_relay.deliveries delivery
+        where delivery.subscription_id = subscription.id and delivery.source = subscription.source
+        order by delivery.sequence desc
+        limit 1
+    ) is null as has_no_match,
     -- Keep this in step with `list_subscriptions.sql`.
     to_jsonb(subscription) - '{secret, previous_secret, encrypted_settings, filter}'::text[]
         || jsonb_build_object('latest_only', hooks_relay.duration_text(subscription.latest_only))
