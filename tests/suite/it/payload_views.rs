@@ -113,4 +113,17 @@ async fn no_encoding_gets_a_credential_onto_a_page() {
 
     let page = console.open("1?view=hex").await.text();
     assert!(page.contains("in the body is masked") && !page.contains(r#"class="hex""#));
+
+    // A script gets the converted body, so its preview could show the credential too.
+    let script = tempfile::NamedTempFile::new().expect("a file");
+    let code = "function handler(webhook) { console.log(webhook.payload.pin); return webhook; }";
+    std::fs::write(&script, code).expect("the script");
+    let script_path = script.path().to_str().expect("UTF-8");
+    let add = ["push", "add", "door", "http://127.0.0.1:9", "--name=shop"];
+    relay.ctl(&add).await;
+
+    let preview = ["push", "preview", "shop", "--transform", script_path];
+    let shown = relay.ctl(&preview).await.stdout;
+    assert!(!shown.contains(KEY), "{shown}");
+    assert_eq!(shown.matches("no preview").count(), 2, "{shown}");
 }

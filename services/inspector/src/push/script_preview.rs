@@ -4,6 +4,8 @@ use super::{OperatorError, filter};
 use crate::event_log::store::erased;
 use crate::http::RequestContext;
 use crate::http::error::Error;
+use crate::ui::body::Body;
+use bytes::Bytes;
 use hooks_core::event::Event;
 use hooks_core::{FieldError, Secret, Timestamp};
 use hooks_filter::Filter;
@@ -14,6 +16,7 @@ use hooks_inspector_api::push::{
 use hooks_outgoing::script::{self, Outcome};
 use hooks_outgoing::{Draft, OutgoingEvent, RequestPlan, Script, SendReason, Signing};
 use hooks_push_api::settings::SubscriptionSettings;
+use hooks_verify::{Header, Locations};
 use serde_json::json;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
@@ -297,6 +300,17 @@ fn runnable<'a>(
     }
 }
 
+/// Whether a masked body may still have the source's credential. Masking reads bytes, whereas a
+/// script gets the body decompressed and in UTF-8.
+fn may_hide_credential(locations: &Locations, headers: &[Header], body: &Bytes) -> bool {
+    if !locations.has_credential_in_body() {
+        return false;
+    }
+
+    let converted = Body::read(headers, body, None, locations);
+    converted.format.is_compressed() || converted.is_masked_again()
+}
+
 /// Starts the request for an event, lets `hide` take the credentials out of it, runs the script if
 /// there is one, and lets `describe` finish it.
 async fn build(
@@ -311,6 +325,17 @@ async fn build(
     let body = locations
         .masked_body(&event.headers, &event.body)
         .map_or(event.body.clone(), Into::into);
+    if may_hide_credential(&locations, &event.headers, &body) {
+        let message = "no preview is available, because the credential in this body cannot be \
+            masked in its encoding";
+        return Ok(ScriptRun {
+            result: ScriptResult::Error {
+                message: message.to_owned(),
+            },
+            logs: Vec::new(),
+        });
+    }
+
     let outgoing = OutgoingEvent {
         source: &event.source,
         sequence: event.sequence,
