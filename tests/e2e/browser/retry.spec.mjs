@@ -24,7 +24,8 @@ async function recordStates(page) {
   await page.addInitScript(() => {
     const observer = new MutationObserver(() => {
       const list = document.getElementById("list");
-      if (list) window.recordState({ text: list.textContent, isGreen: list.matches(":has(.good)") });
+      if (list)
+        window.recordState({ text: list.textContent, isGreen: list.matches(":has(.good)") });
     });
     const changes = { subtree: true, childList: true, characterData: true, attributes: true };
     observer.observe(document, changes);

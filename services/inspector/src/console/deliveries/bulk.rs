@@ -20,7 +20,7 @@ use crate::ui::words::{count, date_time, time_ago};
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
-use hooks_inspector_api::push::{BulkCancel, Delivery, Subscription};
+use hooks_inspector_api::push::{BulkCancel, Delivery, StateWord, Subscription};
 use hooks_inspector_api::quantity;
 use hooks_inspector_api::store::audit::Actor;
 use hooks_push_api::SubscriptionState;
@@ -601,14 +601,17 @@ impl BulkPreview {
             return "All that are waiting, retrying or given up".to_owned();
         };
         let open_state = match filter.retrying {
-            Some(true) => "retrying",
-            Some(false) => "waiting",
-            None if filter.cause.is_some() => "retrying",
-            None => "in the backlog",
+            Some(true) => StateWord::Retrying,
+            Some(false) => StateWord::Waiting,
+            None if filter.cause.is_some() => StateWord::Retrying,
+            None => StateWord::Backlog,
         };
 
         let mut parts = Vec::new();
-        for (total, state) in [(self.count - given_up, open_state), (given_up, "given up")] {
+        for (total, state) in [
+            (self.count - given_up, open_state),
+            (given_up, StateWord::GivenUp),
+        ] {
             if total > 0 {
                 let number = count(total, BulkCancel::MAX_EXACT_COUNT);
                 parts.push(format!("{number} {state}"));

@@ -6,10 +6,10 @@ use crate::http::error::Error;
 use crate::problems::Problems;
 use crate::problems::store::SubscriptionFacts;
 use crate::push::store::status::{self, ListedSubscription};
-use crate::ui::words::{Tone, count, grouped};
+use crate::ui::words::Tone;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::problems::{Problem, ProblemKind};
-use hooks_inspector_api::push::MAX_COUNTED;
+use hooks_inspector_api::push::{MAX_COUNTED, StateWord, capped_count};
 use std::collections::HashSet;
 use std::ops::Range;
 
@@ -48,20 +48,16 @@ fn undelivered(facts: &SubscriptionFacts) -> String {
 
     let retrying = facts.retrying_now();
     if retrying > 0 {
-        parts.push(format!("{} retrying", count(retrying, MAX_COUNTED)));
+        parts.push(format!("{} retrying", capped_count(retrying)));
     }
     if facts.failed > 0 {
-        parts.push(format!("{} given up", count(facts.failed, MAX_COUNTED)));
+        parts.push(format!("{} given up", capped_count(facts.failed)));
     }
 
     // Where the count of retries stops, the rest of the backlog may be retrying too.
     let waiting = facts.untried();
     if waiting.events > 0 && retrying <= MAX_COUNTED {
-        let text = format!("{}{} waiting", waiting.qualifier(), grouped(waiting.events));
-        parts.push(match waiting.note() {
-            Some(note) => format!("{text} {note}"),
-            None => text,
-        });
+        parts.push(StateWord::Waiting.with_count(&waiting));
     }
     parts.join(", ")
 }

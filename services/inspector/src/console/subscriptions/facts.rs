@@ -107,7 +107,7 @@ pub(super) fn card(
             dt { "Uses" } dd { (destination::titles(&subscription.encrypted_names)) }
         }
         @if !notes.is_empty() {
-            dt { "Verification" } dd { @for note in notes { div { (sentence(note)) } } }
+            dt { "Verification" } dd { @for note in &notes { div { (sentence(note)) } } }
         }
         dt { "Created" }
         dd { (date_time(subscription.created_at)) ", " (by(&subscription.created_by)) }
