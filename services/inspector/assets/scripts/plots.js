@@ -16,7 +16,8 @@ function placeTicks(axis) {
   const template = required(axis.firstElementChild);
   axis.replaceChildren();
 
-  const first = Math.ceil(from / QUARTER_HOUR_MS) * QUARTER_HOUR_MS;
+  // A label at the very beginning would stick out of the plot.
+  const first = (Math.floor(from / QUARTER_HOUR_MS) + 1) * QUARTER_HOUR_MS;
   for (let time = first; time < to; time += QUARTER_HOUR_MS) {
     const at = new Date(time);
     const sinceMidnight = at.getHours() * HOUR + at.getMinutes() * MINUTE;

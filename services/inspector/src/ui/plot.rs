@@ -209,7 +209,7 @@ impl Axis {
 
         (0_i32..)
             .map(move |n| midnight + distance * n)
-            .skip_while(move |at| *at < self.from)
+            .skip_while(move |at| *at <= self.from)
             .take_while(move |at| *at < self.to)
     }
 

@@ -35,6 +35,8 @@ const MAX_PAGE: i64 = 1_000_000;
 const SPARK_POINTS: i64 = 30;
 /// The height of a destination's row in pixels, as in `overview.css`. The wires end at their middle.
 const ROW_HEIGHT: usize = 44;
+/// With more targets, the source stands beside the first one, because the middle may be off screen.
+const MAX_FANNED_OUT: usize = 9;
 
 /// The names of the columns beside the wires, if the targets are subscriptions.
 pub const SUBSCRIPTION_COLUMNS: [&str; 4] = ["Subscription", "Delivered", "Response", "Status"];
@@ -222,7 +224,7 @@ impl<'a> Route<'a> {
     ) -> Markup {
         let name = &self.source.name;
 
-        html! { div.route {
+        html! { div.route.long[targets.len() > MAX_FANNED_OUT] {
             a.source href={ "/sources/" (encode(name)) } {
                 (source_tile(&context.state.schemes, name))
                 span {
@@ -458,13 +460,18 @@ pub fn no_subscription(context: &RequestContext, source: &Source) -> Markup {
 /// Draws a wire from the source to each target. The first is the most urgent, so it lies on top.
 fn wires(targets: &[Target]) -> Markup {
     let height = ROW_HEIGHT * targets.len();
-    let start = height / 2;
+    let is_long = targets.len() > MAX_FANNED_OUT;
+    let start = if is_long { ROW_HEIGHT / 2 } else { height / 2 };
 
     html! { svg.wires width="128" height=(height) aria-hidden="true" {
         @for (index, target) in targets.iter().enumerate().rev() {
             @let end = ROW_HEIGHT * index + ROW_HEIGHT / 2;
             g class=(target.wire) {
-                path d=(format!("M20 {start}C68 {start} 62 {end} 110 {end}")) {}
+                @if is_long && index > 0 {
+                    path d=(format!("M20 {start}H54q12 0 12 12V{}q0 12 12 12H110", end - 12)) {}
+                } @else {
+                    path d=(format!("M20 {start}C68 {start} 62 {end} 110 {end}")) {}
+                }
                 circle cx="113" cy=(end) r="3" {}
             }
         }

@@ -37,9 +37,14 @@ fn render(subscription: &Subscription, kept: &KeptFinding) -> Markup {
     let finding = &kept.finding;
     let group = kept.group.as_ref().map(ToString::to_string);
 
+    // Without a search, its group is the closest that the list can get to its events.
+    let cause = match (&finding.search, &group) {
+        (None, Some(group)) => group,
+        _ => &finding.cause,
+    };
     let list = ListAddress::of_subscription(&subscription.id)
         .with_tab(Tab::Failed)
-        .with(Param::Cause, &finding.cause)
+        .with(Param::Cause, cause)
         .with_optional(Param::Search, finding.search.as_deref());
     let link_text = if finding.search.is_some() {
         "Show these events"
