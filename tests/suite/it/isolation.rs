@@ -103,7 +103,7 @@ async fn locked_partition_stops_only_the_subscriptions_that_need_it() {
 
     let page_of_due = "select '/push/' || id from push_subscriptions where name = 'due'";
     let page: String = relay.db.query_one(page_of_due, &[]).await.get(0);
-    for path in ["/", page.as_str()] {
+    for path in ["/", "/push", "/sources/archive", page.as_str()] {
         until(TIMEOUT, path, async || {
             relay.get(ADMIN, path).await.text().contains("Set aside")
         })

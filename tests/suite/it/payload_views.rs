@@ -123,7 +123,7 @@ async fn no_encoding_gets_a_credential_onto_a_page() {
     relay.ctl(&add).await;
 
     let preview = ["push", "preview", "shop", "--transform", script_path];
-    let shown = relay.ctl(&preview).await.stdout;
+    let shown = relay.try_ctl_with(&preview, &[]).await.stdout;
     assert!(!shown.contains(KEY), "{shown}");
     assert_eq!(shown.matches("no preview").count(), 2, "{shown}");
 }

@@ -349,7 +349,7 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
 
     assert_has(
         &page(&relay, "/").await,
-        &["shop 1,000+ deliveries were given up.", "1,000+ failed"],
+        &["shop 1,000+ deliveries were given up.", "1,000+ given up"],
     );
     assert_has(
         &output(&relay, "doctor").await,

@@ -8,6 +8,7 @@ const ID_REFERENCES = ["for", "aria-describedby", "aria-labelledby", "data-copy"
 // The first of these that a form shows gets the focus.
 const FOCUS_ORDER = [
   "[autofocus]",
+  "[type=password]",
   "[type=radio]:checked",
   "input, select, textarea",
   ".buttons > button",

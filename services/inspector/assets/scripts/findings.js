@@ -30,7 +30,12 @@ function isSearchedFor({ dataset }) {
  */
 function slotOf({ dataset: { group, cause } }, slots) {
   const ofGroup = slots.find(({ dataset }) => dataset.findingOf === group);
-  return ofGroup ?? slots.find(({ dataset }) => dataset.findingOf === cause);
+  if (ofGroup) return ofGroup;
+
+  // A finding can outlast its group, for example after a successful retry.
+  const ofCause = slots.find(({ dataset }) => dataset.findingOf === cause);
+  const isOutdated = group && ofCause?.hasAttribute("data-all-groups-listed");
+  return isOutdated ? undefined : ofCause;
 }
 
 /** @param {Document} page */

@@ -3,6 +3,9 @@
 use super::schemes::Schemes;
 use hooks_filter::{Document, EventParts, Sample};
 
+/// How many of the newest events hints read, besides the newest of each type.
+pub const NEWEST_SAMPLES: usize = 20;
+
 /// An event of this source as hints may see it, which is without its credentials.
 pub fn sample(schemes: &Schemes, source: &str, event: &EventParts<'_>) -> Sample {
     let locations = schemes.locations(source);

@@ -1,7 +1,7 @@
 //! Applies filters to stored events.
 
 use crate::event_log::filter_input;
-use crate::event_log::hint_samples::{encoding_advice, sample};
+use crate::event_log::hint_samples::{NEWEST_SAMPLES, encoding_advice, sample};
 use crate::event_log::preview_row::PreviewRow;
 use crate::event_log::store::{days, events};
 use crate::http::RequestContext;
@@ -26,8 +26,6 @@ const BATCH: i64 = 100;
 const MAX_EXAMPLES: usize = 2;
 /// How many of the matching events a form lists.
 const MAX_ROWS: usize = 13;
-/// How many of the newest events hints read, besides the newest one of each type.
-const NEWEST_SAMPLES: i64 = 20;
 /// The largest body that hints read. A larger one would leave no room for other samples.
 const MAX_SAMPLE_BODY: usize = 1 << 20;
 
@@ -201,7 +199,8 @@ pub async fn try_filter(
         trial.oldest_at = Some(event.received_at);
 
         recent.add_type(event.event_type.as_deref());
-        let is_sample = trial.preview.checked <= NEWEST_SAMPLES || trial.types.len() > known_types;
+        let is_sample =
+            trial.preview.checked <= NEWEST_SAMPLES as i64 || trial.types.len() > known_types;
         if is_sample && event.body.len() <= MAX_SAMPLE_BODY {
             recent.add_sample(sample(&schemes, &event.source, &filter_input(&event)));
         }

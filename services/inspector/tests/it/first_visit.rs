@@ -43,7 +43,7 @@ async fn only_administrators_get_the_steps_and_they_outlast_a_sample() {
     );
 
     let page = first_page(&app, &member).await;
-    assert!(page.contains("beta No events yet"), "{page}");
+    assert!(page.contains("beta GitHub · No events yet"), "{page}");
     assert!(!page.contains("step") && !page.contains("k3y"), "{page}");
 
     app.store("try", "1 minute", &[Stored::default()]).await;

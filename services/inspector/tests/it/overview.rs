@@ -263,7 +263,7 @@ async fn success_rate_and_routes_cover_only_the_callers_sources() {
         async |caller: &Browser, path: &str| page_text(&app.get(As::Browser(caller), path).await);
     let unused = text(&ada, "/push/sub_alpha1").await;
     assert!(
-        unused.contains("no attempts counted") && !unused.contains("95% within"),
+        unused.contains("No attempts were counted") && !unused.contains("95% within"),
         "{unused}"
     );
 
@@ -488,7 +488,7 @@ async fn list_of_subscriptions_shows_the_traffic_of_the_period_and_names_what_is
         let parts = "1 retrying, 1 given up, 1 waiting";
         assert_order(
             &page,
-            &["1,800 delivered 20 ms", parts, "alpha-2", "0 delivered"],
+            &["1,800 delivered 20 ms", parts, "alpha-2", " 0 delivered"],
         );
     }
 
@@ -520,7 +520,7 @@ async fn backlog_that_a_filter_may_shrink_says_so() {
         &[
             "1 event is in the backlog before filtering",
             "It was paused by the API token “deploy”",
-            "1 Pending before filtering",
+            "1 Waiting before filtering",
         ],
     );
 

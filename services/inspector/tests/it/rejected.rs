@@ -176,7 +176,10 @@ async fn page_groups_rejected_requests_by_cause() {
     assert!(causes.text().contains("/sources/alpha/rejected/101\""));
 
     let source = app.get(As::Browser(&ada), "/sources/alpha").await.text();
-    assert_order(&source, &["/rejected?source=alpha\">100 requests", "Why."]);
+    assert_order(
+        &source,
+        &["/rejected?source=alpha\">100 requests", "The newest: Why."],
+    );
 
     let one_cause = link(&causes.text(), "/rejected?source=alpha&amp;cause=");
     let requests = app.get(As::Browser(&ada), &one_cause).await.text();

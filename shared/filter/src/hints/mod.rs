@@ -392,9 +392,16 @@ fn missing_field_hint(name: &str, path: &[String], samples: &[Sample]) -> Option
         return None;
     }
 
-    Some(Hint::plain(format!(
-        "A sample of recent events has no field `{name}`. Check its spelling."
-    )))
+    let mut text = format!("A sample of recent events has no field `{name}`. Check its spelling.");
+    let encoded = closest_field(samples, |_, value| {
+        is_encoded_json(value?).then_some(Relation::IsEncoded)
+    });
+    if let Some((_, field)) = encoded {
+        text += &format!(
+            " It may also be inside the Base64 of `{field}`, which filters and search cannot read."
+        );
+    }
+    Some(Hint::plain(text))
 }
 
 /// Whether the value begins as a JSON object does in Base64, with or without a line break.
@@ -480,7 +487,7 @@ mod tests {
     #[test]
     fn encoded_field_is_recognised_without_a_preset() {
         let recent = recent(None, r#"{"message": {"data": "eyJuIjoxfQ=="}}"#);
-        for text in ["message.data.n=1", "message.data*=ada"] {
+        for text in ["message.data.n=1", "message.data*=ada", "n=1"] {
             let hints = Filter::read(text).expect(text).hints(&recent);
             assert!(hints[0].text.contains("Base64"), "{hints:?}");
         }

@@ -172,7 +172,7 @@ async fn stray_request_changes_nothing_about_a_rejecting_source() {
         run(&mut relay, &recorded).await;
         let before = until(TIMEOUT, "the problem", async || {
             let problems = timeless_problems(&relay).await;
-            let is_providers = problems.to_string().contains("from the provider");
+            let is_providers = problems.to_string().contains("to be the provider");
             if is_providers == rejected_target.contains("key") {
                 Ok(problems)
             } else {

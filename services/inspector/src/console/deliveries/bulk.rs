@@ -149,6 +149,10 @@ pub async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
         let text = html! { "Deliveries that wait until you resume " (inactive.join(", ")) };
         facts.push(("Left out", text));
     }
+    if is_whole_backlog(&filter) {
+        let text = html! { "Not counted here, because it follows as soon as the receiver accepts" };
+        facts.push(("Rest of the backlog", text));
+    }
     if let Some(warning) = plan.filter_warning() {
         facts.push(("Filter", html! { strong { (warning) } }));
     }
@@ -165,6 +169,13 @@ pub async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
         newest: plan.newest.map(|at| at.0),
     };
     Ok(preview.page(&context, &filter, name))
+}
+
+/// Whether a retry is "Send backlog now". It changes only the deliveries that aren't due yet, so it
+/// counts fewer than the subscription's page.
+fn is_whole_backlog(filter: &BulkFilter) -> bool {
+    let is_narrowed = filter.state.is_some() || filter.retrying.is_some() || filter.cause.is_some();
+    filter.subscription.is_some() && !is_narrowed
 }
 
 /// Asks again for the last response that was entered. With GET, the form would put its CSRF token
@@ -631,7 +642,7 @@ impl BulkPreview {
         }
         if let Some((oldest, newest)) = self.oldest.zip(self.newest) {
             let period = html! {
-                @if oldest < newest { "From " (time_ago(oldest)) " to " }
+                @if newest - oldest >= time::Duration::MINUTE { "From " (time_ago(oldest)) " to " }
                 (time_ago(newest))
             };
             facts.push(("Received", period));

@@ -143,6 +143,15 @@ impl RetryOutcome {
                 "The retry has queued " (counted(self.retried.count, "delivery"))
                 ". These are the results of the first " (grouped(tally.total)) "."
             } }
+            @if self.retried.count + self.retried.replaced == 0 { p.hint {
+                "The deliveries were already on their way, or their subscription is paused."
+            } }
+            @for batch in &self.results.batches {
+                @if batch.is_backing_off && batch.untried > 0 { p.hint {
+                    "The receiver of " a.link href={ "/push/" (batch.id) } { (batch.name) }
+                    " is unreachable or has asked for a pause, so the rest waits until it is back."
+                } }
+            }
             @if self.retried.replaced > 0 { p.hint {
                 "Replaced by newer events, and not sent: "
                 (counted(self.retried.replaced, "delivery")) "."

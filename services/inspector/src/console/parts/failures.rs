@@ -226,12 +226,15 @@ impl CauseCard<'_> {
         let is_split = group.keys != ErrorKeys::All;
         let label = is_split.then(|| format!("Among all failures with {}", cause.label()));
 
+        let is_one_error = matches!(group.keys, ErrorKeys::Only(_));
+
         html! {
-            @if matches!(group.keys, ErrorKeys::Only(_)) {
+            @if is_one_error {
                 li data-finding-of=(group.to_string()) hidden[hides_group] {}
             }
             @if self.failures.last_of(cause) == Some(group) {
-                li data-finding-of=(cause) data-label=[label] hidden[hides_cause] {}
+                li data-finding-of=(cause) data-label=[label] hidden[hides_cause]
+                    data-all-groups-listed[is_one_error] {}
             }
         }
     }

@@ -7,12 +7,14 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::ui::icons::styled_icon;
 use crate::ui::list_address::ListAddress;
+use hooks_core::db::with_short_lock_timeout;
 use hooks_core::event::delivery::SubscriptionId;
 use maud::{Markup, html};
 
 /// A few events, with a link to the others.
 pub struct NewestEvents {
     pub events: EventPage,
+    is_unavailable: bool,
     titles: Titles,
     list: ListAddress,
 }
@@ -33,7 +35,16 @@ impl NewestEvents {
             ..EventFilter::default()
         };
         let db = context.connection().await?;
-        let events = events::list(&db, &context.caller.visible_sources(), &filter).await?;
+        let visible = context.caller.visible_sources();
+
+        // The rest of the page must appear while a partition is locked, because it explains that.
+        let read = with_short_lock_timeout(&db, events::list(&db, &visible, &filter)).await;
+        let is_unavailable = matches!(read, Err(Error::Unavailable));
+        let events = if is_unavailable {
+            EventPage::default()
+        } else {
+            read?
+        };
 
         let positions = Vec::from_iter(events.rows.iter().map(|(event, _)| event.position()));
         let titles = Titles::read(&db, &context.state.schemes, &positions).await?;
@@ -44,6 +55,7 @@ impl NewestEvents {
         };
         Ok(Self {
             events,
+            is_unavailable,
             titles,
             list,
         })
@@ -61,9 +73,11 @@ impl NewestEvents {
                 }
             }
             @if self.events.rows.is_empty() {
-                div.card { p.quiet {
-                    @if self.events.next.is_some() { "No recent events." } @else { "No events to show." }
-                } }
+                div.card { div.empty { p {
+                    @if self.is_unavailable { "The events can’t be read right now." }
+                    @else if self.events.next.is_some() { "No recent events." }
+                    @else { "No events to show. New ones will be listed here." }
+                } } }
             } @else {
                 div.list.card {
                     (histogram)

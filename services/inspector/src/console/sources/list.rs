@@ -114,13 +114,13 @@ fn summary(
 
     let trouble = problems.all.iter().find(|problem| {
         let is_on_route = problem.subject.source.as_ref() == Some(&source.name);
-        is_on_route && is_of_subscription(problem) && problem.needs_attention()
+        is_on_route && is_of_subscription(problem)
     });
     let wire = trouble.map_or("", |problem| problem_view::tone(problem).class());
     let row = html! { a.target href=(path(&source.name)) {
         span {
             b.cut { (receivers.join(", ")) }
-            @if let Some(problem) = trouble {
+            @if let Some(problem) = trouble && problem.needs_attention() {
                 " " small.cut { span class=(wire) { (problem.subject.name) " needs attention" } }
             }
         }

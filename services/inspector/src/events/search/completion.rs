@@ -2,6 +2,7 @@
 //! nor a field that holds a credential. Nothing is cached, so an erasure takes effect at once.
 
 use super::{MAX_INDEXED_BODY, search_for};
+use crate::event_log::hint_samples::NEWEST_SAMPLES;
 use crate::event_log::schemes::Schemes;
 use crate::event_log::store::days;
 use crate::event_log::store::events::{self, DayFilter, EventRow, SearchHit};
@@ -95,8 +96,8 @@ pub async fn samples(db: &Connection, rows: &[EventRow]) -> Result<Vec<SearchHit
     let mut sample_rows = Vec::new();
     for row in rows.iter().filter(|row| row.body_bytes <= MAX_INDEXED_BODY) {
         let count = per_type.entry((&row.source, &row.event_type)).or_insert(0);
-        if *count < SAMPLES_PER_TYPE && sample_rows.len() < MAX_SAMPLES && bytes < MAX_SAMPLE_BYTES
-        {
+        let is_wanted = sample_rows.len() < NEWEST_SAMPLES || *count < SAMPLES_PER_TYPE;
+        if is_wanted && sample_rows.len() < MAX_SAMPLES && bytes < MAX_SAMPLE_BYTES {
             *count += 1;
             bytes += row.body_bytes as usize;
             sample_rows.push(row);
