@@ -643,7 +643,7 @@ async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
     until(TIMEOUT, "a blocked key", blocked).await;
 
     let doctor = as_admin(&relay).run(&["doctor"]).await.stdout;
-    assert!(doctor.contains(": cus_1. Later"), "{doctor}");
+    assert!(doctor.contains("concerns cus_1. Later"), "{doctor}");
 
     for command in [
         &["deliveries", "retry", "demo/2"][..],
