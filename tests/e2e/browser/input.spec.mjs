@@ -62,7 +62,7 @@ test("Tab and Enter are enough to sign in, retry a failed event, and pause a sub
 
   await tabAndPress(link(page, "Subscriptions"));
   await page.waitForURL("/push");
-  await tabAndPress(link(page, "warehouse"));
+  await tabAndPress(link(page, /^warehouse /));
   await page.waitForURL(`/push/${warehouse.id}`);
   await tabAndPress(button(page, "Pause"));
   await see(page, "Paused.");

@@ -48,7 +48,7 @@ test("two developers send an event to their own laptops, and each sees whose res
 
   await dana.page.goto("/");
   await expect(
-    dana.page.getByRole("link", { name: /^Your laptop hooksctl forward/ }),
+    dana.page.locator(".target", { hasText: /^Your laptop hooksctl forward/ }),
   ).toBeVisible();
   await checkView(dana.page, "laptop-overview");
 });
