@@ -27,6 +27,8 @@ pub struct Attempt {
     pub number: u32,
     pub outcome: AttemptResult,
     pub took: Duration,
+    /// What its line says after the event's type, in this order. JSON leaves them out.
+    pub remarks: Vec<&'static str>,
     /// What the script has passed to `console.log`.
     pub logs: Vec<String>,
     /// The headers that the request lacked. See [`masked_headers`].
@@ -184,6 +186,7 @@ impl Forwarder {
                     number,
                     outcome,
                     took: Duration::ZERO,
+                    remarks: Vec::new(),
                     logs,
                     masked: Vec::new(),
                     expired: None,
@@ -211,6 +214,7 @@ impl Forwarder {
             number,
             outcome,
             took: started.elapsed(),
+            remarks: Vec::new(),
             logs,
             masked: masked_headers(message, &request),
             expired,

@@ -6,21 +6,26 @@ use super::{Attempt, AttemptResult};
 use crate::client::receiver::TargetError;
 use crate::client::stream::Message;
 use crate::output::{
-    Colour, Column, Columns, Mark, Paint, Screen, duration, hanging, hooksctl, is_unicode,
-    printable, quoted, rfc3339, stdout_is_terminal, stdout_width, time_of_day,
+    Colour, EventLines, Mark, Screen, duration, hanging, hooksctl, is_unicode, printable, quoted,
+    rfc3339, stdout_is_terminal, stdout_width, time_of_day,
 };
 use crate::ranges::Ranges;
 use anyhow::Result;
-use console::measure_text_width;
 use hooks_verify::Locations;
 use serde::Serialize;
 use std::cell::{Cell, RefCell};
 use std::collections::HashSet;
 use time::OffsetDateTime;
 
-/// The positions of two columns in the line of an attempt.
-const EVENT_COLUMN: usize = 1;
-const RESULT_COLUMN: usize = 3;
+/// The width of the longest usual duration.
+const DURATION_WIDTH: usize = "999 ms".len();
+
+/// What is shown of an event's error.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct EventError {
+    event: String,
+    lines: Vec<String>,
+}
 
 /// Prints the attempts to send one source's events, with advice on those that fail.
 #[derive(Debug)]
@@ -28,7 +33,12 @@ pub struct AttemptPrinter {
     pub screen: Screen,
     source: String,
     options: ReplayOptions,
-    lines: LineFormatter,
+    lines: RefCell<EventLines>,
+    is_terminal: bool,
+    /// The error of the previous attempt, which is not repeated for the same event.
+    last_error: RefCell<Option<EventError>>,
+    /// The advice that was given last. It is not repeated for every event.
+    last_advice: Cell<&'static str>,
     /// The masked headers that were reported, in lower case.
     masked: RefCell<HashSet<String>>,
     has_warned_of_expiry: Cell<bool>,
@@ -37,25 +47,14 @@ pub struct AttemptPrinter {
 impl AttemptPrinter {
     /// Creates a printer. `options` are the options of the suggested `replay` commands.
     pub fn new(screen: Screen, source: &str, options: ReplayOptions) -> Self {
-        let terminal_width = if stdout_is_terminal() {
-            Some(stdout_width())
-        } else {
-            None
-        };
-        let lines = LineFormatter {
-            paint: screen.paint,
-            paint_note: screen.paint_note,
-            unicode: is_unicode(),
-            terminal_width,
-            columns: columns(terminal_width).into(),
-            last_advice: Cell::default(),
-        };
-
         Self {
             screen,
             source: source.to_owned(),
             options,
-            lines,
+            lines: EventLines::for_stdout().into(),
+            is_terminal: stdout_is_terminal(),
+            last_error: RefCell::default(),
+            last_advice: Cell::default(),
             masked: RefCell::default(),
             has_warned_of_expiry: Cell::default(),
         }
@@ -68,17 +67,13 @@ impl AttemptPrinter {
 
     /// True if the user sees the line of each attempt.
     pub fn is_on_terminal(&self) -> bool {
-        self.lines.terminal_width.is_some() && !self.screen.json
+        self.is_terminal && !self.screen.json
     }
 
-    /// Says where events go and what happens next.
-    pub fn begin(&self, route: &str, state: &str, more: Option<&str>) {
-        let one_line = format!("{route}        {state}");
-        if measure_text_width(&one_line) <= self.lines.width() {
-            self.screen.note(&one_line);
-        } else {
-            self.screen.note(&format!("{route}\n{state}"));
-        }
+    /// Says where events go, and how far the run is behind.
+    pub fn begin(&self, route: &str, state: Option<&str>, more: Option<&str>) {
+        self.screen
+            .note(&header(&self.lines.borrow(), route, state));
 
         if let Some(more) = more {
             self.screen.note(more);
@@ -86,7 +81,7 @@ impl AttemptPrinter {
         self.screen.note("");
     }
 
-    /// Prints one attempt. Further retries only change the status line; JSON has them all.
+    /// Prints one attempt. A further retry appears only if its error is new; JSON has them all.
     pub fn attempt(&self, message: &Message, attempt: &Attempt, next: NextStep) -> Result<()> {
         for name in &attempt.masked {
             self.warn_of_masked_header(name);
@@ -98,29 +93,74 @@ impl AttemptPrinter {
             return self.screen.line(&json);
         }
 
-        let lines = &self.lines;
-        if matches!(next, NextStep::Retry(_)) && attempt.number > 1 {
+        let Some(text) = self.describe(&self.time(), message, attempt, next) else {
             return Ok(());
-        }
-
-        let line = lines.attempt(OffsetDateTime::now_utc(), message, attempt, next);
-        match attempt.outcome {
-            // The end of a script's error says what to fix.
-            AttemptResult::Unsendable(_) => self.screen.line(&line)?,
-            _ => self.screen.cut_line(&line)?,
-        }
+        };
+        self.screen.line(&text)?;
 
         for log in &attempt.logs {
-            self.screen
-                .note(&lines.below(&format!("console.log: {}", printable(log))));
+            self.below(&format!("console.log: {}", printable(log)));
         }
         if let Some(advice) = attempt.outcome.advice()
-            && advice != lines.last_advice.get()
+            && advice != self.last_advice.get()
         {
-            lines.last_advice.set(advice);
-            self.screen.note(&lines.below(advice));
+            self.last_advice.set(advice);
+            self.below(advice);
         }
         Ok(())
+    }
+
+    /// The line of an attempt with its error below it, or `None` if it would say nothing new.
+    fn describe(
+        &self,
+        time: &str,
+        message: &Message,
+        attempt: &Attempt,
+        next: NextStep,
+    ) -> Option<String> {
+        let event = format!("{}/{}", printable(&message.source), message.sequence);
+        let error = self.new_error(&event, error_lines(attempt, next));
+        let is_further_retry = matches!(next, NextStep::Retry(_)) && attempt.number > 1;
+        if is_further_retry && error.is_none() {
+            return None;
+        }
+
+        let mut lines = self.lines.borrow_mut();
+        let mut text = lines.event_type(message.event_type.as_deref());
+        let remarks = remarks(attempt, next);
+        if !remarks.is_empty() {
+            text += &format!(" · {}", remarks.join(", "));
+        }
+
+        let line = lines.line(
+            time,
+            &event,
+            mark(next),
+            &status_and_duration(attempt),
+            &text,
+        );
+        match error {
+            Some(error) => Some(format!("{line}\n{}", lines.error(&error))),
+            None => Some(line),
+        }
+    }
+
+    /// Remembers an event's error, and returns its lines unless they have just been shown.
+    fn new_error(&self, event: &str, lines: Vec<String>) -> Option<Vec<String>> {
+        let previous = self.last_error.take();
+        if lines.is_empty() {
+            return None;
+        }
+
+        let error = EventError {
+            event: event.to_owned(),
+            lines,
+        };
+        self.last_error.replace(Some(error.clone()));
+        if previous.as_ref() == Some(&error) {
+            return None;
+        }
+        Some(error.lines)
     }
 
     /// Explains the first expired signature that reaches the target.
@@ -164,7 +204,7 @@ impl AttemptPrinter {
             .to_ascii_uppercase()
             .replace(|c: char| !c.is_ascii_alphanumeric(), "_");
         let option = format!("--header {}", quoted(&format!("{name}: env:{variable}")));
-        self.screen.note(&self.lines.indent_command(&option));
+        self.command(&option);
     }
 
     /// Prints the command that sends these events again. `signature` is given if their own ones may
@@ -174,155 +214,104 @@ impl AttemptPrinter {
         if self.options.lacks_secret
             && let Some(signature) = signature
         {
-            self.screen.note(&self.lines.below(signature.advice()));
+            self.below(signature.advice());
             options.push_str(&signature.option());
         }
 
         let command = hooksctl!("replay {}/{events} {options}", self.source);
-        self.screen
-            .note(&self.lines.indent_command(&command.to_string()));
+        self.command(&command.to_string());
     }
 
     /// Prints a message that is not about a single attempt.
     pub fn message(&self, mark: Mark, text: &str) {
-        self.screen
-            .note(&self.lines.message(OffsetDateTime::now_utc(), mark, text));
-    }
-}
-
-/// Formats the lines.
-#[derive(Debug)]
-struct LineFormatter {
-    paint: Paint,
-    /// The colours for standard error.
-    paint_note: Paint,
-    unicode: bool,
-    /// `None` for a pipe or file.
-    terminal_width: Option<usize>,
-    columns: RefCell<Columns>,
-    /// The advice that was given last. It is not repeated for every event.
-    last_advice: Cell<&'static str>,
-}
-
-fn columns(terminal_width: Option<usize>) -> Columns {
-    let columns = [
-        Column::left("Time"),
-        Column::left("Event").at_most(20),
-        Column::left("Type").at_least(14),
-        Column::left("Result"),
-    ];
-
-    if terminal_width.is_some() {
-        Columns::new(&columns)
-    } else {
-        Columns::for_stdout(&columns)
-    }
-}
-
-impl LineFormatter {
-    fn width(&self) -> usize {
-        self.terminal_width.unwrap_or(usize::MAX)
+        let paint = self.screen.paint_note;
+        let time = paint.paint(Colour::Faint, &self.time());
+        let start = format!("{time}  {} ", mark.painted(paint, is_unicode()));
+        self.screen.note(&hanging(&start, text, stdout_width()));
     }
 
-    /// Formats the time of a line. A log file gets the date, too.
-    fn time(&self, now: OffsetDateTime) -> String {
-        if self.terminal_width.is_some() {
+    /// Prints prose below an attempt.
+    fn below(&self, text: &str) {
+        self.screen.note(&self.lines.borrow().below(text));
+    }
+
+    /// Prints a command to copy below an attempt.
+    fn command(&self, command: &str) {
+        let line = self.lines.borrow().command(self.screen.paint_note, command);
+        self.screen.note(&line);
+    }
+
+    /// The time of a line. A log file gets the date, too.
+    fn time(&self) -> String {
+        let now = OffsetDateTime::now_utc();
+        if self.is_terminal {
             time_of_day(now)
         } else {
             rfc3339(now)
         }
     }
+}
 
-    fn attempt(
-        &self,
-        now: OffsetDateTime,
-        message: &Message,
-        attempt: &Attempt,
-        next: NextStep,
-    ) -> String {
-        let mark = match next {
-            NextStep::Done => Mark::Good,
-            NextStep::Cancelled => Mark::Warning,
-            _ => Mark::Bad,
-        };
-        let reason = if next == NextStep::Done && attempt.expired.is_some() {
-            "signature expired".to_owned()
-        } else {
-            attempt.outcome.reason().unwrap_or_default()
-        };
-        let took = duration(attempt.took.as_secs_f64());
+fn header(lines: &EventLines, route: &str, state: Option<&str>) -> String {
+    let hint = match state {
+        Some(state) => format!("{state}, Ctrl-C to stop"),
+        None => "Ctrl-C to stop".to_owned(),
+    };
+    lines
+        .spread(route, &hint)
+        .unwrap_or_else(|| format!("{route}\n{hint}"))
+}
 
-        let text = match (attempt.status(), &attempt.outcome, next) {
-            (Some(500..), _, NextStep::Skip) if attempt.number > 1 => {
-                format!("gave up after {} attempts", attempt.number)
-            }
-            (Some(status), _, NextStep::Wait) => format!("{status}: the target is down; waiting"),
-            (Some(status), ..) => format!(
-                "{status}{took:>9}   {}",
-                self.paint.paint(Colour::Faint, &reason)
-            ),
-            (None, AttemptResult::NoResponse(error), NextStep::Wait) => {
-                let is_closed = matches!(error, TargetError::NotListening(_));
-                let until = if is_closed {
-                    "as soon as it is"
-                } else {
-                    "as soon as it responds"
-                };
-                let line = self.row(now, message, mark, &format!("{reason}; will send {until}"));
-                if measure_text_width(&line) <= self.width() {
-                    return line;
-                }
-                format!("{reason}; waiting")
-            }
-            (None, AttemptResult::Cancelled, _) => "cancelled by the script".to_owned(),
-            (None, ..) => reason,
-        };
-        self.row(now, message, mark, text.trim_end())
+fn mark(next: NextStep) -> Mark {
+    match next {
+        NextStep::Done => Mark::Good,
+        NextStep::Cancelled => Mark::Warning,
+        NextStep::Wait | NextStep::Retry(_) => Mark::Retry,
+        NextStep::Skip | NextStep::Stop => Mark::Bad,
     }
+}
 
-    fn row(&self, now: OffsetDateTime, message: &Message, mark: Mark, text: &str) -> String {
-        let event_type = message
-            .event_type
-            .as_deref()
-            .map_or("(no type)".to_owned(), printable);
+fn status_and_duration(attempt: &Attempt) -> String {
+    let took = if attempt.took.is_zero() {
+        String::new()
+    } else {
+        duration(attempt.took.as_secs_f64())
+    };
 
-        self.columns.borrow_mut().row(&[
-            self.paint.paint(Colour::Faint, &self.time(now)),
-            self.paint.paint(
-                Colour::Faint,
-                &format!("{}/{}", message.source, message.sequence),
-            ),
-            self.paint.paint(Colour::Strong, &event_type),
-            format!("{} {text}", mark.painted(self.paint, self.unicode)),
-        ])
+    match attempt.status() {
+        Some(status) => format!("{status}  {took:>DURATION_WIDTH$}"),
+        None => format!("---  {took:>DURATION_WIDTH$}"),
     }
+}
 
-    fn message(&self, now: OffsetDateTime, mark: Mark, text: &str) -> String {
-        let time = self.paint_note.paint(Colour::Faint, &self.time(now));
-        let begin = format!("{time}  {} ", mark.painted(self.paint_note, self.unicode));
-        hanging(&begin, text, self.width())
-    }
+/// What a line says after the type: the attempt's own remarks, and then what became of the event.
+fn remarks(attempt: &Attempt, next: NextStep) -> Vec<String> {
+    let mut remarks: Vec<String> = attempt.remarks.iter().copied().map(String::from).collect();
 
-    /// Prose below the text of an attempt.
-    fn below(&self, text: &str) -> String {
-        hanging(
-            &" ".repeat(self.columns.borrow().offset(EVENT_COLUMN)),
-            text,
-            self.width(),
-        )
-    }
+    let ending = match next {
+        NextStep::Done if attempt.expired.is_some() => "signature expired".to_owned(),
+        NextStep::Cancelled => "cancelled by the script".to_owned(),
+        NextStep::Wait if attempt.status().is_some() => "the target is down; waiting".to_owned(),
+        NextStep::Skip if attempt.number > 1 => {
+            format!("given up after {} attempts", attempt.number)
+        }
+        _ => return remarks,
+    };
+    remarks.push(ending);
+    remarks
+}
 
-    /// A command to copy. It begins below the text of an attempt, or further left if it would not
-    /// fit into the line.
-    fn indent_command(&self, command: &str) -> String {
-        let mark_width = Mark::Bad.text(self.unicode).chars().count() + 1;
-        let preferred_indent = self.columns.borrow().offset(RESULT_COLUMN) + mark_width;
-        let max_indent = self.width().saturating_sub(measure_text_width(command));
-        let indent = preferred_indent.min(max_indent).max(2);
+/// Why an attempt has failed. Empty if it has not, or if the response doesn't say.
+fn error_lines(attempt: &Attempt, next: NextStep) -> Vec<String> {
+    let (AttemptResult::NoResponse(error), NextStep::Wait) = (&attempt.outcome, next) else {
+        return attempt.outcome.error_lines();
+    };
 
-        let command = self.paint_note.paint(Colour::Strong, command);
-        format!("{:indent$}{command}", "")
-    }
+    let condition = match error {
+        TargetError::NotListening(_) => "it is",
+        _ => "it responds",
+    };
+    vec![format!("{error}; will send as soon as {condition}")]
 }
 
 /// An attempt for `--json`.
@@ -363,127 +352,5 @@ impl<'a> AttemptJson<'a> {
             signature_expired: attempt.expired.is_some(),
             logs: &attempt.logs,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::time::Duration;
-
-    fn message(sequence: i64, event_type: &str) -> Message {
-        let json = Message::sample_json(serde_json::json!({"event_type": event_type}));
-        Message::parse("demo", Some(sequence), &json).expect("an event")
-    }
-
-    fn formatter(terminal_width: Option<usize>) -> LineFormatter {
-        LineFormatter {
-            paint: Paint::never(),
-            paint_note: Paint::never(),
-            unicode: true,
-            terminal_width,
-            columns: columns(terminal_width).into(),
-            last_advice: Cell::default(),
-        }
-    }
-
-    fn first_attempt(outcome: AttemptResult) -> Attempt {
-        Attempt {
-            number: 1,
-            outcome,
-            took: Duration::from_millis(3),
-            logs: Vec::new(),
-            masked: Vec::new(),
-            expired: None,
-            request_target: String::new(),
-        }
-    }
-
-    fn line_without_time(
-        lines: &LineFormatter,
-        message: &Message,
-        outcome: AttemptResult,
-        next: NextStep,
-    ) -> String {
-        let attempt = first_attempt(outcome);
-        let row = lines.attempt(OffsetDateTime::UNIX_EPOCH, message, &attempt, next);
-        let (_, rest) = row.split_once("  ").expect("a time");
-        rest.to_owned()
-    }
-
-    #[test]
-    fn lines_on_a_terminal_are_aligned() {
-        let lines = formatter(Some(100));
-        let line = |event: &Message, outcome, next| line_without_time(&lines, event, outcome, next);
-        let away = || AttemptResult::NoResponse(TargetError::NotListening("port 3000".to_owned()));
-
-        assert_eq!(
-            line(&message(1, "demo.greeting"), away(), NextStep::Wait),
-            "demo/1  demo.greeting   ✕ nothing is listening on port 3000; will send as soon as it \
-             is"
-        );
-        assert_eq!(
-            line(
-                &message(3, "order.paid"),
-                AttemptResult::Delivered(200),
-                NextStep::Done
-            ),
-            "demo/3  order.paid      ✓ 200     3 ms"
-        );
-
-        let command = lines.indent_command("hooksctl replay demo/3");
-        assert_eq!(command, format!("{}hooksctl replay demo/3", " ".repeat(36)));
-        assert_eq!(
-            lines.indent_command(&"x".repeat(90)),
-            format!("{}{}", " ".repeat(10), "x".repeat(90))
-        );
-
-        let long = line(
-            &message(4, &"x".repeat(99)),
-            AttemptResult::Delivered(200),
-            NextStep::Done,
-        );
-        assert_eq!(long, format!("demo/4  {}…  ✓ 200     3 ms", "x".repeat(31)));
-    }
-
-    #[test]
-    fn piped_lines_have_the_date() {
-        let lines = LineFormatter {
-            unicode: false,
-            ..formatter(None)
-        };
-        let attempt = first_attempt(AttemptResult::Delivered(200));
-
-        let row = lines.attempt(
-            OffsetDateTime::UNIX_EPOCH,
-            &message(3, "order.paid"),
-            &attempt,
-            NextStep::Done,
-        );
-
-        assert_eq!(
-            row,
-            "1970-01-01T00:00:00Z  demo/3  order.paid      ok 200     3 ms"
-        );
-    }
-
-    #[test]
-    fn waiting_is_said_briefly_in_a_narrow_terminal() {
-        let lines = formatter(Some(80));
-        let outcome = AttemptResult::NoResponse(TargetError::NotListening("port 3000".to_owned()));
-        let attempt = first_attempt(outcome);
-
-        let row = lines.attempt(
-            OffsetDateTime::UNIX_EPOCH,
-            &message(1, "demo.greeting"),
-            &attempt,
-            NextStep::Wait,
-        );
-
-        assert!(
-            row.ends_with("✕ nothing is listening on port 3000; waiting")
-                && row.chars().count() <= 80,
-            "{row}"
-        );
     }
 }

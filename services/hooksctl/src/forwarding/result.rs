@@ -48,6 +48,11 @@ impl AttemptResult {
         }
     }
 
+    /// The [`Self::reason`], followed by what else the handler has said about its error.
+    pub fn error_lines(&self) -> Vec<String> {
+        self.reason().into_iter().collect()
+    }
+
     /// What to do if another attempt would fail for the same reason.
     pub fn advice(&self) -> Option<&'static str> {
         match self {

@@ -40,6 +40,13 @@ impl Mark {
         };
         paint.paint(colour, self.text(unicode))
     }
+
+    /// The painted mark for a column, in which all marks have the same width.
+    pub fn padded(self, paint: Paint, unicode: bool) -> String {
+        let width = |mark: Mark| mark.text(unicode).chars().count();
+        let padding = width(Mark::Retry) - width(self);
+        self.painted(paint, unicode) + &" ".repeat(padding)
+    }
 }
 
 /// Replaces our own symbols by ASCII if the terminal may not show them.
@@ -48,8 +55,12 @@ pub fn displayable(text: &str) -> Cow<'_, str> {
         return text.into();
     }
 
+    with_ascii_symbols(text).into()
+}
+
+/// Replaces our own symbols by ASCII.
+pub(super) fn with_ascii_symbols(text: &str) -> String {
     text.replace('→', "->")
         .replace('…', "...")
         .replace('·', "-")
-        .into()
 }

@@ -5,6 +5,7 @@
 mod clock;
 pub mod confirm;
 pub mod delivery;
+mod event_lines;
 pub mod fields;
 mod hint;
 mod mark;
@@ -20,6 +21,7 @@ pub mod words;
 
 pub use crate::platform::shell::quoted;
 pub use clock::{local_time, rfc3339, time_of_day, zoned_time};
+pub use event_lines::EventLines;
 #[cfg(unix)]
 pub use hint::DevLauncher;
 pub(crate) use hint::hooksctl;

@@ -6,7 +6,8 @@ use anyhow::Result;
 use console::{Alignment, Term, measure_text_width, pad_str, strip_ansi_codes, truncate_str};
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
-const GAP: &str = "  ";
+/// What separates two columns.
+pub(super) const GAP: &str = "  ";
 /// Columns are not cut below this width.
 const MIN_CUT_WIDTH: usize = 8;
 /// The width up to which a column grows, unless it sets its own.
@@ -293,13 +294,16 @@ fn fold_line(line: &str, width: usize) -> String {
         return line.to_owned();
     }
 
-    // URLs and options stay whole, so that they can be copied.
-    let options = Options::new(width)
+    textwrap::fill(line, between_words(width))
+}
+
+/// Breaks lines only at spaces. URLs and options stay whole, so that they can be copied.
+pub(super) fn between_words<'a>(width: usize) -> Options<'a> {
+    Options::new(width)
         .break_words(false)
         .word_splitter(WordSplitter::NoHyphenation)
         .word_separator(WordSeparator::AsciiSpace)
-        .wrap_algorithm(WrapAlgorithm::FirstFit);
-    textwrap::fill(line, options)
+        .wrap_algorithm(WrapAlgorithm::FirstFit)
 }
 
 #[cfg(test)]

@@ -180,7 +180,8 @@ impl Run {
         self.report_gaps().await;
         self.progress.newest = newest;
 
-        let behind = match self.endpoint.count(&self.source, cursor, newest).await {
+        let backlog = self.endpoint.count(&self.source, cursor, newest).await;
+        let behind = match backlog {
             ..=0 => "waiting for events".to_owned(),
             count => format!("{} behind", counted(count, "event")),
         };
@@ -194,11 +195,14 @@ impl Run {
                 self.source,
                 self.forwarder.target().display_url()
             );
-            self.report.begin(
-                &route,
-                &format!("{behind}, Ctrl-C to stop"),
-                earlier.as_deref(),
-            );
+
+            // On a terminal, the status line shows that the command is waiting.
+            let state = if backlog <= 0 && self.report.is_on_terminal() {
+                None
+            } else {
+                Some(behind.as_str())
+            };
+            self.report.begin(&route, state, earlier.as_deref());
         } else if connected.is_reconnect {
             self.report
                 .message(Mark::Good, &format!("connected again, {behind}"));
