@@ -1,5 +1,6 @@
 //! Sends events from this machine to a URL, for `forward`, `replay`, `send` and `mcp`.
 
+mod error_text;
 mod forwarder;
 mod redact;
 mod report;

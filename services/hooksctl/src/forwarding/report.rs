@@ -354,3 +354,6 @@ impl<'a> AttemptJson<'a> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,5 +1,6 @@
 //! The result of one attempt, and its explanation.
 
+use super::error_text;
 use crate::client::receiver::{TargetError, TargetResponse};
 use crate::output::printable;
 use hooks_outgoing::probe;
@@ -50,7 +51,12 @@ impl AttemptResult {
 
     /// The [`Self::reason`], followed by what else the handler has said about its error.
     pub fn error_lines(&self) -> Vec<String> {
-        self.reason().into_iter().collect()
+        match self {
+            AttemptResult::Rejected(response) if !is_redirect(response) => {
+                error_text::lines(&response.excerpt, response.is_cut_off, &response.secrets)
+            }
+            _ => self.reason().into_iter().collect(),
+        }
     }
 
     /// What to do if another attempt would fail for the same reason.

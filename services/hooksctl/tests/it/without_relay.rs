@@ -188,8 +188,9 @@ async fn handler_that_fails_once_fails_the_command_with_its_message() {
         receiver.respond_in_turn("/hook", fail_once());
         let output = ctl(&receiver, command, &plain(1)).await;
         assert_says(&output, 1, &[]);
-        let without_markup = "  TypeError: order is undefined\n";
+        let without_markup = " TypeError: order is undefined\n";
         assert!(output.stdout.contains(without_markup), "{output:?}");
+        assert!(output.stdout.contains("   at handle\n"), "{output:?}");
         assert_eq!(receiver.requests().len(), 1);
 
         receiver.respond_in_turn("/hook", fail_once());
