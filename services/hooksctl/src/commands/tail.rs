@@ -9,24 +9,20 @@ use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;
 use crate::output::fields::time;
 use crate::output::{
-    Colour, Column, Columns, Screen, counted, excerpt, hooksctl, printable, size,
-    stdout_is_terminal, with_commands,
+    EventLines, Screen, compact_excerpt, counted, hooksctl, printable, stdout_is_terminal,
+    with_commands,
 };
 use crate::ranges::Ranges;
 use anyhow::Result;
+use console::{Alignment, pad_str};
 use futures_util::stream::{self, BoxStream, Stream, StreamExt as _, select_all};
 use hooks_core::Secret;
 use hooks_push_api::settings::StartPosition;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-const COLUMNS: [Column; 5] = [
-    Column::left("Time"),
-    Column::left("Event").at_most(20),
-    Column::left("Type").at_least(14),
-    Column::right("Size").at_least(5),
-    Column::left("Body"),
-];
+/// The width of the longest size.
+const SIZE_WIDTH: usize = "1023.9 KiB".len();
 
 /// Print events as they arrive
 ///
@@ -98,13 +94,18 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         streams.push(follow(options, args.after));
     }
 
+    let mut lines = EventLines::for_stdout();
+    for source in &sources {
+        lines.fit_source(source);
+    }
+
     let has_one_source = sources.len() == 1;
     let mut tail = Tail {
         screen: Screen::plain(global.json),
         has_one_source,
         is_interactive: stdout_is_terminal() && !global.json,
         last: BTreeMap::new(),
-        columns: Columns::for_stdout(&COLUMNS),
+        lines,
     };
     if tail.is_interactive && !has_one_source {
         tail.screen
@@ -165,7 +166,7 @@ struct Tail {
     is_interactive: bool,
     /// The newest event by source.
     last: BTreeMap<String, i64>,
-    columns: Columns,
+    lines: EventLines,
 }
 
 impl Tail {
@@ -199,8 +200,7 @@ impl Tail {
         if self.screen.json {
             return self.screen.line(&message.to_json()?);
         }
-        let row = self.columns.row(&cells(&self.screen, message));
-        self.screen.cut_line(&row)
+        self.screen.cut_line(&line(&mut self.lines, message))
     }
 
     fn move_to(&mut self, source: &str, sequence: i64) {
@@ -269,21 +269,21 @@ impl Tail {
     }
 }
 
-fn cells(screen: &Screen, message: &Message) -> Vec<String> {
-    let paint = screen.paint;
+fn line(lines: &mut EventLines, message: &Message) -> String {
     let event = format!("{}/{}", printable(&message.source), message.sequence);
-    let event_type = printable(message.event_type.as_deref().unwrap_or("(no type)"));
+    let mut line = lines.start(&time(message.received_at), &event);
+    if let Some(size) = lines.size(message.body_bytes()) {
+        line += &format!("{}  ", pad_str(&size, SIZE_WIDTH, Alignment::Right, None));
+    }
+
+    line += &lines.event_type(message.event_type.as_deref());
+    if !message.moves_cursor {
+        line += "  replay";
+    }
+
     let body = match &message.body {
-        MessageBody::Inline(body) => excerpt(body),
+        MessageBody::Inline(body) => compact_excerpt(body),
         MessageBody::Reference { .. } => "(large)".to_owned(),
     };
-    let replay = if message.moves_cursor { "" } else { "replay  " };
-
-    vec![
-        paint.paint(Colour::Faint, &time(message.received_at)),
-        paint.paint(Colour::Faint, &event),
-        paint.paint(Colour::Strong, &event_type),
-        size(message.body_bytes()),
-        format!("{replay}{body}"),
-    ]
+    format!("{line}  {body}").trim_end().to_owned()
 }

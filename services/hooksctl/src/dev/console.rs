@@ -3,10 +3,12 @@
 //! By default it shows what happens to events, and warnings. With `--verbose` it shows everything
 //! that `dev` and the services log instead.
 
+use super::rejections::Rejections;
 use crate::output::{
-    Colour, Paint, Screen, hanging, stdout_is_terminal, terminal_width, time_of_day,
+    Colour, EventLines, Paint, Screen, hanging, stdout_is_terminal, terminal_width, time_of_day,
 };
 use console::Term;
+use parking_lot::Mutex;
 use std::io::Write;
 use time::OffsetDateTime;
 
@@ -19,6 +21,8 @@ const WARNING_INDENT: usize = 12;
 #[derive(Debug, Clone, Copy)]
 pub struct Console {
     pub paint: Paint,
+    pub(super) lines: &'static Mutex<EventLines>,
+    pub(super) rejections: &'static Mutex<Rejections>,
     /// Shows the current step on a terminal while `dev` starts. It exists as long as the process.
     screen: &'static Screen,
     verbose: bool,
@@ -35,6 +39,8 @@ impl Console {
 
         Self {
             paint: Paint::stdout(),
+            lines: Box::leak(Box::new(Mutex::new(EventLines::for_stdout()))),
+            rejections: Box::leak(Box::new(Mutex::new(Rejections::default()))),
             screen: Box::leak(Box::new(screen)),
             verbose,
         }
@@ -100,7 +106,7 @@ impl Console {
     }
 
     /// Prints a line after the time.
-    pub fn timed_line(self, text: &str) {
+    fn timed_line(self, text: &str) {
         let now = self.paint(Colour::Faint, &time_of_day(OffsetDateTime::now_utc()));
         self.line(&format!("{now}  {text}"));
     }

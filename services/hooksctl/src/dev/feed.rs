@@ -1,11 +1,11 @@
 //! Prints events and their deliveries as they happen. Both come from the inspector.
 
 use super::console::Console;
-use super::lines;
+use super::lines::{self, Outcome};
 use crate::client::Inspector;
 use crate::client::stream::{Frame, Parser};
 use crate::output::delivery::{event_name, last_problem};
-use crate::output::{Mark, duration, hooksctl, printable, quoted, size};
+use crate::output::{counted, duration, hooksctl, printable, quoted};
 use anyhow::Result;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_inspector_api::events::EventSummary;
@@ -93,9 +93,15 @@ impl Feed {
 
 fn show_event(console: Console, event: &EventSummary) {
     let subject = format!("{}/{}", printable(&event.source), event.sequence);
-    let kind = printable(event.event_type.as_deref().unwrap_or("(no type)"));
-    let about = format!("{kind:<16} {:>8}", size(event.body_bytes.unsigned_abs()));
-    lines::print(console, &subject, &about, Mark::Good, "received", None);
+    let event_type = console.lines.lock().event_type(event.event_type.as_deref());
+    let bytes = event.body_bytes.unsigned_abs();
+    lines::print(
+        console,
+        &subject,
+        Outcome::Received { bytes },
+        &event_type,
+        None,
+    );
 }
 
 /// Polls the newest deliveries, and prints those that have changed.
@@ -204,36 +210,32 @@ fn time_to_next_attempt(delivery: &Delivery, now: OffsetDateTime) -> Duration {
 fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now: OffsetDateTime) {
     let event = event_name(delivery);
     let name = printable(&delivery.subscription_name);
-    let arrow = if crate::output::is_unicode() {
-        "→"
-    } else {
-        "->"
+    let target = format!("→ {name}");
+    let problem = match delivery.last_status {
+        Some(status @ 400..) => status.to_string(),
+        _ => last_problem(delivery).unwrap_or_else(|| "not sent".to_owned()),
     };
-    let target = format!("{arrow} {name}");
-    let problem = last_problem(delivery).unwrap_or_else(|| "not sent".to_owned());
 
     match progress {
         Progress::Nothing => {}
         Progress::Waiting => {
             let seconds = time_to_next_attempt(delivery, now).as_secs_f64().ceil();
-            let result = format!("waits {} for newer events", duration(seconds));
-            lines::print(console, &event, &target, Mark::Neutral, &result, None)
+            let result = format!("{target}: {} for newer events", duration(seconds));
+            lines::print(console, &event, Outcome::Waiting, &result, None)
         }
         Progress::Replaced => {
             let newer = printable(&delivery.replacement().unwrap_or_default());
-            let result = format!("replaced by {newer}");
-            lines::print(console, &event, &target, Mark::Neutral, &result, None)
+            let result = format!("{target}: replaced by {newer}");
+            lines::print(console, &event, Outcome::Cancelled, &result, None)
         }
-        Progress::Delivered => {
-            lines::print(console, &event, &target, Mark::Good, "delivered", None)
-        }
+        Progress::Delivered => lines::print(console, &event, Outcome::Delivered, &target, None),
         Progress::Retrying => {
             let seconds = time_to_next_attempt(delivery, now)
                 .as_secs_f64()
                 .ceil()
                 .max(1.0);
-            let result = format!("{problem}, next attempt in {}", duration(seconds));
-            lines::print(console, &event, &target, Mark::Retry, &result, None);
+            let result = format!("{target}: {problem}, next attempt in {}", duration(seconds));
+            lines::print(console, &event, Outcome::Retrying, &result, None);
         }
         Progress::Failed => {
             let name = quoted(&name);
@@ -243,8 +245,9 @@ fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now:
                 _ => hooksctl!("deliveries retry {event} --subscription {name}"),
             };
             let command = command.to_string();
-            let result = format!("{problem}, no more attempts");
-            lines::print(console, &event, &target, Mark::Bad, &result, Some(&command));
+            let attempts = counted(delivery.tries, "attempt");
+            let result = format!("{target}: {problem}, after {attempts}");
+            lines::print(console, &event, Outcome::GivenUp, &result, Some(&command));
             if let Some(warning) = delivery.resend_warning() {
                 console.warn(warning);
             }

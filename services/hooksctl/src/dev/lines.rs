@@ -1,113 +1,149 @@
-//! One line for each thing that happens to an event, in columns:
+//! One line for each thing that happens to an event:
 //!
 //! ```text
-//! 14:03:25  try/1         (no type)           17 B   ✓ received
-//! 14:03:29  demo/2        → shop                     ↻ connection refused, next attempt in 5 s
+//! 14:32:07  stripe/8214    - received   invoice.paid
+//! 14:32:07  stripe/8214    ↻ retrying   → billing: 500, next attempt in 5 s
 //! ```
 
 use super::console::Console;
-use crate::output::{Colour, Mark, is_unicode, shortened, stdout_is_terminal, stdout_width};
-use console::measure_text_width;
+use crate::output::{EventLines, Mark, time_of_day};
+use std::time::Instant;
+use time::OffsetDateTime;
 
-/// Where the columns begin, after the time.
-const ABOUT_COLUMN: usize = 14;
-const RESULT_COLUMN: usize = 41;
-/// The width of the time and the gap after it.
-const TIME_WIDTH: usize = 10;
-/// The width that the first two columns keep, however long the result is.
-const MIN_START_WIDTH: usize = 26;
-/// The least number of spaces between two columns.
-const MIN_GAP: usize = 2;
+/// The width of the longest word for an [`Outcome`].
+const WORD_WIDTH: usize = "delivered".len();
+
+/// What has happened to a request or to a delivery.
+#[derive(Debug, Clone, Copy)]
+pub enum Outcome {
+    Received { bytes: u64 },
+    Duplicate,
+    Rejected,
+    Waiting,
+    Cancelled,
+    Delivered,
+    Retrying,
+    GivenUp,
+}
+
+impl Outcome {
+    /// Receiving is neutral, so that green always means delivered.
+    fn mark_and_word(self) -> (Mark, &'static str) {
+        match self {
+            Outcome::Received { .. } => (Mark::Neutral, "received"),
+            Outcome::Duplicate => (Mark::Neutral, "duplicate"),
+            Outcome::Rejected => (Mark::Bad, "rejected"),
+            Outcome::Waiting => (Mark::Neutral, "waiting"),
+            Outcome::Cancelled => (Mark::Neutral, "cancelled"),
+            Outcome::Delivered => (Mark::Good, "delivered"),
+            Outcome::Retrying => (Mark::Retry, "retrying"),
+            Outcome::GivenUp => (Mark::Bad, "given up"),
+        }
+    }
+}
 
 /// Prints a line, and below it a command that helps.
-pub fn print(
-    console: Console,
-    subject: &str,
-    about: &str,
-    mark: Mark,
-    result: &str,
-    command: Option<&str>,
-) {
-    let width = if stdout_is_terminal() {
-        Some(stdout_width().saturating_sub(TIME_WIDTH))
-    } else {
-        None
-    };
-    let result = format!("{} {result}", mark.painted(console.paint, is_unicode()));
-    console.timed_line(&align_line(subject, about, &result, width));
+pub fn print(console: Console, event: &str, outcome: Outcome, text: &str, command: Option<&str>) {
+    let time = time_of_day(OffsetDateTime::now_utc());
+    let mut lines = console.lines.lock();
+    console.line(&line(&mut lines, &time, event, outcome, text));
 
     if let Some(command) = command {
-        let command = console.paint(Colour::Strong, command);
-        console.line(&format!("{:TIME_WIDTH$}  {command}", ""));
+        console.line(&lines.command(console.paint, command));
     }
 }
 
-/// Puts the three parts of a line into their columns.
-///
-/// Moves the result to the left if the line would be longer than the terminal is wide. Names are
-/// cut before the result.
-fn align_line(subject: &str, about: &str, result: &str, width: Option<usize>) -> String {
-    let start = format!("{}{about}", pad_column(subject, ABOUT_COLUMN));
-    let line = format!("{}{result}", pad_column(&start, RESULT_COLUMN));
-    let Some(width) = width else {
-        return line;
-    };
-    if measure_text_width(&line) <= width {
-        return line;
+/// Prints the counts of equal rejections that are due by `now`.
+pub fn print_rejection_counts(console: Console, now: Instant) {
+    let counts = console.rejections.lock().take_counts(now);
+    for (source, text) in counts {
+        print(console, &source, Outcome::Rejected, &text, None);
     }
-
-    let start_width = width
-        .saturating_sub(measure_text_width(result) + MIN_GAP)
-        .max(MIN_START_WIDTH);
-    let subject = shortened(subject, start_width / 2);
-    let start = format!("{}{about}", pad_column(&subject, ABOUT_COLUMN));
-    let start = shortened(start.trim_end(), start_width);
-    shortened(&format!("{start}  {result}"), width)
 }
 
-/// Pads a text to `width`, with at least [`MIN_GAP`] spaces.
-fn pad_column(text: &str, width: usize) -> String {
-    let gap = width.saturating_sub(measure_text_width(text)).max(MIN_GAP);
-    format!("{text}{:gap$}", "")
+fn line(lines: &mut EventLines, time: &str, event: &str, outcome: Outcome, text: &str) -> String {
+    let (mark, word) = outcome.mark_and_word();
+    let line = lines.line(time, event, mark, &format!("{word:WORD_WIDTH$}"), text);
+
+    if let Outcome::Received { bytes } = outcome
+        && let Some(size) = lines.size(bytes)
+    {
+        return lines.spread(&line, &size).unwrap_or(line);
+    }
+    line
 }
 
 #[cfg(test)]
 mod tests {
+    use super::Outcome::*;
     use super::*;
+    use crate::output::Paint;
 
-    #[test]
-    fn results_are_aligned_if_the_line_fits() {
-        let short = "✓ received";
-        let long = "✕ rejected: header webhook-signature is missing";
+    fn screen(unicode: bool, width: fn() -> usize) -> String {
+        let mut lines = EventLines::new(Paint::never(), unicode, width);
+        let mut screen = String::new();
+        let mut add = |time: &str, event: &str, outcome: Outcome, text: &str| {
+            screen.push('\n');
+            screen += &line(&mut lines, time, event, outcome, text);
+        };
 
-        let wide = align_line("demo/2", "demo.greeting", short, None);
-
-        assert_eq!(wide, "demo/2        demo.greeting              ✓ received");
-        assert_eq!(align_line("demo/2", "demo.greeting", short, Some(70)), wide);
-        assert_eq!(
-            align_line("demo", "", long, Some(70)),
-            "demo  ✕ rejected: header webhook-signature is missing"
+        add(
+            "14:32:04",
+            "stripe/8213",
+            Received { bytes: 758 },
+            "payment_intent.succeeded",
         );
-        assert_eq!(
-            align_line("demo", "", long, Some(20)),
-            "demo  ✕ rejected: h…"
+        add("14:32:04", "stripe/8213", Delivered, "→ billing");
+        add(
+            "14:32:07",
+            "stripe/8214",
+            Retrying,
+            "→ billing: 500, next attempt in 5 s",
         );
+        add(
+            "14:32:09",
+            "github",
+            Rejected,
+            "the signature does not match the secret",
+        );
+        add(
+            "14:32:42",
+            "stripe/8214",
+            GivenUp,
+            "→ billing: 500, after 3 attempts",
+        );
+        screen
     }
 
     #[test]
-    fn long_names_do_not_hide_the_result() {
-        let result = "↻ connection refused, next attempt in 5 s";
+    fn sizes_appear_from_100_columns() {
+        let wide = "
+14:32:04  stripe/8213    - received   payment_intent.succeeded                                 758 B
+14:32:04  stripe/8213    ✓ delivered  → billing
+14:32:07  stripe/8214    ↻ retrying   → billing: 500, next attempt in 5 s
+14:32:09  github         ✕ rejected   the signature does not match the secret
+14:32:42  stripe/8214    ✕ given up   → billing: 500, after 3 attempts";
+        let narrow = "
+14:32:04  stripe/8213    - received   payment_intent.succeeded
+14:32:04  stripe/8213    ✓ delivered  → billing
+14:32:07  stripe/8214    ↻ retrying   → billing: 500, next attempt in 5 s
+14:32:09  github         ✕ rejected   the signature does not match the secret
+14:32:42  stripe/8214    ✕ given up   → billing: 500, after 3 attempts";
 
-        let line = align_line(
-            "github-production/17",
-            "→ github-production to localhost 20088",
-            result,
-            Some(70),
-        );
+        assert_eq!(screen(true, || 100), wide);
+        assert_eq!(screen(true, || 80), narrow);
+    }
 
-        assert!(
-            line.contains("/17") && line.ends_with(result) && measure_text_width(&line) <= 70,
-            "{line}"
-        );
+    #[test]
+    fn ascii_marks_have_one_width_and_long_texts_wrap_in_their_column() {
+        let expected = "
+14:32:04  stripe/8213    -     received   payment_intent.succeeded
+14:32:04  stripe/8213    ok    delivered  -> billing
+14:32:07  stripe/8214    retry retrying   -> billing: 500, next attempt in 5 s
+14:32:09  github         FAIL  rejected   the signature does not match the
+                                          secret
+14:32:42  stripe/8214    FAIL  given up   -> billing: 500, after 3 attempts";
+
+        assert_eq!(screen(false, || 80), expected);
     }
 }

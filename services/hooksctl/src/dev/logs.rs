@@ -2,12 +2,13 @@
 //! requests that ingest rejects.
 
 use super::console::Console;
-use super::lines;
-use crate::output::{Mark, hooksctl, printable};
+use super::lines::{self, Outcome};
+use crate::output::{hooksctl, printable};
 use hooks_core::telemetry::logging::target;
 use hooks_inspector_api::push::{DISABLED_BY_WORKER, describe_state_reason};
 use serde::Deserialize;
 use serde_json::{Map, Value};
+use std::time::Instant;
 
 /// A line of a service's log.
 #[derive(Debug, Deserialize)]
@@ -72,9 +73,8 @@ pub fn show(console: Console, service: &str, line: &str) {
             lines::print(
                 console,
                 &subject,
-                "",
-                Mark::Good,
-                "duplicate, not stored again",
+                Outcome::Duplicate,
+                "not stored again",
                 None,
             );
         }
@@ -101,13 +101,24 @@ pub fn show(console: Console, service: &str, line: &str) {
 }
 
 fn show_rejection(console: Console, source: &str, reason: &str, detail: &str) {
-    let result = format!("rejected: {}", rejection_text(reason, detail));
+    let text = rejection_text(reason, detail);
+    let is_first = console.rejections.lock().add(source, &text, Instant::now());
+    if !is_first {
+        return;
+    }
+
     let command = if can_be_explained(reason) {
         Some(hooksctl!("sources explain {source}").to_string())
     } else {
         None
     };
-    lines::print(console, source, "", Mark::Bad, &result, command.as_deref());
+    lines::print(
+        console,
+        source,
+        Outcome::Rejected,
+        &text,
+        command.as_deref(),
+    );
 }
 
 /// Says why a request was rejected. If ingest has no details, `detail` repeats `reason`.

@@ -12,6 +12,7 @@ mod orphans;
 mod ports;
 pub mod postgres;
 mod program;
+mod rejections;
 mod run;
 mod secrets;
 mod service;

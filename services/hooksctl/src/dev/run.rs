@@ -6,10 +6,11 @@ use super::feed::Feed;
 use super::folder::Folder;
 use super::orphans::Registry;
 use super::postgres::{Cluster, Consent};
+use super::rejections::COUNT_INTERVAL;
 use super::secrets::{Passwords, SUPERUSER, Tokens};
 use super::services::{CommonSettings, Services};
 use super::welcome::{Urls, Welcome};
-use super::{database, orphans, ports, secrets, services, welcome};
+use super::{database, lines, orphans, ports, secrets, services, welcome};
 use crate::client::{Endpoint, ServiceKind};
 use crate::discovery::{URLS, sign_in_link};
 use crate::output::Hint;
@@ -87,6 +88,10 @@ impl Dev {
         }
         ports::check(self.base_port)?;
 
+        for source in file.sources() {
+            self.console.lines.lock().fit_source(&source);
+        }
+
         let tokens = Tokens::load_or_create(&self.folder)?;
         let admin_url = self.start_database().await?;
         database::store_tokens(&admin_url, &tokens, &file.sources()).await?;
@@ -98,6 +103,7 @@ impl Dev {
         let mut connection = None;
         loop {
             self.wait_for_next_check().await?;
+            lines::print_rejection_counts(self.console, Instant::now().into_std());
             self.apply_changes(&mut file, &admin_url, &tokens).await;
             if let Err(error) = database::follow_sources(&mut connection, &admin_url, &tokens).await
             {
@@ -281,6 +287,9 @@ impl Dev {
         if let Some(feed) = self.feed.take() {
             feed.abort();
         }
+
+        // These are the last counts, so they can't wait until they are due.
+        lines::print_rejection_counts(self.console, Instant::now().into_std() + COUNT_INTERVAL);
 
         if let Some(services) = self.services.take() {
             if !self.console.is_verbose() {

@@ -146,11 +146,14 @@ impl EventLines {
         hanging(&self.indent(), text, (self.width)())
     }
 
-    /// A command below an event. It is neither cut nor wrapped, so that it can be copied.
+    /// A command below an event. It stays whole for copying, and moves left if it would not fit.
     ///
     /// The caller chooses `paint`, because a command may go to standard error.
     pub fn command(&self, paint: Paint, command: &str) -> String {
-        self.indent() + &paint.paint(Colour::Strong, command)
+        let room = (self.width)().saturating_sub(measure_text_width(command));
+        // Without any indentation, it would be wrapped like prose.
+        let indent = room.clamp(GAP.len(), self.indent().len());
+        " ".repeat(indent) + &paint.paint(Colour::Strong, command)
     }
 
     fn indent(&self) -> String {

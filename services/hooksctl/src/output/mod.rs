@@ -32,10 +32,9 @@ pub use paint::{Colour, Paint};
 pub use screen::Screen;
 pub use streams::{is_unicode, stderr_is_terminal, stdout_is_terminal};
 pub use table::{
-    Column, Columns, Table, cut, fold, hanging, indented_prose, shortened, stdout_width,
-    terminal_width,
+    Column, Table, cut, fold, hanging, indented_prose, shortened, stdout_width, terminal_width,
 };
-pub use text::{excerpt, printable};
+pub use text::{compact_excerpt, excerpt, printable};
 
 use crate::error::{CommandError, Exit};
 use crate::platform::terminal;

@@ -96,12 +96,6 @@ impl Columns {
         layout
     }
 
-    /// Formats a row. Columns that are too narrow for it grow.
-    pub fn row(&mut self, cells: &[String]) -> String {
-        self.grow(cells);
-        self.align_cells(cells)
-    }
-
     /// Formats a row at the current widths. A left-aligned last cell is neither cut nor padded.
     fn align_cells(&self, cells: &[String]) -> String {
         let last = cells.len().saturating_sub(1);
@@ -155,14 +149,6 @@ impl Columns {
             .map(|column| column.title.to_owned())
             .collect();
         self.align_cells(&titles)
-    }
-
-    /// The width of everything before a column.
-    pub fn offset(&self, column: usize) -> usize {
-        self.widths[..column]
-            .iter()
-            .map(|width| width + GAP.len())
-            .sum()
     }
 }
 
@@ -314,6 +300,11 @@ mod tests {
         texts.iter().map(|text| (*text).to_owned()).collect()
     }
 
+    fn grown_row(columns: &mut Columns, cells: &[String]) -> String {
+        columns.grow(cells);
+        columns.align_cells(cells)
+    }
+
     #[test]
     fn columns_grow_up_to_a_limit() {
         let mut columns = Columns::new(&[
@@ -322,18 +313,26 @@ mod tests {
             Column::left("c"),
         ]);
 
-        assert_eq!(columns.row(&cells(&["x", "9", "end"])), "x    9  end");
         assert_eq!(
-            columns.row(&cells(&["\u{1b}[1mlonger\u{1b}[0m", "10", ""])),
+            grown_row(&mut columns, &cells(&["x", "9", "end"])),
+            "x    9  end"
+        );
+        assert_eq!(
+            grown_row(
+                &mut columns,
+                &cells(&["\u{1b}[1mlonger\u{1b}[0m", "10", ""])
+            ),
             "\u{1b}[1mlonger\u{1b}[0m  10"
         );
         assert_eq!(
-            columns.row(&cells(&["名前", "9", "end"])),
+            grown_row(&mut columns, &cells(&["名前", "9", "end"])),
             "名前     9  end"
         );
-        assert_eq!(columns.offset(2), 12);
 
-        let long = columns.row(&cells(&[&"x".repeat(99), "1", &"y".repeat(99)]));
+        let long = grown_row(
+            &mut columns,
+            &cells(&[&"x".repeat(99), "1", &"y".repeat(99)]),
+        );
         assert_eq!(long, format!("{}…   1  {}", "x".repeat(31), "y".repeat(99)));
     }
 
@@ -341,7 +340,10 @@ mod tests {
     fn event_keeps_its_number_when_it_is_cut() {
         let mut columns = Columns::new(&[Column::left("Event").at_most(10), Column::left("b")]);
 
-        let row = columns.row(&cells(&["\u{1b}[2mgithub-production/17\u{1b}[0m", "x"]));
+        let row = grown_row(
+            &mut columns,
+            &cells(&["\u{1b}[2mgithub-production/17\u{1b}[0m", "x"]),
+        );
 
         assert_eq!(strip_ansi_codes(&row), "github…/17  x");
     }

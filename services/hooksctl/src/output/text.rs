@@ -14,9 +14,37 @@ pub fn excerpt(body: &[u8]) -> String {
     printable(&text.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
+/// The [`excerpt`] without the spaces between JSON's tokens, so that more of it fits.
+pub fn compact_excerpt(body: &[u8]) -> String {
+    let mut text = excerpt(body);
+    if !text.starts_with(['{', '[']) {
+        return text;
+    }
+
+    // The excerpt may end anywhere, so it cannot be parsed.
+    let mut is_in_string = false;
+    let mut is_escaped = false;
+    text.retain(|character| {
+        if character == '"' && !is_escaped {
+            is_in_string = !is_in_string;
+        }
+        is_escaped = character == '\\' && !is_escaped;
+        is_in_string || character != ' '
+    });
+    text
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_spaces_between_tokens_are_removed() {
+        let json = br#"{ "a b": [1, "c\" d\\", "e f"#;
+
+        assert_eq!(compact_excerpt(json), r#"{"a b":[1,"c\" d\\","e f"#);
+        assert_eq!(compact_excerpt(b"plain text"), "plain text");
+    }
 
     #[test]
     fn control_characters_are_escaped() {

@@ -137,12 +137,15 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
         .await;
 
     let demo = to.replace("/try?", "/demo?");
-    assert_eq!(send(&demo, "POST", &[], b"{}").await.status, 401);
+    for _ in 0..3 {
+        assert_eq!(send(&demo, "POST", &[], b"{}").await.status, 401);
+    }
 
-    dev.wait_log("rejected: header webhook-signature is missing", TIMEOUT)
+    dev.wait_log("rejected   header webhook-signature is missing", TIMEOUT)
         .await;
     let hint = without_program_path(&dev.wait_log("sources explain", TIMEOUT).await);
     assert_eq!(hint.trim(), "hooksctl sources explain demo");
+    dev.wait_log("2 more, for the same reason", START).await;
 
     // A saved file and a normal end are no reason for warnings.
     let config = project.read("hooks.yaml").expect("created");

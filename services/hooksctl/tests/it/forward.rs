@@ -238,7 +238,7 @@ async fn event_with_5xx_is_retried_and_then_skipped() {
 
     assert_eq!(bodies(&receiver), ["poison", "poison", "fine"]);
 
-    forward.wait_log("gave up after 2 attempts", TIMEOUT).await;
+    forward.wait_log("given up after 2 attempts", TIMEOUT).await;
     forward
         .wait_log("hooksctl replay demo/1 --to", TIMEOUT)
         .await;
@@ -385,7 +385,7 @@ async fn events_wait_for_an_application_that_starts_behind_a_proxy() {
             Script::status(502),
             &["--max-attempts", "1"],
             1,
-            "502: the target is down; waiting",
+            "the target is down; waiting",
         ),
     ] {
         let receiver = Receiver::start().await;

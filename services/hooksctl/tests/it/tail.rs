@@ -20,7 +20,8 @@ async fn piped_output_is_plain_and_json_has_one_object_per_line() {
         .expect_success();
     let lines: Vec<&str> = text.stdout.lines().collect();
     assert!(
-        lines[0].contains("Z  demo/1  ") && lines[0].ends_with(r#"{"type":"greeting"}"#),
+        lines[0].contains("Z  demo/1  ")
+            && lines[0].ends_with(r#"19 B  greeting  {"type":"greeting"}"#),
         "{}",
         lines[0]
     );

@@ -297,7 +297,7 @@ async fn forward_goes_on_after_three_5xx_responses() {
         .launch(&["forward", "demo", "--to", &to])
         .terminal(screen::COLUMNS)
         .start();
-    running.wait_log("waiting for events", TIMEOUT).await;
+    running.wait_log("Ctrl-C to stop", TIMEOUT).await;
 
     store_demo(&relay, "one", b"{}").await;
     store_demo(&relay, "two", b"{}").await;
@@ -310,12 +310,12 @@ async fn forward_goes_on_after_three_5xx_responses() {
 
     let screen = shown(&running);
     let expected = "\
-demo → http://localhost:PORT/        waiting for events, Ctrl-C to stop
+demo → http://localhost:PORT/                                    Ctrl-C to stop
 
-hh:mm:ss  demo/1  (no type)       ✕ 503     N ms
-hh:mm:ss  demo/1  (no type)       ✕ gave up after 3 attempts
-            hooksctl replay demo/1 --to http://localhost:PORT/ --sign-with auto
-hh:mm:ss  demo/2  (no type)       ✓ 200     N ms
+hh:mm:ss  demo/1       ↻ 503    N ms  (no type)
+hh:mm:ss  demo/1       ✕ 503    N ms  (no type) · given up after 3 attempts
+          hooksctl replay demo/1 --to http://localhost:PORT/ --sign-with auto
+hh:mm:ss  demo/2       ✓ 200    N ms  (no type)
 1 delivered, 1 given up. The next run continues after demo/2.";
     assert_eq!(screen, expected, "\n{screen}\n");
 }
@@ -329,7 +329,7 @@ async fn forward_has_one_line_per_event_and_the_command_for_what_was_given_up() 
         .launch(&["forward", "demo", "--to", &to])
         .terminal(screen::COLUMNS)
         .start();
-    running.wait_log("waiting for events", TIMEOUT).await;
+    running.wait_log("Ctrl-C to stop", TIMEOUT).await;
 
     as_listener(&relay)
         .launch(&["send", "demo"])
@@ -365,13 +365,15 @@ async fn forward_has_one_line_per_event_and_the_command_for_what_was_given_up() 
     assert_eq!(running.wait_exit(TIMEOUT).await.code(), Some(130));
     let screen = shown(&running);
     let expected = "\
-demo → http://localhost:PORT/webhooks        waiting for events, Ctrl-C to stop
+demo → http://localhost:PORT/webhooks                            Ctrl-C to stop
 
-hh:mm:ss  demo/1  demo.greeting   ✕ nothing is listening on port PORT; waiting
-hh:mm:ss  demo/1  demo.greeting   ✓ 200     N ms
-hh:mm:ss  demo/2  order.paid      ✕ 422     N ms   no such user
+hh:mm:ss  demo/1       ↻ ---    N ms  demo.greeting
+          │ nothing is listening on port PORT; will send as soon as it is
+hh:mm:ss  demo/1       ✓ 200    N ms  demo.greeting
+hh:mm:ss  demo/2       ✕ 422    N ms  order.paid
+          │ no such user
     hooksctl replay demo/2 --to http://localhost:PORT/webhooks --sign-with auto
-hh:mm:ss  demo/3  demo.greeting   ✓ 200     N ms
+hh:mm:ss  demo/3       ✓ 200    N ms  demo.greeting
 2 delivered, 1 given up. The next run continues after demo/3.";
     assert_eq!(screen, expected, "\n{screen}\n");
 }
@@ -391,8 +393,8 @@ async fn stored_events_are_read_and_replayed() {
         as_listener(&relay).launch(&["tail", "demo", "-n", "2"]),
         0,
         "
-hh:mm:ss  demo/1  order.paid       33 B  {\"type\":\"order.paid\",\"items\":[1]}
-hh:mm:ss  demo/2  a.very.long.type.that.nobody.wo…   49 B  {\"type\":\"a.very.long…
+hh:mm:ss  demo/1       order.paid  {\"type\":\"order.paid\",\"items\":[1]}
+hh:mm:ss  demo/2       a.very.long.type.that.nobody.would.use  {\"type\":\"a.very.…
 last event: demo/2",
     )
     .await;
@@ -430,7 +432,7 @@ Content-Length: 33
     assert_shows(
         as_listener(&relay).launch(&["replay", "demo/1", "--to", &to]),
         0,
-        "hh:mm:ss  demo/1  order.paid      ✓ 200     N ms",
+        "hh:mm:ss  demo/1       ✓ 200    N ms  order.paid",
     )
     .await;
 
@@ -440,9 +442,11 @@ Content-Length: 33
         1,
         "
 2 events of demo
-hh:mm:ss  demo/1  order.paid      ✕ 302     N ms   redirects to /elsewhere
+hh:mm:ss  demo/1       ✕ 302    N ms  order.paid
+          │ redirects to /elsewhere
           forward does not follow redirects: give the final URL with --to
-hh:mm:ss  demo/2  a.very.long.type.that.nobody.wo…  ✕ 302     N ms   redirects …
+hh:mm:ss  demo/2       ✕ 302    N ms  a.very.long.type.that.nobody.would.use
+          │ redirects to /elsewhere
 0 delivered, not accepted: demo/1..2
      hooksctl replay demo/1..2 --to http://localhost:PORT/hook --sign-with auto",
     )
@@ -452,8 +456,9 @@ hh:mm:ss  demo/2  a.very.long.type.that.nobody.wo…  ✕ 302     N ms   redirec
         as_listener(&relay).launch(&["replay", "demo/1", "--to", &port::free().to_string()]),
         5,
         "
-hh:mm:ss  demo/1  order.paid      ✕ nothing is listening on port PORT
-            hooksctl replay demo/1 --to http://localhost:PORT/ --sign-with auto",
+hh:mm:ss  demo/1       ✕ ---    N ms  order.paid
+          │ nothing is listening on port PORT
+          hooksctl replay demo/1 --to http://localhost:PORT/ --sign-with auto",
     )
     .await;
 
@@ -490,8 +495,9 @@ async fn terminal_without_unicode_gets_words() {
         replay,
         5,
         "
-hh:mm:ss  demo/1  demo.greeting   FAIL nothing is listening on port PORT
-            hooksctl replay demo/1 --to http://localhost:PORT/ --sign-with auto",
+hh:mm:ss  demo/1       FAIL  ---    N ms  demo.greeting
+          | nothing is listening on port PORT
+          hooksctl replay demo/1 --to http://localhost:PORT/ --sign-with auto",
     )
     .await;
 }
