@@ -103,6 +103,7 @@ async function testDebugMode(t, handler, mode) {
     assertShows(await terminal("deliveries", "show", name), error);
   }
 
+  assert(!forwardOutput().includes(MARK), forwardOutput());
   await assertStoredWithoutMarks("attempts", last.error);
   await assertStoredWithoutMarks("forward_results", last.error);
 
