@@ -27,6 +27,8 @@ pub const TOKENS: &str = "tokens";
 pub const URLS: &str = "urls";
 /// The file with the keys that encrypt secrets in the database.
 pub const SECRET_KEYS: &str = "secret_keys";
+/// The file with the secrets that renew signatures. `dev` deletes it when it stops.
+pub const RENEWAL: &str = "renewal";
 
 /// The file that a running `dev` locks. It contains the process id.
 pub const LOCK: &str = "lock";
@@ -113,9 +115,11 @@ impl DevFolder {
 
     /// Whether a `dev` runs in this folder, but has not written its addresses yet.
     fn is_starting(&self) -> bool {
-        if self.file(URLS).exists() {
-            return false;
-        }
+        !self.file(URLS).exists() && self.has_process()
+    }
+
+    /// Whether the `dev` that last started in this folder is still alive.
+    pub fn has_process(&self) -> bool {
         let Some(pid) = self.pid_in_lock() else {
             return false;
         };
@@ -175,7 +179,7 @@ impl DevFolder {
     }
 
     /// Reads a file of the folder, unless others could have read or written it.
-    fn read(&self, file: &str) -> Option<String> {
+    pub fn read(&self, file: &str) -> Option<String> {
         let path = self.file(file);
         if !path.exists() {
             return None;

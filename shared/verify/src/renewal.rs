@@ -9,13 +9,13 @@ use crate::handshake::OpenTexts;
 use crate::message::{Message, SigningChanges};
 use crate::request::{Request, RequestView};
 use crate::schemes::check::SignsUrl;
-use crate::schemes::renewable::RenewedSignature;
+use crate::schemes::renewable::{Renewable, RenewedSignature};
 use crate::schemes::{self, Scheme};
-use crate::{ExposeSecret as _, Secret, SignError};
+use crate::{ExposeSecret as _, Secret, SignError, Verdict};
 use regex::bytes::Regex;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use time::OffsetDateTime;
+use time::{Duration, OffsetDateTime};
 
 /// The renewable schemes of a source, with their secrets.
 #[derive(Debug)]
@@ -124,6 +124,27 @@ impl Renewer {
             schemes,
             public_url_is_editable: settings.public_url_is_editable,
         }
+    }
+
+    /// Finds the scheme with which one of the secrets has signed a request at `signed_at`. This is
+    /// for callers of [`Self::renew`] who don't have the id that ingest has stored.
+    pub fn passed_scheme(
+        &self,
+        request: &Request<'_>,
+        signed_at: OffsetDateTime,
+    ) -> Option<Renewable> {
+        let view = RequestView::new(*request);
+        for scheme in &self.schemes {
+            // A stored time may be less precise than the signed one.
+            if scheme.applies(&view) == Ok(true)
+                && let Verdict::Ok(verified) = scheme.verify(&view, signed_at)
+                && let Some(timestamp) = verified.timestamp
+                && (timestamp - signed_at).abs() < Duration::SECOND
+            {
+                return scheme.renewable();
+            }
+        }
+        None
     }
 
     /// Signs a request again at `now`, with the secrets that made the old signature or, if none is

@@ -1,12 +1,15 @@
 //! The options that `forward`, `replay`, `send` and `mcp` share.
 
 use super::{Global, sign_with, value};
+use crate::client::Endpoint;
 use crate::client::definition::Definition;
 use crate::client::receiver::{Client, Target, Trust};
 use crate::client::signing;
 use crate::error::{CommandError, Exit, ExitExt as _};
-use crate::forwarding::suggestion::ReplayOptions;
-use crate::forwarding::{AttemptPrinter, CheckedScript, Forwarder, RetryRule, Sender, unchanged};
+use crate::forwarding::suggestion::{ReplayOptions, SignWith};
+use crate::forwarding::{
+    AttemptPrinter, CheckedScript, Forwarder, Renewal, RetryRule, Sender, unchanged,
+};
 use crate::output::{Screen, printable, quoted, stdout_is_terminal};
 use anyhow::Result;
 use hooks_core::config::parse_duration;
@@ -88,7 +91,13 @@ pub struct SendOptions {
 
 impl SendOptions {
     /// Builds the forwarder, and so checks all options before the first request is sent.
-    pub async fn forwarder(&self, to: &str, source: &str) -> Result<Forwarder> {
+    /// `endpoint` is the service from which the events come.
+    pub async fn forwarder(
+        &self,
+        endpoint: &Endpoint,
+        to: &str,
+        source: &str,
+    ) -> Result<Forwarder> {
         let target = Target::parse(to)?;
         let script = match &self.transform {
             Some(file) => {
@@ -101,7 +110,17 @@ impl SendOptions {
             Some(text) => Some(sign_with::parse(text, source).await?),
             None => None,
         };
-        self.assemble(target, script, signing)
+
+        let mut forwarder = self.assemble(target, script, signing)?;
+        if self.keeps_provider_signature() {
+            forwarder.renewal = Renewal::new(endpoint, source);
+        }
+        Ok(forwarder)
+    }
+
+    /// Whether no option replaces the provider's signature, or can change what it covers.
+    fn keeps_provider_signature(&self) -> bool {
+        self.sign_with.is_none() && self.transform.is_none()
     }
 
     /// The secrets of `--sign-with`, which must be valid.
@@ -213,8 +232,7 @@ impl SendOptions {
         }
     }
 
-    /// Returns the options for a `replay` command to the same target. If possible, they include a
-    /// fresh signature.
+    /// Returns the options for a `replay` command to the same target.
     pub async fn replay_options(
         &self,
         global: &Global,
@@ -235,11 +253,8 @@ impl SendOptions {
             add("--where", filter.as_str());
         }
 
-        // With a script, `auto` is an error, so only a given option is repeated.
-        let may_sign = self.sign_with.is_some() || self.transform.is_none();
-        let sign_with = sign_with::suggested_value(self.sign_with.as_deref(), source).await;
-        if may_sign && let Some(with) = &sign_with {
-            add("--sign-with", with);
+        if let Some(text) = &self.sign_with {
+            add("--sign-with", &sign_with::suggested_value(text));
         }
 
         for header in &self.header {
@@ -270,7 +285,19 @@ impl SendOptions {
 
         ReplayOptions {
             text: options.join(" "),
-            lacks_secret: may_sign && sign_with.is_none(),
+            sign_with: self.suggested_signing(source).await,
+        }
+    }
+
+    /// The `--sign-with` that a suggested command can add to these options.
+    async fn suggested_signing(&self, source: &str) -> Option<SignWith> {
+        if !self.keeps_provider_signature() {
+            return None;
+        }
+
+        match sign_with::parse(sign_with::AUTO, source).await {
+            Ok(_) => Some(SignWith::Auto),
+            Err(_) => Some(SignWith::Variable),
         }
     }
 }

@@ -46,17 +46,11 @@ pub fn parse_scheme_and_secret(text: &str) -> anyhow::Result<Signing> {
     Ok(signing)
 }
 
-/// Returns the option's value for a suggested command, without a secret. Returns `None` if the
-/// option was not given and `auto` cannot sign.
-pub async fn suggested_value(given: Option<&str>, source: &str) -> Option<String> {
-    let Some(text) = given else {
-        signing_of_source(source).await.ok()?;
-        return Some(AUTO.to_owned());
-    };
-
+/// Returns the option's value for a suggested command, without a secret.
+pub fn suggested_value(text: &str) -> String {
     match text.split_once(':') {
-        Some((scheme, secret)) if !value::is_reference(secret) => Some(format!("{scheme}:SECRET")),
-        _ => Some(text.to_owned()),
+        Some((scheme, secret)) if !value::is_reference(secret) => format!("{scheme}:SECRET"),
+        _ => text.to_owned(),
     }
 }
 
@@ -279,18 +273,15 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn suggested_command_contains_no_secret() {
+    #[test]
+    fn suggested_command_contains_no_secret() {
         for (given, expected) in [
             ("auto", "auto"),
             ("stripe:@secret.txt", "stripe:@secret.txt"),
             ("stripe:env:SECRET_OF_STRIPE", "stripe:env:SECRET_OF_STRIPE"),
             ("stripe:hunter2", "stripe:SECRET"),
         ] {
-            assert_eq!(
-                suggested_value(Some(given), "demo").await.as_deref(),
-                Some(expected)
-            );
+            assert_eq!(suggested_value(given), expected);
         }
     }
 

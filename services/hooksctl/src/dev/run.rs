@@ -12,7 +12,8 @@ use super::services::{CommonSettings, Services};
 use super::welcome::{Urls, Welcome};
 use super::{database, lines, orphans, ports, secrets, services, welcome};
 use crate::client::{Endpoint, ServiceKind};
-use crate::discovery::{URLS, sign_in_link};
+use crate::discovery::{RENEWAL, URLS, sign_in_link};
+use crate::forwarding::Handover;
 use crate::output::Hint;
 use anyhow::{Context, Result};
 use hooks_core::Secret;
@@ -62,6 +63,7 @@ impl Dev {
         // A killed `dev` leaves this file behind. Without it, other commands wait for the new
         // addresses.
         folder.remove(URLS);
+        folder.remove(RENEWAL);
 
         Ok(Self {
             console: Console::new(verbose),
@@ -96,6 +98,7 @@ impl Dev {
         let admin_url = self.start_database().await?;
         database::store_tokens(&admin_url, &tokens, &file.sources()).await?;
 
+        self.hand_over_secrets(&file);
         self.start_services(&admin_url, file.try_path())?;
         self.welcome(&file, &tokens, &admin_url).await?;
         self.warn_about_secrets(&file);
@@ -261,6 +264,7 @@ impl Dev {
             }
         };
 
+        self.hand_over_secrets(file);
         if let Err(error) = database::store_tokens(admin_url, tokens, &file.sources()).await {
             self.console
                 .warn(&format!("the listener token keeps its scopes: {error:#}"));
@@ -275,6 +279,17 @@ impl Dev {
         }
     }
 
+    /// Lets the other commands in this folder renew signatures.
+    fn hand_over_secrets(&self, file: &ConfigFile) {
+        let handover = serde_json::json!(Handover::new(&file.config));
+        if let Err(error) = self.folder.write(RENEWAL, &handover.to_string()) {
+            // The earlier secrets may no longer be valid.
+            self.folder.remove(RENEWAL);
+            self.console
+                .warn(&format!("replays keep their old signatures: {error:#}"));
+        }
+    }
+
     fn warn_about_secrets(&self, file: &ConfigFile) {
         for warning in file.mistaken_secrets() {
             self.console.warn(&warning);
@@ -284,6 +299,7 @@ impl Dev {
     /// Stops the services first, then the database. The data stays.
     pub async fn stop(&mut self) {
         self.folder.remove(URLS);
+        self.folder.remove(RENEWAL);
         if let Some(feed) = self.feed.take() {
             feed.abort();
         }

@@ -1,6 +1,6 @@
 //! Sends one event to the target, byte for byte, one attempt at a time.
 
-use super::{AttemptResult, redact};
+use super::{AttemptResult, Renewal, redact};
 use crate::client::receiver::{Client, Target, TargetError, TargetResponse};
 use crate::client::signing;
 use crate::client::stream::Message;
@@ -35,6 +35,10 @@ pub struct Attempt {
     pub masked: Vec<String>,
     /// Set if the request had a signature that had already expired.
     pub expired: Option<ExpiredSignature>,
+    /// Whether the request had a renewed signature instead of the provider's stale one.
+    pub is_renewed: bool,
+    /// Whether the attempt has failed, and a replay would renew the signature without any option.
+    pub is_renewable: bool,
     /// The path and query of the request, which can contain a secret. Empty if nothing was sent.
     #[debug(skip)]
     pub request_target: String,
@@ -102,6 +106,8 @@ pub struct Forwarder {
     script: Option<CheckedScript>,
     /// Whether requests get the [`SAMPLE_HEADER`], which matters if the target is a relay.
     pub sends_samples: bool,
+    /// Set if replays may get a renewed signature.
+    pub renewal: Option<Renewal>,
 }
 
 impl Forwarder {
@@ -112,12 +118,30 @@ impl Forwarder {
             plan,
             script,
             sends_samples: false,
+            renewal: None,
         }
     }
 
     /// True if every event gets a fresh signature, so that none is too old for the target.
     pub fn signs(&self) -> bool {
         self.plan.signing.is_some()
+    }
+
+    /// Whether a replay of this event gets a renewed signature once its own is stale.
+    pub async fn can_renew(&mut self, message: &Message, body: &Bytes) -> bool {
+        match &mut self.renewal {
+            Some(renewal) => renewal.is_possible(message, body).await,
+            None => false,
+        }
+    }
+
+    /// The event with a renewed signature, for a replay. `None` if it keeps its own.
+    pub async fn renewed(&mut self, message: &Message, body: &Bytes) -> Option<Message> {
+        let headers = self.renewal.as_mut()?.renew(message, body).await?;
+        Some(Message {
+            headers,
+            ..message.clone()
+        })
     }
 
     /// The provider's signature in a request, if it has expired and the target gets no fresh one.
@@ -178,6 +202,13 @@ impl Forwarder {
         replay: bool,
         number: u32,
     ) -> Result<Attempt> {
+        let renewed = if replay {
+            self.renewed(message, body).await
+        } else {
+            None
+        };
+        let message = renewed.as_ref().unwrap_or(message);
+
         let mut logs = Vec::new();
         let mut request = match self.request(message, body, replay, &mut logs).await? {
             Ok(request) => request,
@@ -190,6 +221,8 @@ impl Forwarder {
                     logs,
                     masked: Vec::new(),
                     expired: None,
+                    is_renewed: false,
+                    is_renewable: false,
                     request_target: String::new(),
                 });
             }
@@ -209,15 +242,22 @@ impl Forwarder {
             }
             Err(error) => AttemptResult::NoResponse(error),
         };
+        let took = started.elapsed();
+
+        let is_renewed = renewed.is_some();
+        let has_failed = !matches!(outcome, AttemptResult::Delivered(_));
+        let is_renewable = has_failed && (is_renewed || self.can_renew(message, body).await);
 
         Ok(Attempt {
             number,
             outcome,
-            took: started.elapsed(),
+            took,
             remarks: Vec::new(),
             logs,
             masked: masked_headers(message, &request),
             expired,
+            is_renewed,
+            is_renewable,
             request_target: request.target,
         })
     }

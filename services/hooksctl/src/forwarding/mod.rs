@@ -3,6 +3,7 @@
 mod error_text;
 mod forwarder;
 mod redact;
+mod renewal;
 mod report;
 mod result;
 mod rule;
@@ -11,6 +12,9 @@ pub mod suggestion;
 
 pub use forwarder::{Attempt, CheckedScript, Forwarder, masked_headers, unchanged};
 pub use redact::ErrorResponse;
+#[cfg(unix)]
+pub use renewal::Handover;
+pub use renewal::Renewal;
 pub use report::AttemptPrinter;
 pub use result::AttemptResult;
 pub use rule::{NextStep, RetryRule};

@@ -1,7 +1,7 @@
 //! Prints what `forward` and `replay` do: in columns, or as JSON.
 
 use super::NextStep;
-use super::suggestion::{FreshSignature, ReplayOptions, expiry_warning};
+use super::suggestion::{FreshSignature, ReplayOptions, SIGN_WITH_AUTO, SignWith, expiry_warning};
 use super::{Attempt, AttemptResult};
 use crate::client::receiver::TargetError;
 use crate::client::stream::Message;
@@ -211,11 +211,13 @@ impl AttemptPrinter {
     /// be too old.
     pub fn suggest(&self, events: &Ranges, signature: Option<FreshSignature>) {
         let mut options = self.options.text.clone();
-        if self.options.lacks_secret
-            && let Some(signature) = signature
-        {
-            self.below(signature.advice());
-            options.push_str(&signature.option());
+        match (signature, self.options.sign_with) {
+            (Some(_), Some(SignWith::Auto)) => options.push_str(SIGN_WITH_AUTO),
+            (Some(signature), Some(SignWith::Variable)) => {
+                self.below(signature.advice());
+                options.push_str(&signature.option());
+            }
+            (None, _) | (_, None) => {}
         }
 
         let command = hooksctl!("replay {}/{events} {options}", self.source);
@@ -287,6 +289,9 @@ fn status_and_duration(attempt: &Attempt) -> String {
 /// What a line says after the type: the attempt's own remarks, and then what became of the event.
 fn remarks(attempt: &Attempt, next: NextStep) -> Vec<String> {
     let mut remarks: Vec<String> = attempt.remarks.iter().copied().map(String::from).collect();
+    if attempt.is_renewed {
+        remarks.push("newly signed".to_owned());
+    }
 
     let ending = match next {
         NextStep::Done if attempt.expired.is_some() => "signature expired".to_owned(),

@@ -1,5 +1,4 @@
-//! How a suggested `replay` command gets a fresh signature, if hooksctl does not know the source's
-//! secret.
+//! How a suggested `replay` command gets a fresh signature, if it doesn't renew the old one itself.
 
 use super::Attempt;
 use crate::client::stream::Message;
@@ -14,12 +13,35 @@ use time::OffsetDateTime;
 /// headers.
 const CERTIFICATE_HEADERS: [&str; 2] = ["paypal-cert-url", "x-amz-sns-message-type"];
 
+/// The option for [`SignWith::Auto`], with a space before it.
+pub(super) const SIGN_WITH_AUTO: &str = " --sign-with auto";
+
 /// The options of the suggested `replay` commands.
 #[derive(Debug, Default)]
 pub struct ReplayOptions {
     pub text: String,
-    /// Whether the options lack `--sign-with` only because the secret is unknown.
-    pub lacks_secret: bool,
+    /// The `--sign-with` to add if an event needs a fresh signature. `None` if `text` has that
+    /// option already, or must not get it.
+    pub sign_with: Option<SignWith>,
+}
+
+impl ReplayOptions {
+    /// Adds `--sign-with auto`, if it works, even for events whose signature is still fresh.
+    pub fn always_sign(&mut self) {
+        if self.sign_with == Some(SignWith::Auto) {
+            self.text.push_str(SIGN_WITH_AUTO);
+            self.sign_with = None;
+        }
+    }
+}
+
+/// Where a suggested `--sign-with` gets its secret.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SignWith {
+    /// hooksctl can read the source's secret.
+    Auto,
+    /// The user must put the secret into a variable.
+    Variable,
 }
 
 /// How an event whose signature is too old can be signed again.
@@ -65,7 +87,7 @@ impl FreshSignature {
         }
     }
 
-    /// Finds the preset after a failed attempt. `None` if a fresh signature is unlikely to help.
+    /// Finds the preset after a failed attempt. `None` if `--sign-with` is unlikely to help.
     pub fn for_failed_attempt(attempt: &Attempt, message: &Message) -> Option<Self> {
         let is_rejected = matches!(attempt.status(), Some(400 | 401 | 403));
         if is_rejected
@@ -73,6 +95,9 @@ impl FreshSignature {
             && signs_url(&name.into())
         {
             return Some(Self::Preset(name));
+        }
+        if attempt.is_renewable {
+            return None;
         }
 
         let age = OffsetDateTime::now_utc() - message.signed_at?.0;

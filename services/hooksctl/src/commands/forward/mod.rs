@@ -63,7 +63,10 @@ pub struct Args {
 
 pub async fn run(global: &Global, args: Args) -> Result<()> {
     let endpoint = global.subscribe()?;
-    let forwarder = args.sending.forwarder(&args.to, &args.source).await?;
+    let forwarder = args
+        .sending
+        .forwarder(&endpoint, &args.to, &args.source)
+        .await?;
 
     let listener = args
         .name
@@ -76,10 +79,14 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     };
 
     let filter = args.matching.filter;
-    let options = args
+    let mut options = args
         .sending
         .replay_options(global, &args.source, forwarder.target(), filter.as_ref())
         .await;
+    // The user runs these commands after a fix, by which time most signatures are stale.
+    if forwarder.renewal.is_none() {
+        options.always_sign();
+    }
 
     let mut reporter = None;
     if !args.no_report {

@@ -125,7 +125,7 @@ impl Reporter {
         let result = ForwardResult {
             sequence: message.sequence,
             is_replay: !message.moves_cursor,
-            is_signed: self.is_signed,
+            is_signed: self.is_signed || attempt.is_renewed,
             duration_ms: attempt.took.as_millis().try_into().unwrap_or(i32::MAX),
             status: attempt.status().map(i32::from),
             error: error_of(&attempt.outcome),

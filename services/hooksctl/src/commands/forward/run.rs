@@ -289,20 +289,28 @@ impl Run {
             );
             let signature = self.fresh_signature(&events).await;
             self.report.message(Mark::Warning, &text);
-            self.report.suggest(&events, Some(signature));
+            self.report.suggest(&events, signature);
         }
     }
 
     /// Finds out how to sign skipped events again. The stream has not sent them, so this fetches
-    /// the first one.
-    async fn fresh_signature(&self, events: &Ranges) -> FreshSignature {
+    /// the first one. Returns `None` if a replay renews its signature without any option.
+    async fn fresh_signature(&mut self, events: &Ranges) -> Option<FreshSignature> {
         let first = events.iter().next().map_or(0, |range| *range.start());
         let lookup = self.endpoint.event(&self.source, first);
+        let Ok(Ok((message, _))) = tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await else {
+            return Some(FreshSignature::UnknownPreset);
+        };
 
-        match tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await {
-            Ok(Ok((message, _))) => FreshSignature::for_event(&message),
-            _ => FreshSignature::UnknownPreset,
+        if self.forwarder.renewal.is_some() {
+            let download = self.endpoint.body(&message);
+            if let Ok(Ok(body)) = tokio::time::timeout(LOOKUP_TIMEOUT, download).await
+                && self.forwarder.can_renew(&message, &body).await
+            {
+                return None;
+            }
         }
+        Some(FreshSignature::for_event(&message))
     }
 
     /// Shortens each range to its first and last event. Some numbers have none: retention deletes

@@ -19,7 +19,7 @@ use hooks_subscribe_api::ListQuery;
 pub async fn run(global: &Global, args: &Args, to: &str, mut scope: ReplayScope) -> Result<()> {
     let source = &args.selection.source;
     let endpoint = global.subscribe()?;
-    let forwarder = args.sending.forwarder(to, source).await?;
+    let forwarder = args.sending.forwarder(&endpoint, to, source).await?;
     let filter = args.matching.filter.as_ref();
 
     if args.dry_run || !scope.is_single() {

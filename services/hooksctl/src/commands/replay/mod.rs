@@ -30,11 +30,12 @@ use std::str::FromStr;
 /// period, --provider-id, --state or --search it is only the source. Unless you name one event, the
 /// command shows its plan and asks.
 ///
-/// With --to, the events are sent from here, whatever their age. Old events have old signatures:
-/// add --sign-with if the receiver checks them. With --subscription or --listeners, the relay sends
-/// them. A subscription gets the event even if it has had it before, but only if its filter
-/// matches; `all` means every subscription of the source. Listeners get it without a change of
-/// their position.
+/// With --to, the events are sent from here, whatever their age. In the folder of `hooksctl dev`,
+/// stale signatures are renewed. Elsewhere, add --sign-with if the receiver checks them.
+///
+/// With --subscription or --listeners, the relay sends the events. A subscription gets the event
+/// even if it has had it before, but only if its filter matches; `all` means every subscription of
+/// the source. Listeners get it without a change of their position.
 ///
 /// Subscriptions get any number of events, in batches. The command waits for the first attempts,
 /// and exits with 1 if one fails. It stops if most of a batch fails. Whenever it stops, it prints

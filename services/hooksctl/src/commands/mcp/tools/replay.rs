@@ -116,11 +116,15 @@ async fn send(context: &Context, event: &EventArgument) -> Result<Value> {
     let mut forwarder = context
         .args
         .sending
-        .forwarder(to, &event.source)
+        .forwarder(&endpoint, to, &event.source)
         .await
         .context(
             "ask the user to change the options of `hooksctl mcp`, which fail for this source",
         )?;
+
+    let renewed = forwarder.renewed(&message, &body).await;
+    let is_renewed = renewed.is_some();
+    let message = renewed.unwrap_or(message);
 
     let is_replay = true;
     let request = forwarder
@@ -153,6 +157,9 @@ async fn send(context: &Context, event: &EventArgument) -> Result<Value> {
         "duration_ms": started.elapsed().as_millis() as u64,
         "untrusted": untrusted,
     });
+    if is_renewed {
+        result["signature_renewed"] = true.into();
+    }
     if let Some(expired) = &expired {
         result["signature_warning"] = expiry_warning(expired).into();
     }
