@@ -184,6 +184,7 @@ export default {
     const source = await addSource(paddle);
     const events = await source.receive(1, { age: paddle.expiredAge });
     const replay = ["replay", `${source.name}/1`, "--to", app.url("/paddle")];
+    await hooksctl("sources", "update", source.name, "--set", "resign=false");
 
     assert.match(await terminal(...replay), /expired.*--sign-with paddle:/);
     assert.deepEqual(app.processed(), []);

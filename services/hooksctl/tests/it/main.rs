@@ -30,6 +30,7 @@ mod profiles;
 mod publish;
 mod push;
 mod receive;
+mod renewal;
 mod replay;
 mod responses;
 mod screen;

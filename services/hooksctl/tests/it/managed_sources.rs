@@ -13,12 +13,12 @@ use tokio::net::{TcpListener, TcpStream};
 const SECRET: &str = concat!("whsec_", "0123456789abcdef0123456789abcdef");
 
 /// Runs a command whose arguments contain no spaces.
-async fn ctl(project: &Project, command: &str) -> Output {
+pub async fn ctl(project: &Project, command: &str) -> Output {
     project.run(&command.split(' ').collect::<Vec<_>>()).await
 }
 
 /// The value of `name` in a file of `.hooks`.
-fn stored(project: &Project, file: &str, name: &str) -> String {
+pub fn stored(project: &Project, file: &str, name: &str) -> String {
     let text = project.read(&format!(".hooks/{file}")).expect(file);
     text.lines()
         .find_map(|line| line.strip_prefix(name))

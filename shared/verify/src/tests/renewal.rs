@@ -66,6 +66,31 @@ fn signed(preset: &str, secrets: &[&str]) -> OwnedRequest {
 }
 
 #[test]
+fn passed_scheme_is_the_one_that_ingest_stores() {
+    for preset in signable() {
+        let settings = settings_for(preset);
+        let request = signed_request(preset).expect("signable");
+        let Some(Some(scheme)) = scheme_passed(&settings, &request, THEN) else {
+            continue;
+        };
+        let renewer = Renewer::read(&Renewer::export(&settings).expect(preset));
+        let passed = |request: &OwnedRequest, signed_at| {
+            let scheme = renewer.passed_scheme(&request.as_request(), signed_at);
+            scheme.map(|scheme| scheme.id)
+        };
+
+        assert_eq!(passed(&request, THEN), Some(scheme), "{preset}");
+        assert_eq!(passed(&request, THEN + Duration::SECOND), None, "{preset}");
+
+        let forged = OwnedRequest {
+            body: br#"{"forged":true}"#.to_vec(),
+            ..request
+        };
+        assert_eq!(passed(&forged, THEN), None, "{preset}");
+    }
+}
+
+#[test]
 fn every_renewable_preset_changes_only_time_and_signature() {
     let mut names = Vec::new();
     for preset in signable() {
