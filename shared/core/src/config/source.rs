@@ -166,7 +166,7 @@ pub struct Source {
     pub allowed_origins: Vec<String>,
     /// Whether events are only stored, and not yet passed to streams and push subscriptions.
     pub paused: bool,
-    /// Whether push-workers may renew the provider's signatures.
+    /// Whether push-workers and hooksctl may renew the provider's signatures.
     pub resign: bool,
     /// A longer time without an event is reported as `source.silent`.
     pub expect_every: Option<Duration>,

@@ -371,7 +371,7 @@ sections:
         type: boolean
         default: true
         read_by: [ingest, inspector]
-        about: Lets push-workers renew the provider's [stale signatures](../concepts/stale-signatures.md).
+        about: Lets push-workers, and replays in the folder of `hooksctl dev`, renew the provider's [stale signatures](../concepts/stale-signatures.md).
       expect_every:
         type: duration
         about: Raises the [alert](../guides/alerts.md) `source.silent` after this time without an event. At least `1m`.
