@@ -448,7 +448,7 @@ hh:mm:ss  demo/1       ✕ 302    N ms  order.paid
 hh:mm:ss  demo/2       ✕ 302    N ms  a.very.long.type.that.nobody.would.use
           │ redirects to /elsewhere
 0 delivered, not accepted: demo/1..2
-     hooksctl replay demo/1..2 --to http://localhost:PORT/hook --sign-with auto",
+     hooksctl replay demo/1..2 --to http://localhost:PORT/hook",
     )
     .await;
 
@@ -458,7 +458,7 @@ hh:mm:ss  demo/2       ✕ 302    N ms  a.very.long.type.that.nobody.would.use
         "
 hh:mm:ss  demo/1       ✕ ---    N ms  order.paid
           │ nothing is listening on port PORT
-          hooksctl replay demo/1 --to http://localhost:PORT/ --sign-with auto",
+          hooksctl replay demo/1 --to http://localhost:PORT/",
     )
     .await;
 
@@ -497,7 +497,7 @@ async fn terminal_without_unicode_gets_words() {
         "
 hh:mm:ss  demo/1       FAIL  ---    N ms  demo.greeting
           | nothing is listening on port PORT
-          hooksctl replay demo/1 --to http://localhost:PORT/ --sign-with auto",
+          hooksctl replay demo/1 --to http://localhost:PORT/",
     )
     .await;
 }
