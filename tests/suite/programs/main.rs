@@ -13,6 +13,7 @@ mod managed_server;
 mod metrics;
 mod proxies;
 mod restore;
+mod send_again;
 mod shells;
 #[path = "../it/support.rs"]
 #[allow(dead_code, reason = "the suite uses the rest")]

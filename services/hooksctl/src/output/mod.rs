@@ -12,6 +12,7 @@ mod mark;
 mod paint;
 pub mod problems;
 pub mod profile;
+mod prompt_line;
 pub mod role;
 mod screen;
 mod streams;

@@ -1,6 +1,8 @@
 //! The output of a command that runs for a while: permanent lines, and on a terminal one status
 //! line or progress bar below them.
 
+use super::prompt_line::PromptLine;
+use super::streams::is_dumb;
 use super::{Paint, cut_line, line, note, stderr_is_terminal};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::time::Duration;
@@ -11,6 +13,8 @@ const SPINNER_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 pub struct Screen {
     bar: ProgressBar,
+    /// Takes the place of `bar` in a command that reads input.
+    prompt: Option<PromptLine>,
     /// The colours for standard output.
     pub paint: Paint,
     /// The colours for standard error.
@@ -23,6 +27,7 @@ impl Screen {
     pub fn plain(json: bool) -> Self {
         Self {
             bar: ProgressBar::hidden(),
+            prompt: None,
             paint: Paint::stdout(),
             paint_note: Paint::stderr(),
             json,
@@ -42,6 +47,15 @@ impl Screen {
         }
         bar.enable_steady_tick(SPINNER_INTERVAL);
         screen.with_bar(bar)
+    }
+
+    /// Creates a screen whose status line stands still, so that the user can type after it.
+    pub fn with_prompt(json: bool) -> Self {
+        let mut screen = Self::plain(json);
+        if stderr_is_terminal() && !is_dumb() {
+            screen.prompt = Some(PromptLine::on_stderr());
+        }
+        screen
     }
 
     /// Creates a screen that has a progress bar of `total` steps on a terminal.
@@ -66,22 +80,44 @@ impl Screen {
 
     /// Prints one line of data.
     pub fn line(&self, text: &str) -> anyhow::Result<()> {
-        self.bar.suspend(|| line(text))
+        self.suspend(|| line(text))
     }
 
     /// Prints one line of data. A terminal gets only what fits into its width.
     pub fn cut_line(&self, text: &str) -> anyhow::Result<()> {
-        self.bar.suspend(|| cut_line(text))
+        self.suspend(|| cut_line(text))
     }
 
     /// Prints one line that is not data.
     pub fn note(&self, text: &str) {
-        self.bar.suspend(|| note(text));
+        self.suspend(|| note(text));
     }
 
     /// Sets the text of the status line.
     pub fn status(&self, text: String) {
-        self.bar.set_message(text);
+        match &self.prompt {
+            Some(prompt) => prompt.set(text),
+            None => self.bar.set_message(text),
+        }
+    }
+
+    /// Whether the terminal shows the status line of [`Self::with_prompt`].
+    pub fn has_prompt(&self) -> bool {
+        self.prompt.is_some()
+    }
+
+    /// Erases the line that the user has just entered after the status line.
+    pub fn erase_input(&self) {
+        if let Some(prompt) = &self.prompt {
+            prompt.erase_input();
+        }
+    }
+
+    fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
+        match &self.prompt {
+            Some(prompt) => prompt.suspend(print),
+            None => self.bar.suspend(print),
+        }
     }
 
     pub fn advance(&self, steps: u64) {
@@ -90,12 +126,15 @@ impl Screen {
 
     /// Removes the status line or progress bar.
     pub fn clear(&self) {
+        if let Some(prompt) = &self.prompt {
+            prompt.set(String::new());
+        }
         self.bar.finish_and_clear();
     }
 }
 
 impl Drop for Screen {
     fn drop(&mut self) {
-        self.bar.finish_and_clear();
+        self.clear();
     }
 }

@@ -2,10 +2,12 @@
 
 mod cursor;
 mod erasures;
+mod keyboard;
 mod reporter;
 mod run;
 #[cfg(test)]
 mod tests;
+mod unaccepted;
 
 use crate::args::when::parse_after;
 use crate::args::{Global, SendOptions, Where};
@@ -15,6 +17,7 @@ use crate::output::Screen;
 use anyhow::Result;
 use cursor::{CursorFile, listener_name, parse_name};
 use hooks_push_api::settings::StartPosition;
+use keyboard::Keyboard;
 use reporter::Reporter;
 
 /// Forward events to your application
@@ -26,7 +29,10 @@ use reporter::Reporter;
 /// While your application is down, forward waits, also behind a proxy such as Docker's. A 5xx is
 /// tried three times within 10 seconds. After any other response, or none in time, it continues
 /// with the next event. When it catches up, events older than the source's skew window are left
-/// out. For every event that was not delivered, it prints the command that sends it again.
+/// out.
+///
+/// In a terminal, type r and Enter to send the newest event that was not accepted again. For events
+/// that remain undelivered, forward prints a replay command.
 ///
 /// Talks to: the subscribe service.
 #[derive(Debug, clap::Args)]
@@ -99,10 +105,12 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         ));
     }
 
+    let screen = Screen::with_prompt(global.json);
     let mut run = run::Run {
         reporter,
         endpoint,
-        report: AttemptPrinter::new(Screen::with_status(global.json), &args.source, options),
+        keyboard: Keyboard::start(&screen),
+        report: AttemptPrinter::new(screen, &args.source, options),
         forwarder,
         cursor,
         source: args.source,

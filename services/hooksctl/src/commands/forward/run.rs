@@ -1,8 +1,12 @@
 //! Follows the stream: delivers events, retries, saves the position, and reports.
 
+mod again;
+
 use super::cursor::{CursorFile, CursorWriter};
 use super::erasures::ErasureCheck;
+use super::keyboard::Keyboard;
 use super::reporter::Reporter;
+use super::unaccepted::Unaccepted;
 use crate::client::Endpoint;
 use crate::client::stream::{
     Comment, Connected, Message, MissedEvents, Queue, ReaderOptions, SleepAwareInstant, StreamItem,
@@ -41,6 +45,9 @@ pub struct Progress {
     delivered: u64,
     given_up: u64,
     cancelled: u64,
+    unaccepted: Unaccepted,
+    /// What the status line says about an event that holds up the others. Empty if none does.
+    activity: String,
     /// Numbers that the server has skipped and that are not reported yet. Includes filtered ones.
     skipped: Ranges,
     /// Whether the user was already told that the cursor cannot be saved.
@@ -71,6 +78,7 @@ pub struct Run {
     pub forwarder: Forwarder,
     pub cursor: CursorFile,
     pub report: AttemptPrinter,
+    pub keyboard: Keyboard,
     /// None with `--no-report`.
     pub reporter: Option<Reporter>,
     pub source: String,
@@ -102,7 +110,7 @@ enum EventOutcome {
 impl Run {
     /// Delivers the events of the stream. Returns only if an error ends the command.
     pub async fn follow(&mut self, start: StartPosition) -> Result<()> {
-        self.report.screen.status("connecting".to_owned());
+        self.draw_status();
         let options = ReaderOptions {
             endpoint: self.endpoint.clone(),
             source: self.source.clone(),
@@ -115,7 +123,7 @@ impl Run {
         };
         let mut queue = Queue::start(options, start);
 
-        while let Some(item) = queue.next().await {
+        while let Some(item) = self.next_item(&mut queue).await? {
             match item {
                 StreamItem::Connected(connected) => self.connected(connected).await,
                 StreamItem::Message(message) => {
@@ -156,6 +164,7 @@ impl Run {
 
         self.report_gaps().await;
         self.report.screen.clear();
+        self.progress.unaccepted.suggest_all(&self.report);
 
         let Some(cursor) = self.progress.cursor else {
             return;
@@ -366,30 +375,39 @@ impl Run {
                     message.moves_cursor.then_some(message.sequence),
                     &error.to_string(),
                 )?;
+                self.progress.given_up += 1;
                 EventOutcome::Skipped
             }
             Err(error) => return Err(error),
         };
 
-        match outcome {
-            EventOutcome::Delivered => self.progress.delivered += 1,
-            EventOutcome::Cancelled => self.progress.cancelled += 1,
-            EventOutcome::Skipped => self.progress.given_up += 1,
-            EventOutcome::Erased => {
-                let text = format!(
-                    "{}/{} was erased and is left out",
-                    message.source, message.sequence
-                );
-                self.report.message(Mark::Warning, &text);
-            }
-            EventOutcome::Postponed => return Ok(()),
+        if outcome == EventOutcome::Postponed {
+            return Ok(());
         }
 
+        self.record(message.sequence, outcome);
         if message.moves_cursor {
             self.move_cursor(message.sequence, message.sequence);
         }
         self.show_status("");
         Ok(())
+    }
+
+    /// Counts an event that needs no further attempt, and stops offering it for `r`.
+    fn record(&mut self, sequence: i64, outcome: EventOutcome) {
+        match outcome {
+            EventOutcome::Delivered => self.progress.delivered += 1,
+            EventOutcome::Cancelled => self.progress.cancelled += 1,
+            EventOutcome::Erased => {
+                let text = format!("{}/{sequence} was erased and is left out", self.source);
+                self.report.message(Mark::Warning, &text);
+            }
+            EventOutcome::Skipped | EventOutcome::Postponed => return,
+        }
+
+        if self.progress.unaccepted.remove(sequence) {
+            self.progress.given_up -= 1;
+        }
     }
 
     /// Fetches the body, and retries until that works. Gives up if the event was deleted or the
@@ -464,10 +482,7 @@ impl Run {
 
             let is_known_outage = next == NextStep::Wait && self.unreachable_since.is_some();
             if !is_known_outage {
-                self.report.attempt(message, &attempt, next)?;
-                if let Some(reporter) = &self.reporter {
-                    reporter.add(message, body, &attempt);
-                }
+                self.report_attempt(message, body, &attempt, next)?;
             }
 
             match next {
@@ -478,10 +493,7 @@ impl Run {
                 NextStep::Cancelled => return Ok(EventOutcome::Cancelled),
                 NextStep::Skip => {
                     self.unreachable_since = None;
-                    self.report.suggest(
-                        &Ranges::from(message.sequence..=message.sequence),
-                        FreshSignature::for_failed_attempt(&attempt, message),
-                    );
+                    self.give_up(message, &attempt);
                     return Ok(EventOutcome::Skipped);
                 }
                 NextStep::Stop => return Err(stopped(message, &attempt)),
@@ -493,28 +505,54 @@ impl Run {
                         message.sequence,
                         queue.waiting()
                     ));
-                    tokio::time::sleep_until(attempt_started + pause).await;
+                    if let Some(outcome) = self.pause(message, attempt_started + pause).await? {
+                        return Ok(outcome);
+                    }
+
                     number = number.saturating_add(1);
                     is_retry = true;
                 }
                 NextStep::Wait => {
-                    let outage = self.wait_for_target(queue, probe_failed).await;
+                    let down_since = *self
+                        .unreachable_since
+                        .get_or_insert_with(SleepAwareInstant::now);
+                    let sent_again = self.wait_for_target(message, queue, probe_failed).await?;
                     if probe_failed {
                         started = Instant::now();
                         number = 1;
                         is_retry = true;
                     }
 
-                    if outage > LONG_OUTAGE && !self.forwarder.signs() {
+                    if down_since.elapsed() > LONG_OUTAGE && !self.forwarder.signs() {
                         self.unreachable_since = None;
                         self.needs_restart = true;
-                        if !is_replay {
-                            return Ok(EventOutcome::Postponed);
-                        }
+                    }
+
+                    if let Some(outcome) = sent_again {
+                        self.unreachable_since = None;
+                        return Ok(outcome);
+                    }
+                    if self.needs_restart && !is_replay {
+                        return Ok(EventOutcome::Postponed);
                     }
                 }
             }
         }
+    }
+
+    /// Shows an attempt here and in the console.
+    fn report_attempt(
+        &self,
+        message: &Message,
+        body: &Bytes,
+        attempt: &Attempt,
+        next: NextStep,
+    ) -> Result<()> {
+        self.report.attempt(message, attempt, next)?;
+        if let Some(reporter) = &self.reporter {
+            reporter.add(message, body, attempt);
+        }
+        Ok(())
     }
 
     /// Probes the target before an event is skipped. True if the event should wait for it instead.
@@ -531,11 +569,13 @@ impl Run {
     }
 
     /// Waits until the target accepts connections or, after a failed probe, until one passes.
-    /// Returns how long the target was down.
-    async fn wait_for_target(&mut self, queue: &Queue, probe_failed: bool) -> Duration {
-        let unreachable_since = *self
-            .unreachable_since
-            .get_or_insert_with(SleepAwareInstant::now);
+    /// Returns the event's outcome if `r` finishes it first.
+    async fn wait_for_target(
+        &mut self,
+        message: &Message,
+        queue: &Queue,
+        probe_failed: bool,
+    ) -> Result<Option<EventOutcome>> {
         self.show_status(&format!(
             "{} waiting for {}",
             queue.waiting() + 1,
@@ -543,14 +583,18 @@ impl Run {
         ));
 
         loop {
-            tokio::time::sleep(TARGET_POLL_INTERVAL).await;
+            let next_look = Instant::now() + TARGET_POLL_INTERVAL;
+            if let Some(outcome) = self.pause(message, next_look).await? {
+                return Ok(Some(outcome));
+            }
+
             let is_up = if probe_failed {
                 !self.forwarder.is_down().await
             } else {
                 self.forwarder.reach().await
             };
             if is_up {
-                return unreachable_since.elapsed();
+                return Ok(None);
             }
         }
     }
@@ -592,10 +636,24 @@ impl Run {
         }
     }
 
-    fn show_status(&self, state: &str) {
+    fn show_status(&mut self, activity: &str) {
+        activity.clone_into(&mut self.progress.activity);
+        self.draw_status();
+    }
+
+    fn draw_status(&self) {
+        if self.progress.cursor.is_none() {
+            self.report.screen.status("connecting".to_owned());
+            return;
+        }
+
         let mut text = self.progress.counts();
-        if !state.is_empty() {
-            text += &format!(" · {state}");
+        if !self.progress.activity.is_empty() {
+            text += &format!(" · {}", self.progress.activity);
+        } else if let Some(sequence) = self.progress.unaccepted.newest()
+            && self.keyboard.is_available()
+        {
+            text += &format!(" · r + Enter sends {}/{sequence} again", self.source);
         }
         self.report.screen.status(text);
     }

@@ -1,6 +1,7 @@
 //! Tests an outage that is longer than a test can wait.
 
 use super::cursor::CursorFile;
+use super::keyboard::Keyboard;
 use super::run::{LONG_OUTAGE, Progress, Run};
 use crate::client::receiver::{Client, Target, Trust};
 use crate::client::stream::SleepAwareInstant;
@@ -30,6 +31,7 @@ fn run(relay: &Relay, port: u16) -> Run {
 
     Run {
         reporter: None,
+        keyboard: Keyboard::default(),
         forwarder: Forwarder::new(client, plan, None),
         endpoint,
         cursor: CursorFile::at(relay.config.dir().join("cursor")),

@@ -1,6 +1,8 @@
-//! What the terminal can show, and what happens to output.
+//! What the terminal can show, what happens to output, and who gets the input.
 
 use console::Term;
+use std::io::{Error, ErrorKind};
+use std::os::fd::RawFd;
 
 /// Prepares a terminal for escape sequences. Returns false if it does not support them.
 pub fn enable_colours(_terminal: &Term) -> bool {
@@ -21,4 +23,51 @@ pub fn supports_unicode() -> bool {
 /// Returns a warning if the shell may change the bytes of standard output.
 pub fn redirection_warning() -> Option<&'static str> {
     None
+}
+
+/// Whether what the user types is meant for this process, and not for the shell or another job.
+pub fn owns_input() -> bool {
+    is_foreground_of(libc::STDIN_FILENO) == Some(true)
+}
+
+/// Whether the shell or another job is using the terminal of standard error.
+pub fn is_in_background() -> bool {
+    is_foreground_of(libc::STDERR_FILENO) == Some(false)
+}
+
+/// Returns `None` if the stream is not the controlling terminal, as after `setsid`.
+fn is_foreground_of(stream: RawFd) -> Option<bool> {
+    // In a container, a group can be 0, which rustix's `Pid` can't hold.
+    // SAFETY: Neither function takes a pointer, and an invalid descriptor is only an error.
+    let (foreground, own) = unsafe { (libc::tcgetpgrp(stream), libc::getpgrp()) };
+    if foreground < 0 {
+        return None;
+    }
+    Some(foreground == own)
+}
+
+/// Makes a read in the background fail, instead of stopping the whole job. Ctrl-Z and `bg` can come
+/// between [`owns_input`] and the read.
+pub fn survive_background_reads() {
+    // SAFETY: Ignoring a signal installs no handler.
+    unsafe { libc::signal(libc::SIGTTIN, libc::SIG_IGN) };
+}
+
+/// Blocks until there is input, without taking it. A blocked read would take the next line even if
+/// the shell has got the terminal back in the meantime.
+pub fn wait_for_input() {
+    const NO_TIMEOUT: libc::c_int = -1;
+    let mut input = libc::pollfd {
+        fd: libc::STDIN_FILENO,
+        events: libc::POLLIN,
+        revents: 0,
+    };
+
+    loop {
+        // SAFETY: The pointer refers to one `pollfd`, which outlives the call.
+        let ready = unsafe { libc::poll(&raw mut input, 1, NO_TIMEOUT) };
+        if ready >= 0 || Error::last_os_error().kind() != ErrorKind::Interrupted {
+            return;
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! What the terminal can show, and what happens to output.
+//! What the terminal can show, what happens to output, and who gets the input.
 
 use console::Term;
 use std::io::{IsTerminal as _, stderr, stdout};
@@ -31,3 +31,19 @@ pub fn redirection_warning() -> Option<&'static str> {
          version, or cmd",
     )
 }
+
+/// A console has no job control, so its input belongs to whoever reads it.
+pub fn owns_input() -> bool {
+    true
+}
+
+/// A console has no background.
+pub fn is_in_background() -> bool {
+    false
+}
+
+/// Does nothing, because a read never stops a process here.
+pub fn survive_background_reads() {}
+
+/// Leaves the waiting to the read, because a console assembles a line only during a read.
+pub fn wait_for_input() {}

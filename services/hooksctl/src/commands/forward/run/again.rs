@@ -1,0 +1,162 @@
+//! Sends an event again when the user types `r`. That happens only between requests, so the target
+//! still gets one at a time.
+
+use super::{EventOutcome, LOOKUP_TIMEOUT, Run};
+use crate::client::stream::{Message, Queue, StreamItem};
+use crate::commands::forward::keyboard::FOREGROUND_POLL_INTERVAL;
+use crate::commands::forward::unaccepted::UnacceptedEvent;
+use crate::error::{Exit, ExitExt as _, first_line, is_erased};
+use crate::forwarding::suggestion::FreshSignature;
+use crate::forwarding::{Attempt, AttemptResult, NextStep};
+use crate::output::{Mark, printable};
+use crate::ranges::Ranges;
+use anyhow::{Result, bail};
+use bytes::Bytes;
+use tokio::time::{Instant, timeout, timeout_at};
+
+impl Run {
+    /// Waits for the next item of the stream. Meanwhile, `r` sends the event that has failed last.
+    pub(super) async fn next_item(&mut self, queue: &mut Queue) -> Result<Option<StreamItem>> {
+        loop {
+            // A long queue must not keep the user waiting.
+            tokio::select! {
+                biased;
+                () = self.wait_for_r() => {}
+                item = queue.next() => return Ok(item),
+            }
+
+            let Some(sequence) = self.progress.unaccepted.newest() else {
+                self.report
+                    .message(Mark::Neutral, "there is no event to send again");
+                continue;
+            };
+            if let Some(outcome) = self.send_again(sequence).await? {
+                self.record(sequence, outcome);
+            }
+        }
+    }
+
+    /// Waits between the attempts of an event. Returns its outcome if `r` finishes it first.
+    pub(super) async fn pause(
+        &mut self,
+        message: &Message,
+        end: Instant,
+    ) -> Result<Option<EventOutcome>> {
+        while timeout_at(end, self.wait_for_r()).await.is_ok() {
+            if let Some(outcome) = self.send_again(message.sequence).await? {
+                return Ok(Some(outcome));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Counts an event as given up, and offers `r` or else the `replay` command.
+    pub(super) fn give_up(&mut self, message: &Message, attempt: &Attempt) {
+        let event = UnacceptedEvent {
+            sequence: message.sequence,
+            signature: FreshSignature::for_failed_attempt(attempt, message),
+            is_command_deferred: self.keyboard.is_available(),
+        };
+        if !event.is_command_deferred {
+            event.suggest(&self.report);
+        }
+
+        let was_given_up = self.progress.unaccepted.remove(event.sequence);
+        if !was_given_up {
+            self.progress.given_up += 1;
+        }
+
+        if let Some(forgotten) = self.progress.unaccepted.push(event)
+            && forgotten.is_command_deferred
+        {
+            forgotten.suggest(&self.report);
+        }
+    }
+
+    /// Waits for `r`, and keeps the status line current, because `fg` gives no notice.
+    async fn wait_for_r(&mut self) {
+        loop {
+            self.draw_status();
+
+            let typed = self.keyboard.wait_for_r(&self.report.screen);
+            if timeout(FOREGROUND_POLL_INTERVAL, typed).await.is_ok() {
+                return;
+            }
+        }
+    }
+
+    /// Makes and reports one attempt. Returns `None` if the event is still not accepted.
+    async fn send_again(&mut self, sequence: i64) -> Result<Option<EventOutcome>> {
+        let status = format!(
+            "{} · sending {}/{sequence} again",
+            self.progress.counts(),
+            self.source
+        );
+        self.report.screen.status(status);
+
+        let (message, body, attempt) = match self.fetch_and_send(sequence).await {
+            Ok(sent) => sent,
+            Err(error) if is_erased(&error) => return Ok(Some(EventOutcome::Erased)),
+            Err(error) => {
+                self.not_sent_again(sequence, &error);
+                return Ok(None);
+            }
+        };
+
+        let (next, outcome) = match attempt.outcome {
+            AttemptResult::Delivered(_) => (NextStep::Done, Some(EventOutcome::Delivered)),
+            AttemptResult::Cancelled => (NextStep::Cancelled, Some(EventOutcome::Cancelled)),
+            _ => (NextStep::Skip, None),
+        };
+        self.report_attempt(&message, &body, &attempt, next)?;
+
+        if outcome.is_none() {
+            self.failed_again(&message, &attempt);
+        }
+        Ok(outcome)
+    }
+
+    /// Sends the relay's copy of an event, so that an erased event is never sent.
+    async fn fetch_and_send(&mut self, sequence: i64) -> Result<(Message, Bytes, Attempt)> {
+        let lookup = self.endpoint.event(&self.source, sequence);
+        let Ok(event) = timeout(LOOKUP_TIMEOUT, lookup).await else {
+            bail!("the relay does not respond");
+        };
+        let (message, _) = event?;
+        let body = self.endpoint.body(&message).await?;
+
+        let is_replay = true;
+        let mut attempt = self
+            .forwarder
+            .attempt(&message, &body, is_replay, 1)
+            .await?;
+        attempt.remarks.push("sent again");
+        Ok((message, body, attempt))
+    }
+
+    fn not_sent_again(&mut self, sequence: i64, error: &anyhow::Error) {
+        let reason = printable(&first_line(error));
+        let text = format!("{}/{sequence} was not sent again: {reason}", self.source);
+        self.report.message(Mark::Bad, &text);
+
+        // An event that retention has deleted must not hide the ones before it.
+        if error.is_exit(Exit::NotFound) {
+            self.progress.unaccepted.remove(sequence);
+        }
+    }
+
+    /// Updates the advice, because the signature may have expired since the last attempt.
+    fn failed_again(&mut self, message: &Message, attempt: &Attempt) {
+        let sequence = message.sequence;
+        if self.progress.unaccepted.newest() == Some(sequence) {
+            self.give_up(message, attempt);
+        }
+
+        // Another `r` would send the same expired signature, so the command can't wait for the end.
+        if attempt.expired.is_some() && attempt.status().is_some() {
+            let signature = FreshSignature::for_failed_attempt(attempt, message);
+            self.report
+                .suggest(&Ranges::from(sequence..=sequence), signature);
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Remembers the events that were given up, so that they can be sent again.
+
+use crate::forwarding::AttemptPrinter;
+use crate::forwarding::suggestion::FreshSignature;
+use crate::ranges::Ranges;
+use std::collections::VecDeque;
+
+/// How many events are remembered. Their numbers fit into a command of cmd.exe, which has the
+/// lowest limit: 8,191 characters.
+const MAX_EVENTS: usize = 500;
+
+/// An event that the target has not accepted.
+#[derive(Debug)]
+pub struct UnacceptedEvent {
+    pub sequence: i64,
+    /// Set if the event may need a fresh signature.
+    pub signature: Option<FreshSignature>,
+    /// Whether its `replay` command is left for the end of the run, because `r` was offered.
+    pub is_command_deferred: bool,
+}
+
+impl UnacceptedEvent {
+    /// Prints the command that sends this event again.
+    pub fn suggest(&self, report: &AttemptPrinter) {
+        report.suggest(&Ranges::from(self.sequence..=self.sequence), self.signature);
+    }
+}
+
+/// The events that were given up, in the order of their last failure.
+#[derive(Debug, Default)]
+pub struct Unaccepted {
+    events: VecDeque<UnacceptedEvent>,
+}
+
+impl Unaccepted {
+    /// Makes an event the newest. Returns the oldest event if there is no more room for it.
+    pub fn push(&mut self, event: UnacceptedEvent) -> Option<UnacceptedEvent> {
+        self.remove(event.sequence);
+        self.events.push_back(event);
+
+        if self.events.len() <= MAX_EVENTS {
+            return None;
+        }
+        self.events.pop_front()
+    }
+
+    /// Forgets an event. Returns whether it was remembered.
+    pub fn remove(&mut self, sequence: i64) -> bool {
+        let count = self.events.len();
+        self.events.retain(|event| event.sequence != sequence);
+        self.events.len() < count
+    }
+
+    /// The event that has failed last.
+    pub fn newest(&self) -> Option<i64> {
+        self.events.back().map(|event| event.sequence)
+    }
+
+    /// Prints one command for all events, unless each has already had its own.
+    pub fn suggest_all(&self, report: &AttemptPrinter) {
+        if !self.events.iter().any(|event| event.is_command_deferred) {
+            return;
+        }
+
+        let numbers: Ranges = self.events.iter().map(|event| event.sequence).collect();
+        let signature = self.events.iter().find_map(|event| event.signature);
+        report.suggest(&numbers, signature);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_list_hands_back_the_event_that_failed_longest_ago() {
+        let mut unaccepted = Unaccepted::default();
+        let mut push = |sequence| {
+            let dropped = unaccepted.push(UnacceptedEvent {
+                sequence,
+                signature: None,
+                is_command_deferred: true,
+            });
+            dropped.map(|event| event.sequence)
+        };
+
+        for sequence in (1..).take(MAX_EVENTS) {
+            assert_eq!(push(sequence), None);
+        }
+        assert_eq!(push(1), None);
+        assert_eq!(push(9000), Some(2));
+
+        assert!(unaccepted.remove(9000));
+        assert_eq!(unaccepted.newest(), Some(1));
+    }
+}
