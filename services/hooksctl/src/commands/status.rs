@@ -1,13 +1,15 @@
 //! `hooksctl status`: prints the inspector's list of problems.
 
 use crate::args::Global;
-use crate::client::Inspector;
 use crate::error::{CommandError, Exit};
 use crate::output::fields::json_line;
-use crate::output::problems::{explain, heading, next_command};
-use crate::output::{line, prose, step};
+use crate::output::problems::{mark, next_command, plain, show_command};
+use crate::output::{
+    Colour, Paint, age, labelled, line, printable, prose, see_also, shortened, stdout_width, step,
+};
 use anyhow::Result;
-use hooks_inspector_api::problems::{Problem, ProblemQuery};
+use console::{Alignment, measure_text_width, pad_str};
+use hooks_inspector_api::problems::{Problem, ProblemQuery, SubjectKind};
 
 /// Show what needs attention, and what to do about it
 ///
@@ -25,7 +27,7 @@ pub async fn run(global: &Global, _args: Args) -> Result<()> {
     let printed = if global.json {
         problems.iter().try_for_each(json_line)
     } else {
-        print(&inspector, &problems).await
+        print(&problems)
     };
 
     // This comes first, so that a closed pipe cannot turn a problem into a success.
@@ -35,26 +37,84 @@ pub async fn run(global: &Global, _args: Args) -> Result<()> {
     printed
 }
 
-async fn print(inspector: &Inspector, problems: &[Problem]) -> Result<()> {
-    // Only some of the suggested commands need them, so the list is also printed without.
-    let subscriptions = inspector.subscriptions(None).await.unwrap_or_default();
-
-    for problem in problems {
-        line(&heading(problem))?;
-        prose(&explain(problem))?;
-
-        let id = problem.subject.subscription_id.as_ref();
-        let subscription = subscriptions.iter().find(|known| Some(&known.id) == id);
-        if let Some(command) = next_command(problem, subscription) {
-            line(&step("Next step", &command))?;
-        }
-        line("")?;
+fn print(problems: &[Problem]) -> Result<()> {
+    if problems.is_empty() {
+        return line("Nothing needs attention.");
     }
 
-    if problems.is_empty() {
-        line("Nothing needs attention.")?;
-    } else if !problems.iter().any(Problem::needs_attention) {
-        line("Nothing needs attention. A failure is only a notice for its first five minutes.")?;
+    print_table(problems)?;
+    for problem in problems {
+        if problem.subject.kind == SubjectKind::Relay {
+            print_advice(problem)?;
+        }
+    }
+    print_show_commands(problems)?;
+
+    if !problems.iter().any(Problem::needs_attention) {
+        line("")?;
+        prose("Nothing needs attention. A failure is only a notice for its first five minutes.")?;
     }
     Ok(())
+}
+
+/// Prints a line for each problem. Unlike in other tables, the last column wraps and is never cut.
+fn print_table(problems: &[Problem]) -> Result<()> {
+    let titles = ["", "Name", "For"].map(str::to_owned);
+    let rows: Vec<_> = problems.iter().map(leading_cells).collect();
+
+    let mut widths = [0; 3];
+    for row in rows.iter().chain([&titles]) {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = measure_text_width(cell).max(*width);
+        }
+    }
+    let align = |[mark, name, age]: &[String; 3]| {
+        let mark = pad_str(mark, widths[0], Alignment::Left, None);
+        let name = pad_str(name, widths[1], Alignment::Left, None);
+        let age = pad_str(age, widths[2], Alignment::Right, None);
+        format!("{mark} {name}  {age}  ")
+    };
+
+    let heading = format!("{}Problem", align(&titles));
+    line(&Paint::stdout().paint(Colour::Faint, &heading))?;
+    for (row, problem) in rows.iter().zip(problems) {
+        labelled(&align(row), &plain(problem.summary()))?;
+    }
+    Ok(())
+}
+
+/// Returns a problem's mark, subject and age. A long name leaves most of the line to the problem.
+fn leading_cells(problem: &Problem) -> [String; 3] {
+    let name = shortened(&printable(&problem.subject.name), stdout_width() / 3);
+    let age = problem.since.map(|since| age(since.0));
+    [mark(problem), name, age.unwrap_or_default()]
+}
+
+/// Prints what the table leaves out, for a subject that has no `show` command.
+fn print_advice(problem: &Problem) -> Result<()> {
+    let name = printable(&problem.subject.name);
+    let text = format!("{} {}", problem.details(), problem.next_step.advice);
+    line("")?;
+    prose(&format!("{name}: {}", plain(text.trim())))?;
+
+    if let Some(command) = next_command(problem, None) {
+        line(&step("Next step", &command))?;
+    }
+    Ok(())
+}
+
+/// Says where the advice is, with the most urgent subscription and source as examples.
+fn print_show_commands(problems: &[Problem]) -> Result<()> {
+    let mut commands = Vec::new();
+    for kind in [SubjectKind::Subscription, SubjectKind::Source] {
+        if let Some(problem) = problems.iter().find(|problem| problem.subject.kind == kind) {
+            commands.extend(show_command(&problem.subject));
+        }
+    }
+    if commands.is_empty() {
+        return Ok(());
+    }
+
+    line("")?;
+    line(&see_also(Paint::stdout(), "Advice and findings", &commands))
 }

@@ -1,5 +1,6 @@
 //! Formats times.
 
+use super::{counted, duration};
 use time::format_description::well_known::Rfc3339;
 use time::macros::format_description;
 use time::{OffsetDateTime, Time, UtcOffset};
@@ -38,6 +39,15 @@ pub fn zoned_time(at: OffsetDateTime) -> String {
         "[year]-[month]-[day] [hour]:[minute]:[second] [offset_hour sign:mandatory]:[offset_minute]"
     );
     local(at).format(format).unwrap_or_default()
+}
+
+/// The time that has passed since `at`, and at least a second: `8 s`, `41 h` or `2 days`.
+pub fn age(at: OffsetDateTime) -> String {
+    let elapsed = OffsetDateTime::now_utc() - at;
+    if elapsed.whole_days() >= 2 {
+        return counted(elapsed.whole_days(), "day");
+    }
+    duration(elapsed.whole_seconds().max(1) as f64)
 }
 
 fn with_seconds(time: Time) -> String {

@@ -21,7 +21,7 @@ mod text;
 pub mod words;
 
 pub use crate::platform::shell::quoted;
-pub use clock::{local_time, rfc3339, time_of_day, zoned_time};
+pub use clock::{age, local_time, rfc3339, time_of_day, zoned_time};
 pub use event_lines::EventLines;
 #[cfg(unix)]
 pub use hint::DevLauncher;
@@ -85,6 +85,27 @@ pub fn step(purpose: &str, command: &Hint) -> String {
     } else {
         text
     }
+}
+
+/// Formats the commands that tell more about a result, one below the other after their purpose. If
+/// a line would be too long, they begin below the purpose.
+pub fn see_also(paint: Paint, purpose: &str, commands: &[Hint]) -> String {
+    let commands: Vec<String> = commands
+        .iter()
+        .map(|command| paint.paint(Colour::Strong, &command.to_string()))
+        .collect();
+
+    let label = format!("{purpose}:  ");
+    let room = stdout_width().saturating_sub(label.len());
+    let is_long = commands
+        .iter()
+        .any(|command| console::measure_text_width(command) > room);
+    if is_long {
+        return format!("{purpose}:\n  {}", commands.join("\n  "));
+    }
+
+    let line_break = format!("\n{}", " ".repeat(label.len()));
+    format!("{label}{}", commands.join(&line_break))
 }
 
 /// Prints bytes unchanged.

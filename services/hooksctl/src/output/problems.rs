@@ -5,10 +5,12 @@ use super::{Hint, Mark, Paint, hooksctl, is_unicode, line, note, printable, pros
 use crate::error::first_line;
 use anyhow::Result;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::problems::{NextAction, Problem, ProblemKind, Severity, SubjectKind};
+use hooks_inspector_api::problems::{
+    NextAction, Problem, ProblemKind, Severity, Subject, SubjectKind, split_first_sentence,
+};
 use hooks_inspector_api::push::Subscription;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The problems of each source and subscription, if the inspector has listed them.
 #[derive(Debug)]
@@ -89,55 +91,83 @@ pub fn describe_missing_list(error: &anyhow::Error) -> String {
 
 /// Describes a problem with its subject and its advice.
 pub fn describe(problem: &Problem) -> String {
-    format!("{}: {}", printable(&problem.subject.name), explain(problem))
-}
-
-/// Returns what is wrong and what to do, without the subject.
-pub fn explain(problem: &Problem) -> String {
     let text = format!("{} {}", problem.message, problem.next_step.advice);
-    without_backticks(&printable(&text))
+    format!("{}: {}", printable(&problem.subject.name), plain(&text))
 }
 
-/// Removes the backticks with which the inspector marks code. One without a partner stays.
-fn without_backticks(text: &str) -> String {
+/// Makes a problem's text safe for a terminal, and removes the backticks with which the inspector
+/// marks code. One without a partner stays.
+pub fn plain(text: &str) -> String {
     let pairs = text.matches('`').count() / 2;
-    text.replacen('`', "", 2 * pairs)
+    printable(text).replacen('`', "", 2 * pairs)
 }
 
 /// Returns the problem's label after the symbol of its severity.
 pub fn badge(problem: &Problem) -> String {
-    marked(problem, &problem.label)
+    format!("{} {}", mark(problem), printable(&problem.label))
 }
 
-/// Returns the name of the problem's subject after the symbol of its severity. A notice has none.
-pub fn heading(problem: &Problem) -> String {
-    if !problem.needs_attention() {
-        return printable(&problem.subject.name);
-    }
-    marked(problem, &problem.subject.name)
-}
-
-fn marked(problem: &Problem, text: &str) -> String {
-    let text = printable(text);
+/// Returns the symbol of the problem's severity, for standard output.
+pub fn mark(problem: &Problem) -> String {
     let mark = match problem.severity {
         Severity::Error => Mark::Bad,
         Severity::Warning => Mark::Warning,
         Severity::Notice => Mark::Neutral,
     };
-    format!("{} {text}", mark.painted(Paint::stdout(), is_unicode()))
+    mark.painted(Paint::stdout(), is_unicode())
 }
 
-/// Prints a problem below its subject, with the command for the next step.
-pub fn print(problem: &Problem, subscription: Option<&Subscription>) -> Result<()> {
-    prose(&explain(problem))?;
+/// Prints the problems of one subject. They often share a cause, so it leaves out the advice and the
+/// commands that it has already printed.
+#[derive(Debug, Default)]
+pub struct Adviser {
+    printed: BTreeSet<String>,
+}
 
-    // `Review` would suggest the command that the user has just run.
-    if problem.next_step.action != NextAction::Review
-        && let Some(command) = next_command(problem, subscription)
-    {
-        line(&step("Next step", &command))?;
+impl Adviser {
+    /// Prints a problem with its advice and the command for the next step.
+    pub fn explain(
+        &mut self,
+        problem: &Problem,
+        subscription: Option<&Subscription>,
+    ) -> Result<()> {
+        let mut sentences = vec![problem.message.as_str()];
+        let mut advice = problem.next_step.advice.as_str();
+        while !advice.is_empty() {
+            let (sentence, rest) = split_first_sentence(advice);
+            if self.printed.insert(sentence.to_owned()) {
+                sentences.push(sentence);
+            }
+            advice = rest;
+        }
+        prose(&plain(&sentences.join(" ")))?;
+
+        // `Review` would suggest the command that the user has just run.
+        if problem.next_step.action != NextAction::Review
+            && let Some(command) = next_command(problem, subscription)
+        {
+            self.suggest("Next step", &command)?;
+        }
+        Ok(())
     }
-    Ok(())
+
+    /// Prints a command after its purpose.
+    pub fn suggest(&mut self, purpose: &str, command: &Hint) -> Result<()> {
+        if self.printed.insert(command.to_string()) {
+            line(&step(purpose, command))?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the command that explains a subject's problems. The parts of the relay have none.
+pub fn show_command(subject: &Subject) -> Option<Hint> {
+    let name = quoted(&printable(&subject.name));
+    match subject.kind {
+        SubjectKind::Subscription => Some(hooksctl!("push show {name}")),
+        SubjectKind::Source => Some(hooksctl!("sources show {name}")),
+        SubjectKind::Relay => None,
+    }
 }
 
 /// Returns the command for a problem's next step. `subscription` is its subject, if it is one.
@@ -145,11 +175,7 @@ pub fn next_command(problem: &Problem, subscription: Option<&Subscription>) -> O
     let name = quoted(&printable(&problem.subject.name));
 
     Some(match problem.next_step.action {
-        NextAction::Review => match problem.subject.kind {
-            SubjectKind::Subscription => hooksctl!("push show {name}"),
-            SubjectKind::Source => hooksctl!("sources show {name}"),
-            SubjectKind::Relay => return None,
-        },
+        NextAction::Review => show_command(&problem.subject)?,
         NextAction::ShowDelivery => {
             let id = problem.next_step.delivery_id.as_ref()?;
             hooksctl!("deliveries show {}", quoted(&printable(id.as_str())))

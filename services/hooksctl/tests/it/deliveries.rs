@@ -594,6 +594,8 @@ async fn status_fails_until_the_failed_deliveries_are_cancelled() {
 
     let output = as_admin(&relay).run(&["status"]).await;
     assert_says(&output, 1, &[]);
+    assert!(output.stdout.contains("hooksctl push show a"), "{output:?}");
+    let output = as_admin(&relay).run(&["push", "show", "a"]).await;
     assert!(output.stdout.contains("Next step"), "{}", output.stdout);
 
     as_admin(&relay)

@@ -44,6 +44,31 @@ impl Problem {
     pub fn needs_attention(&self) -> bool {
         self.severity != Severity::Notice
     }
+
+    /// The first sentence of the message, which stands for the problem in a list.
+    pub fn summary(&self) -> &str {
+        split_first_sentence(&self.message).0
+    }
+
+    /// The rest of the message, which may be empty.
+    pub fn details(&self) -> &str {
+        split_first_sentence(&self.message).1
+    }
+}
+
+/// Splits a message or advice into its first sentence and the rest. A full stop between backticks
+/// belongs to a quoted value, so it ends no sentence.
+pub fn split_first_sentence(text: &str) -> (&str, &str) {
+    let mut is_quoted = false;
+    for (index, character) in text.char_indices() {
+        if character == '`' {
+            is_quoted = !is_quoted;
+        }
+        if !is_quoted && let Some(rest) = text[index..].strip_prefix(". ") {
+            return (&text[..=index], rest);
+        }
+    }
+    (text, "")
 }
 
 /// What has a problem.
@@ -241,4 +266,23 @@ fn kind_or_other<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ProblemKi
 fn action_or_review<'de, D: Deserializer<'de>>(deserializer: D) -> Result<NextAction, D::Error> {
     let name = String::deserialize(deserializer)?;
     Ok(name.parse().unwrap_or(NextAction::Review))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sentence_does_not_end_within_a_name_or_a_quoted_value() {
+        for (first, rest) in [
+            ("", ""),
+            ("Paused in hooks.yaml.", ""),
+            ("It took 1.5 s.", "Wait. Then retry."),
+            ("This concerns `Dr. Müller`.", "Retry it."),
+        ] {
+            let text = format!("{first} {rest}");
+
+            assert_eq!(split_first_sentence(text.trim_end()), (first, rest));
+        }
+    }
 }

@@ -209,13 +209,18 @@ async fn failing_receiver_needs_attention_before_a_delivery_is_given_up() {
         &overview,
         &[
             "attention",
-            "warehouse 1 event is in the backlog: every attempt fails.",
-            "responds with 503 Service Unavailable.",
+            "warehouse 1 event is in the backlog: every attempt fails. Began",
             "Review failures",
         ],
     );
     let advice = page_text(&app.get(As::Browser(&ada), &format!("/push/{id}")).await);
-    assert!(advice.contains("retried automatically."), "{advice}");
+    assert_order(
+        &advice,
+        &[
+            "responds with 503 Service Unavailable.",
+            "retried automatically.",
+        ],
+    );
 
     let list = page_text(&app.get(As::Browser(&ada), "/events?push=failed").await);
     assert!(list.contains("503 · retry in 3 h"), "{list}");

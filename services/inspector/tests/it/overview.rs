@@ -143,7 +143,6 @@ async fn trouble_is_listed_with_the_most_urgent_first() {
         "shop 1 delivery was given up.",
         "subscribe Not responding.",
         "2 requests were rejected: ",
-        "The sender seems to be the provider.",
         "Routes",
     ];
     let places: Vec<Option<usize>> = order.iter().map(|text| page.find(text)).collect();
@@ -153,7 +152,13 @@ async fn trouble_is_listed_with_the_most_urgent_first() {
     );
 
     let advice = page_text(&app.get(As::Browser(&ada), "/sources/beta").await);
-    assert!(advice.contains("The clock is wrong."), "{advice}");
+    assert_order(
+        &advice,
+        &[
+            "The sender seems to be the provider.",
+            "The clock is wrong.",
+        ],
+    );
 
     let day = app.get(As::Browser(&ada), "/?span=day").await.text();
     assert!(day.contains("4 things need attention"), "{day}");

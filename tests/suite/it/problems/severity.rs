@@ -21,11 +21,12 @@ async fn run(relay: &mut Relay, steps: &[Step]) {
     }
 }
 
-/// Waits until `hooksctl status` prints all these texts and exits with this code.
+/// Waits until `hooksctl status` prints all these texts in one line, and exits with this code.
 async fn expect_status(relay: &Relay, code: i32, texts: &[&str]) {
     until(TIMEOUT, "the status", async || {
         let output = relay.hooksctl(ADMIN).run(&["status"]).await;
-        if output.code() == code && texts.iter().all(|text| output.stdout.contains(text)) {
+        let has_texts = |line: &str| texts.iter().all(|text| line.contains(text));
+        if output.code() == code && output.stdout.lines().any(has_texts) {
             Ok(())
         } else {
             Err(output)
@@ -42,7 +43,7 @@ async fn brief_failure_is_shown_but_is_neither_an_outage_nor_a_recovery() {
     expect_status(
         &relay,
         0,
-        &["shop\n1 event is in the backlog: every attempt"],
+        &["shop", "1 event is in the backlog: every attempt"],
     )
     .await;
 
@@ -50,14 +51,14 @@ async fn brief_failure_is_shown_but_is_neither_an_outage_nor_a_recovery() {
     assert!(overview.contains("responds with 500"), "{overview}");
 
     run(&mut relay, &[EVENT]).await;
-    expect_status(&relay, 0, &["shop\n1 key has been blocked"]).await;
+    expect_status(&relay, 0, &["shop", "1 key has been blocked"]).await;
 
     relay.db.evaluate_alerts(1).await;
     run(&mut relay, &[AGE_FAILURE]).await;
     expect_status(
         &relay,
         1,
-        &["shop\n2 events are in the backlog: every attempt"],
+        &["shop", "2 events are in the backlog: every attempt"],
     )
     .await;
     system_events(&relay, "subscription.failing").await;
@@ -88,10 +89,10 @@ async fn server_error_of_a_chat_needs_attention_only_if_it_lasts() {
         ),
     ];
     run(&mut relay, &first_alert_fails).await;
-    expect_status(&relay, 0, &["chat\nAlerts do not arrive"]).await;
+    expect_status(&relay, 0, &["chat", "Alerts do not arrive"]).await;
 
     run(&mut relay, &[AGE_FAILURE]).await;
-    expect_status(&relay, 1, &["chat\nAlerts do not arrive"]).await;
+    expect_status(&relay, 1, &["chat", "Alerts do not arrive"]).await;
 }
 
 #[tokio::test]

@@ -45,7 +45,30 @@ impl Viewer<'_> {
         self.compare_overview(problems).await?;
         self.compare_lists(problems, "subscription", "push").await?;
         self.compare_lists(problems, "source", "sources").await?;
+        self.compare_status(problems).await?;
         self.compare_doctor(problems).await
+    }
+
+    /// Checks that `status` lists each problem, and that it or the subject's `show` has the advice.
+    async fn compare_status(&self, problems: &[Problem]) -> Result<(), String> {
+        let status = self.output(&["status"]).await;
+        for problem in problems {
+            let name = problem.name.as_str();
+            if !status.contains(&format!(" {name}  ")) {
+                return Err(format!("status lacks {problem:?}: {status}"));
+            }
+
+            let shown = match problem.subject_kind.as_str() {
+                "subscription" => self.output(&["push", "show", name]).await,
+                "source" => self.output(&["sources", "show", name]).await,
+                _ => status.clone(),
+            };
+            let advice = problem.advice.replace('`', "");
+            if !advice.split(". ").all(|sentence| shown.contains(sentence)) {
+                return Err(format!("the advice of {problem:?} is not in {shown}"));
+            }
+        }
+        Ok(())
     }
 
     async fn compare_overview(&self, problems: &[Problem]) -> Result<(), String> {

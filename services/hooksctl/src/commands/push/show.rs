@@ -4,7 +4,7 @@ use crate::args::Global;
 use crate::client::Inspector;
 use crate::output::delivery::{backlog_count, describe_blocked_key, filter_text};
 use crate::output::fields::{List, facts, json_line, time};
-use crate::output::problems::{self, Health, WithProblems};
+use crate::output::problems::{self, Adviser, Health, WithProblems};
 use crate::output::{
     Colour, Column, Mark, Paint, counted, duration, hooksctl, is_unicode, line, note, printable,
     prose, quoted, step, with_commands,
@@ -305,12 +305,13 @@ fn print_status(
 
     // An open alert is also listed while the subscription is paused or has no backlog.
     let can_send = subscription.state == SubscriptionState::Active && subscription.open > 0;
+    let mut adviser = Adviser::default();
     for problem in listed {
-        problems::print(problem, Some(subscription))?;
+        adviser.explain(problem, Some(subscription))?;
         if problem.kind == ProblemKind::Failing && can_send {
             let name = quoted(&printable(&subscription.settings.name));
             let retry = hooksctl!("deliveries retry --subscription {name}").needs(Role::Operator);
-            line(&step("Send the backlog now", &retry))?;
+            adviser.suggest("Send the backlog now", &retry)?;
         }
     }
 
@@ -319,7 +320,7 @@ fn print_status(
     }
     if let Some(delivery) = &current.blocked_by {
         let show = hooksctl!("deliveries show {}", printable(delivery.as_str()));
-        line(&step("See what blocks it", &show))?;
+        adviser.suggest("See what blocks it", &show)?;
     }
     Ok(())
 }

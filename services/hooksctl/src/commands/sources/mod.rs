@@ -12,7 +12,7 @@ use crate::args::Global;
 use crate::database;
 use crate::database::sources::{SourceSummary, summaries};
 use crate::output::fields::{List, facts, json_line, optional, time};
-use crate::output::problems::{self, Health, WithProblems};
+use crate::output::problems::{Adviser, Health, WithProblems};
 use crate::output::words::describe_remaining_push;
 use crate::output::{Colour, Column, Paint, hooksctl, note, printable, role};
 use anyhow::{Result, ensure};
@@ -189,8 +189,9 @@ async fn show(global: &Global, name: &str) -> Result<()> {
         ("Listeners", source.listeners.to_string()),
     ])?;
 
+    let mut adviser = Adviser::default();
     for problem in checked.problems.unwrap_or_default() {
-        problems::print(problem, None)?;
+        adviser.explain(problem, None)?;
     }
     Ok(())
 }

@@ -89,14 +89,21 @@ fn folded_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Markup {
     }
 }
 
-/// One line of a `ul.problems`. A click leads to the advice, which is on the page of the subject.
-/// The parts of the relay have no page, so their lines unfold instead.
+/// One line of a `ul.problems`. A click leads to the details and the advice, which are on the page
+/// of the subject. The parts of the relay have no page, so their lines unfold instead.
 fn short_line(context: &RequestContext, problem: &Problem) -> Markup {
     let tone = tone(problem);
+    let details = problem.details();
+    let tooltip = if details.is_empty() {
+        None
+    } else {
+        Some(details.replace('`', ""))
+    };
+
     let cells = html! {
         (styled_icon(tone.icon(), tone.class()))
         b.cut { (problem.subject.name) } " "
-        span.says.cut { (prose(&problem.message)) } " "
+        span.says.cut title=[tooltip] { (prose(problem.summary())) } " "
         span.hint { @if let Some(since) = problem.since { (since_label(problem)) (time_ago(since)) } }
         " " span.link { (invitation(problem)) (styled_icon("right", "small turn")) }
     };
@@ -107,7 +114,7 @@ fn short_line(context: &RequestContext, problem: &Problem) -> Markup {
             None => details.fold {
                 summary { (cells) }
                 div.remedy {
-                    p { (advice(problem)) }
+                    p { (prose(details)) " " (advice(problem)) }
                     div.buttons { (remedy(context, problem).unwrap_or_default()) }
                 }
             },
