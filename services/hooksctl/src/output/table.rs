@@ -21,6 +21,7 @@ pub struct Column {
     min_width: usize,
     max_width: usize,
     min_cut_width: usize,
+    has_urls: bool,
 }
 
 impl Column {
@@ -31,6 +32,17 @@ impl Column {
             min_width: 0,
             max_width: DEFAULT_MAX_WIDTH,
             min_cut_width: MIN_CUT_WIDTH,
+            has_urls: false,
+        }
+    }
+
+    /// Creates a column of URLs. In a table that is too wide, they lose their scheme, and are then
+    /// cut before any other column.
+    pub const fn urls(title: &'static str) -> Self {
+        Self {
+            has_urls: true,
+            max_width: usize::MAX,
+            ..Self::left(title)
         }
     }
 
@@ -71,7 +83,7 @@ impl Column {
 }
 
 /// Columns without borders. Cells may contain colours.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Columns {
     columns: Vec<Column>,
     widths: Vec<usize>,
@@ -121,7 +133,29 @@ impl Columns {
         }
     }
 
-    /// Narrows the widest columns until a line fits into `max_width`.
+    /// Removes the scheme of every URL, unless all rows fit into `max_width` as they are.
+    fn shorten_urls(&self, rows: &mut [Vec<String>], max_width: usize) {
+        let Some(index) = self.columns.iter().position(|column| column.has_urls) else {
+            return;
+        };
+
+        let mut grown = self.clone();
+        for row in rows.iter() {
+            grown.grow(row);
+        }
+        let mut lines = rows.iter().map(|row| grown.align_cells(row));
+        if lines.all(|line| measure_text_width(&line) <= max_width) {
+            return;
+        }
+
+        for url in rows.iter_mut().filter_map(|row| row.get_mut(index)) {
+            if let Some((_, rest)) = url.split_once("://") {
+                *url = rest.to_owned();
+            }
+        }
+    }
+
+    /// Narrows the URLs, and then the widest columns, until a line fits into `max_width`.
     ///
     /// The last column is not padded, so the caller gives its width, and gets the new one back.
     fn fit(&mut self, last_width: usize, max_width: usize) -> usize {
@@ -133,7 +167,7 @@ impl Columns {
         while widths.iter().sum::<usize>() + gaps_width > max_width {
             let widest = (0..=last)
                 .filter(|&index| self.columns[index].can_shrink_from(widths[index]))
-                .max_by_key(|&index| widths[index]);
+                .max_by_key(|&index| (self.columns[index].has_urls, widths[index]));
             let Some(widest) = widest else { break };
             widths[widest] -= 1;
         }
@@ -169,7 +203,9 @@ impl Table {
 
     /// Prints more rows. If they are too wide for the terminal, the widest columns are cut.
     pub fn print(&mut self, rows: &[Vec<String>]) -> Result<()> {
-        for row in rows {
+        let mut rows = rows.to_vec();
+        self.columns.shorten_urls(&mut rows, stdout_width());
+        for row in &rows {
             self.columns.grow(row);
         }
 
@@ -188,8 +224,7 @@ impl Table {
             line(&Paint::stdout().paint(Colour::Faint, &titles))?;
         }
 
-        for row in rows {
-            let mut row = row.clone();
+        for mut row in rows {
             if let Some(cell) = row.get_mut(last) {
                 *cell = truncate_str(cell, last_width, &displayable("…")).into_owned();
             }
@@ -362,6 +397,15 @@ mod tests {
 
         assert_eq!(columns.fit(30, 40), 8);
         assert_eq!(columns.widths, [20, 8, 3]);
+    }
+
+    #[test]
+    fn urls_are_cut_before_wider_columns() {
+        let mut columns = Columns::new(&[Column::left("Name"), Column::urls("URL")]);
+        columns.grow(&cells(&[&"n".repeat(30), "u"]));
+
+        assert_eq!(columns.fit(20, 42), 10);
+        assert_eq!(columns.widths[0], 30);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use crate::error::CommandError;
 use crate::output::delivery::{brief, event_name, is_stopped, last_problem, state};
 use crate::output::fields::{List, time};
 use crate::output::{
-    Colour, Column, Paint, hooksctl, note, printable, stdout_is_terminal, with_commands,
+    Colour, Column, Paint, hooksctl, note, printable, see_also, stdout_is_terminal, with_commands,
 };
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
@@ -157,7 +157,8 @@ fn none_given_up(is_narrowed: bool) -> String {
         "No deliveries were given up."
     };
     let list = hooksctl!("deliveries list --state pending");
-    with_commands(message, &[("waiting and retrying ones", &list)])
+    let others = see_also(Paint::stderr(), "Waiting and retrying ones", &[list]);
+    format!("{message}\n{others}")
 }
 
 /// Says why the list is empty, and what to do next.

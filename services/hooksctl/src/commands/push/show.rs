@@ -35,7 +35,7 @@ const COLUMNS: [Column; 8] = [
     Column::left("Status").keeping(16),
     Column::right(StateWord::Backlog.label()),
     Column::right(StateWord::GivenUp.label()),
-    Column::left("URL"),
+    Column::urls("URL"),
     Column::left("Options"),
 ];
 
