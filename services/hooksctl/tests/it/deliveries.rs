@@ -108,7 +108,7 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
             "--yes",
         ])
         .await;
-    assert_says(&done, 0, &["3 deliveries given up", "retried 3"]);
+    assert_says(&done, 0, &["3 deliveries given up", "queued 3"]);
 
     wait_for_deliveries(&relay, "a", "delivered", 4, 2).await;
 
@@ -546,7 +546,7 @@ async fn bulk_retry_with_latest_only_ends_the_problem_and_sends_nothing_old() {
 
     let retry = |name: &'static str| ["deliveries", "retry", "--subscription", name, "--yes"];
     let output = as_admin(&relay).run(&retry("text")).await;
-    assert_says(&output, 0, &["retried 0", "marked 1 as replaced"]);
+    assert_says(&output, 0, &["queued 0", "marked 1 as replaced"]);
     let result = as_admin(&relay).json(&retry("json")).await;
     assert_eq!(result[0], json!({"replayed": 0, "replaced": 1}));
 

@@ -390,12 +390,16 @@ async fn failed_deliveries_are_replayed_singly_and_by_filter() {
         .await
         .json();
     assert_eq!(plan["count"], 11);
+    assert_eq!(plan.get("queued"), None);
     assert_eq!(plan["dry_run"], true);
 
     let done = bulk(json!({"subscription": id, "status": 500}))
         .await
         .json();
     assert_eq!(done["count"], 11);
+    let queued = &done["queued"][0];
+    assert_eq!(queued["subscription"], json!(id));
+    assert_eq!(queued["events"].as_array().map(Vec::len), Some(11));
     let detail = app.get(As::Token(&admin), delivery).await.json();
     assert_eq!(detail["state"], "pending");
     assert!(

@@ -5,6 +5,7 @@ mod cancel;
 mod find;
 mod list;
 mod outcome;
+mod results;
 mod retry;
 mod show;
 

@@ -13,9 +13,10 @@ use hooks_push_api::Outcome;
 use std::time::Duration;
 use tokio::time::Instant;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// How often to ask for the result.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long to wait for the result. If the receiver takes longer, the command says how to see it.
-const MAX_WAIT: Duration = Duration::from_secs(10);
+pub(super) const MAX_WAIT: Duration = Duration::from_secs(10);
 
 /// Waits for the first try after `earlier_tries`, and prints its result.
 ///

@@ -1,6 +1,7 @@
 //! `hooksctl deliveries retry`: sends a delivery now, or retries all that match a filter.
 
 use super::act::{Action, act_on_each};
+use super::results;
 use crate::args::Global;
 use crate::args::when::{Bounds, Period};
 use crate::client::Inspector;
@@ -9,10 +10,14 @@ use crate::interrupt::unless_interrupted;
 use crate::output::confirm::confirm;
 use crate::output::delivery::{is_stopped, resume};
 use crate::output::fields::{json_line, time};
-use crate::output::{Screen, counted, done, grouped, line, note, printable, with_commands};
+use crate::output::{
+    Screen, age, counted, done, grouped, line, note, printable, stdout_is_terminal, with_commands,
+};
 use anyhow::Result;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use hooks_core::Timestamp;
 use hooks_core::event::delivery::DeliveryState;
+use hooks_inspector_api::bulk_replay::ReplayedEvents;
 use hooks_inspector_api::push::{BulkRetry, BulkRetryResult};
 use serde_json::json;
 use std::time::Duration;
@@ -26,6 +31,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(700);
 /// names, retries all such deliveries that match the options: it shows how many there are, and
 /// asks. A delivery that waits only because of `--latest-only` must be named. To send an event that
 /// was delivered or replaced, use `hooksctl replay`.
+///
+/// On a terminal, it then waits for their results, until none has come for ten seconds. Without
+/// names, it exits with 0 once the deliveries are queued, whatever their results are.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -98,7 +106,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     if !global.json {
         note(&summary(&plan));
     }
-    confirm(args.yes, &format!("Retry {}?", plan.count))?;
+    confirm(args.yes, &question(&args, plan.count))?;
 
     let result = unless_interrupted(retry_all(global, &inspector, &request, plan.count)).await;
     if result
@@ -109,16 +117,32 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
             "Some may have been retried. Run it again now, before later events overtake the rest.",
         );
     }
-    let Totals { retried, replaced } = result?;
+    let Totals {
+        retried,
+        replaced,
+        first,
+    } = result?;
     if global.json {
         return line(&json!({"replayed": retried, "replaced": replaced}).to_string());
     }
 
-    done(&format!("retried {retried}"));
+    if stdout_is_terminal() && !first.is_empty() {
+        results::report(&inspector, first, retried).await?;
+    } else {
+        note(&format!("queued {retried}"));
+    }
     if replaced > 0 {
         done(&format!("marked {replaced} as replaced by newer events"));
     }
     Ok(())
+}
+
+fn question(args: &Args, count: i64) -> String {
+    let deliveries = counted(count, "delivery");
+    match &args.subscription {
+        Some(name) => format!("Retry {deliveries} to {}?", printable(name)),
+        None => format!("Retry {deliveries}?"),
+    }
 }
 
 /// Says why there is nothing to retry.
@@ -200,11 +224,7 @@ fn summary(plan: &BulkRetryResult) -> String {
     let mut text = if let Some(oldest) = plan.oldest
         && let Some(newest) = plan.newest
     {
-        format!(
-            "{count}, of events received from {} to {}",
-            time(oldest),
-            time(newest)
-        )
+        format!("{count}, received {}.", period(oldest, newest))
     } else {
         count
     };
@@ -218,11 +238,22 @@ fn summary(plan: &BulkRetryResult) -> String {
     text
 }
 
+/// Says when events were received. A pipe gets exact times, because it may be read much later.
+fn period(oldest: Timestamp, newest: Timestamp) -> String {
+    if stdout_is_terminal() {
+        format!("from {} ago to {} ago", age(oldest.0), age(newest.0))
+    } else {
+        format!("from {} to {}", time(oldest), time(newest))
+    }
+}
+
 /// What a bulk retry has done.
 struct Totals {
     /// Includes what a request replaced if its response was lost.
     retried: i64,
     replaced: i64,
+    /// The first deliveries that the last request has queued. An inspector of 1.1.0 names none.
+    first: Vec<ReplayedEvents>,
 }
 
 /// Retries the deliveries and shows the progress. If a request takes too long, another one
@@ -253,6 +284,7 @@ async fn retry_all(
                 return Ok(Totals {
                     retried: count - remaining + last.count,
                     replaced: last.replaced,
+                    first: last.queued,
                 });
             }
             Err(error) if error.is_exit(Exit::Unreachable) => {

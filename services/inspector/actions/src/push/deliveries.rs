@@ -13,7 +13,7 @@ use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::timing::day::Day;
 use hooks_core::{FieldError, query};
-use hooks_inspector_api::bulk_replay::BATCH_EVENTS;
+use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, ReplayedEvents};
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_push_api::{LatestOnly, SubscriptionState};
 use serde_json::json;
@@ -95,6 +95,26 @@ pub struct QueuedDelivery {
     pub sequence: i64,
     /// When its event was received.
     pub received_at: OffsetDateTime,
+}
+
+/// Groups deliveries as the requests for their results name them. Each group's events ascend.
+pub fn by_subscription_and_source(deliveries: &[QueuedDelivery]) -> Vec<ReplayedEvents> {
+    let mut sequences: BTreeMap<_, Vec<i64>> = BTreeMap::new();
+    for delivery in deliveries {
+        let key = (&delivery.subscription_id, &delivery.source);
+        sequences.entry(key).or_default().push(delivery.sequence);
+    }
+
+    let mut groups = Vec::new();
+    for ((subscription, source), mut events) in sequences {
+        events.sort_unstable();
+        groups.push(ReplayedEvents {
+            source: source.clone(),
+            subscription: subscription.clone(),
+            events,
+        });
+    }
+    groups
 }
 
 /// What a bulk retry did, or would do.

@@ -1,6 +1,7 @@
 //! Deliveries, their attempts, and actions on many of them.
 
 use super::StateWord;
+use crate::bulk_replay::ReplayedEvents;
 use crate::query;
 use hooks_core::api::MAX_PAGE_SIZE;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason, SubscriptionId};
@@ -380,6 +381,10 @@ pub struct BulkRetry {
 pub struct BulkRetryResult {
     /// Number of deliveries.
     pub count: i64,
+    /// The first 500 of them, by subscription and source. Send an item to
+    /// `POST /api/events/replay-results` to count its results. Missing if nothing was queued.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub queued: Vec<ReplayedEvents>,
     /// How many of them are pending.
     pub pending: i64,
     /// How many of them have failed.

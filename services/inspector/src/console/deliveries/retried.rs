@@ -3,7 +3,9 @@
 use crate::console::parts::results::{OutcomeCard, QueuedEvents, Results, Tally};
 use crate::http::error::Error;
 use crate::http::{RequestContext, paging};
-use crate::push::deliveries::{MAX_LISTED, QueuedDelivery, RetrySummary};
+use crate::push::deliveries::{
+    MAX_LISTED, QueuedDelivery, RetrySummary, by_subscription_and_source,
+};
 use crate::ui::icons::styled_icon;
 use crate::ui::links::with_query;
 use crate::ui::list_address::{ListAddress, Param, Tab};
@@ -51,7 +53,7 @@ pub(super) fn outcome_path(list: &ListAddress, summary: &RetrySummary) -> String
         let retried = Retried {
             count: summary.count,
             replaced: summary.replaced,
-            first: by_subscription_and_source(&summary.queued[..length]),
+            first: compact_groups(&summary.queued[..length]),
         };
 
         let path = path_with_outcome(list, Some(&paging::encode(&retried)));
@@ -67,20 +69,11 @@ pub fn path_with_outcome(list: &ListAddress, retried: Option<&str>) -> String {
     with_query(ListAddress::PATH, list.query().with(RETRIED, retried))
 }
 
-fn by_subscription_and_source(deliveries: &[QueuedDelivery]) -> Vec<(String, QueuedEvents)> {
-    let mut sequences: BTreeMap<_, Vec<i64>> = BTreeMap::new();
-    for delivery in deliveries {
-        let key = (&delivery.subscription_id, &delivery.source);
-        sequences.entry(key).or_default().push(delivery.sequence);
-    }
-
+fn compact_groups(deliveries: &[QueuedDelivery]) -> Vec<(String, QueuedEvents)> {
     let mut groups = Vec::new();
-    for ((subscription, source), mut events) in sequences {
-        events.sort_unstable();
-        groups.push((
-            source.clone(),
-            QueuedEvents::new(subscription.clone(), &events),
-        ));
+    for group in by_subscription_and_source(deliveries) {
+        let events = QueuedEvents::new(group.subscription, &group.events);
+        groups.push((group.source, events));
     }
     groups
 }

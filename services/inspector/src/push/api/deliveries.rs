@@ -394,6 +394,7 @@ pub async fn run_retry(
 
     Ok(BulkRetryResult {
         count: summary.count,
+        queued: deliveries::by_subscription_and_source(&summary.queued),
         pending: summary.pending,
         failed: summary.count - summary.pending,
         replaced: summary.replaced,
