@@ -37,6 +37,7 @@ mod screen;
 mod send;
 mod silent_connections;
 mod sources;
+mod summaries;
 mod tail;
 mod terminal_output;
 mod time_ranges;
