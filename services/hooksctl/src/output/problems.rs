@@ -131,16 +131,9 @@ impl Adviser {
         problem: &Problem,
         subscription: Option<&Subscription>,
     ) -> Result<()> {
-        let mut sentences = vec![problem.message.as_str()];
-        let mut advice = problem.next_step.advice.as_str();
-        while !advice.is_empty() {
-            let (sentence, rest) = split_first_sentence(advice);
-            if self.printed.insert(sentence.to_owned()) {
-                sentences.push(sentence);
-            }
-            advice = rest;
-        }
-        prose(&plain(&sentences.join(" ")))?;
+        let advice = self.without_repeats(&problem.next_step.advice);
+        let text = format!("{} {advice}", problem.message);
+        prose(&plain(text.trim_end()))?;
 
         // `Review` would suggest the command that the user has just run.
         if problem.next_step.action != NextAction::Review
@@ -149,6 +142,20 @@ impl Adviser {
             self.suggest("Next step", &command)?;
         }
         Ok(())
+    }
+
+    /// Returns the sentences of `text` that are new, which the caller must print.
+    pub fn without_repeats(&mut self, mut text: &str) -> String {
+        let mut sentences = Vec::new();
+        while !text.is_empty() {
+            let (sentence, rest) = split_first_sentence(text);
+            let words = sentence.trim_end_matches('.');
+            if self.printed.insert(words.to_owned()) {
+                sentences.push(sentence);
+            }
+            text = rest;
+        }
+        sentences.join(" ")
     }
 
     /// Prints a command after its purpose.

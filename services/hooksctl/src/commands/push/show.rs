@@ -276,7 +276,10 @@ async fn print_with(
     let current = inspector.subscription_status(&subscription.id).await?;
     let name = Paint::stdout().paint(Colour::Strong, &printable(&subscription.settings.name));
     line(&format!("{name}    {}", status(&checked)))?;
-    print_status(subscription, &current, checked.problems.unwrap_or_default())?;
+
+    let mut adviser = Adviser::default();
+    let listed = checked.problems.unwrap_or_default();
+    print_status(&mut adviser, subscription, &current, listed)?;
     for finding in findings {
         print_finding(subscription, finding)?;
     }
@@ -288,13 +291,17 @@ async fn print_with(
     facts(&rows)?;
 
     for text in &subscription.notes {
-        prose(&format!("\n{}", printable(text)))?;
+        let text = adviser.without_repeats(text);
+        if !text.is_empty() {
+            prose(&format!("\n{}", printable(&text)))?;
+        }
     }
     Ok(())
 }
 
 /// Prints what the subscription is doing, its problems, and the commands that help.
 fn print_status(
+    adviser: &mut Adviser,
     subscription: &Subscription,
     current: &SubscriptionStatus,
     listed: &[Problem],
@@ -305,7 +312,6 @@ fn print_status(
 
     // An open alert is also listed while the subscription is paused or has no backlog.
     let can_send = subscription.state == SubscriptionState::Active && subscription.open > 0;
-    let mut adviser = Adviser::default();
     for problem in listed {
         adviser.explain(problem, Some(subscription))?;
         if problem.kind == ProblemKind::Failing && can_send {
