@@ -98,6 +98,7 @@ fn events_pages() -> Vec<Route> {
     vec![
         route!(Get "/events" Reader list::show),
         route!(Get "/events/live" Reader list::live::stream).media(&["text/event-stream"]),
+        route!(Get "/events/laptop" Reader list::live::laptop_results),
         route!(Get "/events/export" Reader list::export::download)
             .media(&[hooks_subscribe_api::export::MEDIA_TYPE]),
         route!(Get "/events/replay" Reader replay::chosen::plan),

@@ -11,7 +11,10 @@ export function updateResult(listedRow, row) {
 
   listedRow.classList.toggle("troubled", row.classList.contains("troubled"));
   for (const selector of ["a > .i", ".result"]) {
-    get(listedRow, selector).replaceWith(get(row, selector));
+    const shown = get(listedRow, selector);
+    const next = get(row, selector);
+    // A click is lost if its element is replaced while the button is down.
+    if (!next.isEqualNode(shown)) shown.replaceWith(next);
   }
 }
 

@@ -148,12 +148,14 @@ impl EventData {
             .iter()
             .any(|listener| listener.forward_target.is_some());
         let is_new = OffsetDateTime::now_utc() - self.event.received_at < FORWARD_TIME;
+        // The caller can send the event again from the terminal at any time.
+        let may_get_result = has_forward && (is_new || self.laptops.has_own());
 
         if self.laptops.is_awaited() {
             WAITING_REFRESH_SECONDS
         } else if !self.pending_subscriptions.is_empty()
             || self.deliveries.iter().any(is_open)
-            || (has_forward && is_new)
+            || may_get_result
         {
             BUSY_REFRESH_SECONDS
         } else {

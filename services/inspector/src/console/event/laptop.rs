@@ -100,10 +100,12 @@ pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Markup 
     };
     let target = |listener: &Listener| listener.forward_target.clone().unwrap_or_default();
     let label = html! { (icon("laptop")) span.laptop-label { "Send to my laptop" } };
+    // Otherwise, the main button is that of a retry.
+    let is_main = data.subscriptions.is_empty() && data.deliveries.is_empty();
 
     html! { @match own[..] {
         [] => {},
-        [only] => (form(only.id, &target(only), html! { button id="to-laptop" { (label) } })),
+        [only] => (form(only.id, &target(only), html! { button.primary[is_main] id="to-laptop" { (label) } })),
         _ => details.menu.right id="laptops" {
             summary.button id="to-laptop" { (label) }
             div { @for listener in &own {
@@ -120,8 +122,20 @@ pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Markup 
     } }
 }
 
+/// Renders what became of the event on the caller's own laptop.
+pub fn results(context: &RequestContext, data: &EventData) -> Markup {
+    let chips = chips(context, data);
+
+    html! {
+        @for card in cards(context, data) { (card) }
+        @if !chips.is_empty() {
+            ul.results aria-label="Results on your laptop" { @for chip in &chips { (chip) } }
+        }
+    }
+}
+
 /// A chip for each handler of the caller that has accepted the event.
-pub fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
+fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
     let has_several = data.laptops.newest_own().len() > 1;
     let chip = |result: &ReportedResult| {
         let name = if has_several {
@@ -143,7 +157,7 @@ pub fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
 }
 
 /// A card for each result of the caller that is a failure or is missing.
-pub fn cards(context: &RequestContext, data: &EventData) -> Vec<Card> {
+fn cards(context: &RequestContext, data: &EventData) -> Vec<Card> {
     let mut cards = Vec::new();
     if let Some(request) = &data.laptops.unanswered {
         cards.push(unanswered_card(data, request));
@@ -217,18 +231,6 @@ pub fn listener_name(listener: &Listener) -> Option<&str> {
 
 fn error_of(result: &ReportedResult) -> Option<ForwardError> {
     result.error.as_ref()?.parse().ok()
-}
-
-/// A status code, or a word such as `timeout`.
-pub fn short_outcome(result: &ReportedResult) -> String {
-    match (result.status, error_of(result)) {
-        (Some(status), _) => status.to_string(),
-        (None, Some(ForwardError::NotListening)) => "refused".to_owned(),
-        (None, Some(ForwardError::Tls)) => "TLS error".to_owned(),
-        (None, Some(ForwardError::NotHttp)) => "not HTTP".to_owned(),
-        (None, Some(error)) => error.as_str().replace('_', " "),
-        (None, None) => "error".to_owned(),
-    }
 }
 
 /// What has happened, as a sentence.

@@ -81,6 +81,11 @@ impl Laptops {
             .is_some_and(|request| request.age_seconds < WATCH_SECONDS)
     }
 
+    /// Whether the caller's laptop has reported a result, or was asked for one.
+    pub fn has_own(&self) -> bool {
+        self.unanswered.is_some() || self.results.iter().any(|result| result.is_own)
+    }
+
     /// Whether the listener has said what became of the event.
     pub fn has_result_of(&self, listener: &Listener) -> bool {
         self.results.iter().any(|LaptopResult { reported, .. }| {

@@ -44,7 +44,7 @@ pub fn show(context: &RequestContext, data: &EventData) -> Markup {
     let folded_cards = cards.split_off(cards.len().min(MAX_CARDS));
 
     html! {
-        @for card in laptop::cards(context, data) { (card) }
+        (laptop::results(context, data))
         @for card in &cards { (card) }
         @if !folded_cards.is_empty() { details {
             summary { (folded_cards.len()) " more" }
@@ -68,9 +68,8 @@ fn chips(
     } else {
         0
     };
-    let laptops = laptop::chips(context, data);
 
-    html! { @if !delivered.is_empty() || excluded > 0 || !laptops.is_empty() { ul.results aria-label="Results" {
+    html! { @if !delivered.is_empty() || excluded > 0 { ul.results aria-label="Results" {
         @for detail in named { li { a href=(path) {
             (styled_icon("check", "good"))
             span.sr { "Delivered to " }
@@ -80,7 +79,6 @@ fn chips(
         @if !others.is_empty() {
             li { a href=(path) { (styled_icon("check", "good")) (others.len()) " more" } }
         }
-        @for chip in &laptops { (chip) }
         @if excluded > 0 {
             li { a href=(path) {
                 (styled_icon("idle", "quiet")) "Filtered out "
@@ -196,7 +194,7 @@ fn subscription_link(subscription: &Subscription) -> Markup {
 fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<Card> {
     // Other listeners would bury the caller's own result, and the timeline has them too.
     let mut cards = Vec::new();
-    if data.laptops.newest_own().is_empty() && data.laptops.unanswered.is_none() {
+    if !data.laptops.has_own() {
         let listeners = data.silent_listeners();
         cards.extend(listeners.map(|listener| listener_card(listener, &data.event)));
     }
@@ -208,7 +206,9 @@ fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<C
         cards.push(Card::new(Tone::Idle, title, text));
     }
 
-    if data.exclusions.is_empty() {
+    // A developer needs no subscription.
+    let is_only_for_laptop = data.subscriptions.is_empty() && data.laptops.has_own();
+    if data.exclusions.is_empty() && !is_only_for_laptop {
         cards.push(no_receivers(context, data));
     }
     cards.extend(exclusion_cards(data));

@@ -8,6 +8,7 @@ use crate::console::parts::outcome::{
     full_text, offer_to_record, replaced_by, response, response_preview, short_response, text_of,
 };
 use crate::http::RequestContext;
+use crate::sources::laptops::short_outcome;
 use crate::ui::icons::styled_icon;
 use crate::ui::phrases::{counted, signature, status_text};
 use crate::ui::words::{
@@ -232,7 +233,7 @@ fn laptop_step(result: &LaptopResult) -> Step {
         name: result.name.clone(),
         note: html! { (without_scheme(&reported.target)) @if reported.is_replay { " · sent again" } },
         tries: Some(Tries {
-            status: laptop::short_outcome(reported),
+            status: short_outcome(reported.status, reported.error.as_deref()),
             is_success,
             effort: took(reported.duration_ms),
             exchange,

@@ -3,7 +3,8 @@
 use super::page::{ListPage, PAGE_ROWS};
 use super::view::View;
 use super::{empty, live};
-use crate::console::parts::rows::event_row;
+use crate::console::parts::own_laptop::OwnLaptop;
+use crate::console::parts::rows::EventRows;
 use crate::event_log::store::events::{self as store, EventRow, ListPosition, SequenceRange};
 use crate::event_log::titles::Titles;
 use crate::events::api::{cursor_key, parse_cursor_key};
@@ -23,6 +24,7 @@ use time::macros::format_description;
 /// One page of events.
 pub(super) struct EventList {
     pub page: ListPage,
+    pub laptop: OwnLaptop,
     events: EventPage,
 }
 
@@ -53,6 +55,7 @@ pub(super) async fn read(
         .map(|(event, _)| event.position())
         .collect();
     let titles = Titles::read(db, &context.state.schemes, &positions).await?;
+    let laptop = OwnLaptop::of_rows(context, db, &events.rows).await?;
     let next = events
         .next
         .as_ref()
@@ -65,15 +68,31 @@ pub(super) async fn read(
         next,
         hints: empty::hints(view, db, positions.is_empty()).await?,
     };
-    Ok(EventList { page, events })
+    Ok(EventList {
+        page,
+        laptop,
+        events,
+    })
 }
 
 /// Renders the form with the rows.
 pub(super) fn render(view: &View<'_>, list: &EventList, open: Option<&ListPosition>) -> Markup {
-    let EventList { page, events } = list;
+    let EventList {
+        page,
+        laptop,
+        events,
+    } = list;
     let context = view.context;
     let query = view.address.query().to_string();
     let stream = live::Stream::new(view, page.is_first);
+    let rows = EventRows {
+        schemes: &context.state.schemes,
+        titles: &page.titles,
+        laptop,
+        query: &query,
+        has_checkboxes: true,
+        open,
+    };
 
     // With `autocomplete`, Back would restore the ticks by position, although the rows have moved.
     html! { form.listing autocomplete="off" method="get" action="/events/replay" {
@@ -83,10 +102,7 @@ pub(super) fn render(view: &View<'_>, list: &EventList, open: Option<&ListPositi
         (head(view, page.times.first().copied()))
         div.rows id="rows" {
             ol data-live=(stream.path) data-live-after=(stream.after) data-live-inserts[stream.inserts] {
-                @for (event, push) in &events.rows {
-                    @let is_open = open == Some(&event.position());
-                    (event_row(&context.state.schemes, event, push, &page.titles, &query, is_open))
-                }
+                @for (event, push) in &events.rows { (rows.render(event, push)) }
             }
             @if events.rows.is_empty() { (empty::message(view, page.next.as_deref())) }
             @if events.rows.len() < PAGE_ROWS { (empty::searched_back_to(events.next.as_ref())) }
@@ -140,6 +156,7 @@ pub(super) fn select_all(class: &str) -> Markup {
 pub(super) struct OwnRow {
     event: EventRow,
     push: PushState,
+    laptop: OwnLaptop,
 }
 
 impl OwnRow {
@@ -160,12 +177,29 @@ impl OwnRow {
         let states = store::push_states(&db, &rows, filter.subscription.as_ref()).await?;
         let push = states.into_values().next().unwrap_or_default();
 
-        Ok(rows.into_iter().next().map(|event| Self { event, push }))
+        let Some(event) = rows.into_iter().next() else {
+            return Ok(None);
+        };
+
+        let rows = [(event, push)];
+        let laptop = OwnLaptop::of_rows(context, &db, &rows).await?;
+        let [(event, push)] = rows;
+        Ok(Some(Self {
+            event,
+            push,
+            laptop,
+        }))
     }
 
     pub fn render(&self, context: &RequestContext) -> Markup {
-        let schemes = &context.state.schemes;
-        let titles = Titles::default();
-        event_row(schemes, &self.event, &self.push, &titles, "", false)
+        let rows = EventRows {
+            schemes: &context.state.schemes,
+            titles: &Titles::default(),
+            laptop: &self.laptop,
+            query: "",
+            has_checkboxes: false,
+            open: None,
+        };
+        rows.render(&self.event, &self.push)
     }
 }

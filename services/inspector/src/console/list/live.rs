@@ -1,16 +1,23 @@
-//! The stream that brings new rows to an open list. `live.js` follows it.
+//! Keeps an open list current: the stream of new rows for `live.js`, and the results for `laptop.js`.
 
 use super::filter::parse_filter;
 use super::view::View;
-use crate::console::parts::rows::event_row;
+use crate::console::parts::own_laptop::OwnLaptop;
+use crate::console::parts::rows::{EventRows, laptop_update};
 use crate::event_log::position::Position;
 use crate::event_log::store::events::EventRow;
 use crate::event_log::titles::Titles;
 use crate::events::api::live::{MessageFormat, stream_events};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, prefix};
+use crate::ui::links::parse_event_number;
 use crate::ui::list_address::{ListAddress, Param};
 use hooks_inspector_api::events::PushState;
+use maud::html;
+
+/// For how many events a page may ask for the laptop's results. That fills a tall screen, and with
+/// the longest names of sources, the address still passes a proxy.
+const MAX_LAPTOP_EVENTS: usize = 64;
 
 /// Where a page finds its new events. The stream has the same filter, except for the state of their
 /// deliveries, which new events do not have yet.
@@ -65,8 +72,43 @@ fn message(
     titles: &Titles,
 ) -> String {
     let query = ListAddress::filters_of(&context.query).query().to_string();
-    let row = event_row(&context.state.schemes, event, push, titles, &query, false);
+    let rows = EventRows {
+        schemes: &context.state.schemes,
+        titles,
+        laptop: &OwnLaptop::default(),
+        query: &query,
+        has_checkboxes: true,
+        open: None,
+    };
+    let row = rows.render(event, push);
 
     let prefixed_row = prefix::in_html(&context.incoming.prefix, &row.into_string());
     serde_json::json!({"row": prefixed_row}).to_string()
+}
+
+/// The results of the caller's own `forward` for the events that the parameters `id` name.
+pub async fn laptop_results(context: RequestContext) -> Result<Response, Error> {
+    let mut events = Vec::new();
+    for id in context.query.all("id") {
+        let Some(event) = parse_event_number(id) else {
+            return Err(Error::invalid("id: expected an event, such as stripe/12"));
+        };
+        events.push(event);
+    }
+    if events.len() > MAX_LAPTOP_EVENTS {
+        return Err(Error::invalid(format!(
+            "id: name at most {MAX_LAPTOP_EVENTS} events"
+        )));
+    }
+
+    let visible = context.caller.visible_sources();
+    events.retain(|(source, _)| visible.covers(source) && !source.contains('\0'));
+
+    let db = context.connection().await?;
+    let laptop = OwnLaptop::read(&context, &db, &events).await?;
+
+    let list = html! { ol id="laptop-results" {
+        @for result in &laptop.results { (laptop_update(result)) }
+    } };
+    Ok(Response::html(200, list))
 }

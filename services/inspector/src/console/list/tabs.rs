@@ -5,6 +5,7 @@ use super::histogram::Histogram;
 use super::page::ListPage;
 use super::view::View;
 use crate::console::deliveries::retried::{RETRIED, RetryOutcome};
+use crate::console::parts::own_laptop::OwnLaptop;
 use crate::events::undelivered::Entries;
 use crate::events::{self, EventFilter};
 use crate::http::error::Error;
@@ -25,8 +26,8 @@ const MAX_COUNTED_MATCHES: usize = 300;
 /// page's script loads them after the list.
 const COUNTS: &str = "counts";
 
-/// The tabs that are shown even while another one is chosen.
-const ALWAYS_SHOWN: [Tab; 5] = [
+/// The tabs that are shown even while another one is chosen, if the list can have deliveries.
+const USUAL_TABS: [Tab; 5] = [
     Tab::All,
     Tab::Failed,
     Tab::Pending,
@@ -150,7 +151,7 @@ impl Summary {
         }
     }
 
-    pub fn render(&self, view: &View<'_>) -> Markup {
+    pub fn render(&self, view: &View<'_>, laptop: Option<&OwnLaptop>) -> Markup {
         let counts_query = view.address.query().with(COUNTS, Some("1"));
         let counts_path = with_query(ListAddress::PATH, counts_query);
 
@@ -158,7 +159,7 @@ impl Summary {
             div id="summary" data-deferred[self.is_deferred] data-search[view.has_search()]
                 data-retried=[view.context.query.get(RETRIED)]
             {
-                (tabs(view, Some(view.tab), &self.counts))
+                (tabs(view, Some(view.tab), &self.counts, laptop))
                 @match (&self.outcome, &self.histogram) {
                     (Some(outcome), _) => (outcome.card(view.context, &view.address)),
                     (None, Some(histogram)) => (histogram.render(view)),
@@ -171,19 +172,29 @@ impl Summary {
 
 /// The tabs above the rejected requests.
 pub(super) fn for_rejected(view: &View<'_>, counts: &Counts) -> Markup {
-    tabs(view, None, counts)
+    tabs(view, None, counts, None)
 }
 
 pub(super) fn without_counts(view: &View<'_>) -> Markup {
-    tabs(view, Some(view.tab), &Counts::default())
+    tabs(view, Some(view.tab), &Counts::default(), None)
 }
 
 /// Renders the tabs. Without a `current` one, that of the rejected requests is.
-fn tabs(view: &View<'_>, current: Option<Tab>, counts: &Counts) -> Markup {
-    let extra = current.filter(|tab| !ALWAYS_SHOWN.contains(tab));
+fn tabs(
+    view: &View<'_>,
+    current: Option<Tab>,
+    counts: &Counts,
+    laptop: Option<&OwnLaptop>,
+) -> Markup {
+    let shown: &[Tab] = if shows_deliveries(view, counts) {
+        &USUAL_TABS
+    } else {
+        &[Tab::All]
+    };
+    let extra = current.filter(|tab| !shown.contains(tab));
 
     html! { nav.tabs aria-label="State" {
-        @for tab in ALWAYS_SHOWN.into_iter().chain(extra) {
+        @for tab in shown.iter().copied().chain(extra) {
             a href=(view.tab_path(tab)) aria-current=[(current == Some(tab)).then_some("page")] {
                 (tab.name()) (badge(counts.of(tab), tab == Tab::Failed))
             }
@@ -196,6 +207,7 @@ fn tabs(view: &View<'_>, current: Option<Tab>, counts: &Counts) -> Markup {
                 "Rejected" (badge(counts.rejected, false))
             }
         }
+        @if let Some(laptop) = laptop { (laptop.caption()) }
     } }
 }
 
@@ -203,6 +215,21 @@ fn badge(count: Option<Count>, is_bad: bool) -> Markup {
     html! { @if let Some(count) = count && !count.is_zero() {
         " " span.count.bad[is_bad && count.number > 0] { (count) }
     } }
+}
+
+/// Whether a listed source has a subscription, or an event that was replayed to the subscription of
+/// another source has not arrived there.
+fn shows_deliveries(view: &View<'_>, counts: &Counts) -> bool {
+    let has_subscription = view
+        .subscriptions
+        .iter()
+        .any(|subscription| view.filter.covers(&subscription.source));
+    let has_undelivered = [counts.failed, counts.pending]
+        .into_iter()
+        .flatten()
+        .any(|count| count.number > 0);
+
+    view.chosen.is_some() || has_subscription || has_undelivered
 }
 
 /// A rejected request can contain anything, and belongs to no subscription.

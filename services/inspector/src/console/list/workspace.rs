@@ -11,6 +11,7 @@ use super::query_bar::{self, Menus};
 use super::tabs::{self, Summary};
 use super::view::View;
 use crate::console::deliveries::retried::RetryOutcome;
+use crate::console::parts::own_laptop::OwnLaptop;
 use crate::event_log::store::events::ListPosition;
 use crate::events::EventFilter;
 use crate::http::error::Error;
@@ -175,6 +176,13 @@ impl Rows {
             Self::Deliveries(list) => &list.page,
         }
     }
+
+    fn laptop(&self) -> Option<&OwnLaptop> {
+        match self {
+            Self::Events(list) => Some(&list.laptop),
+            Self::Deliveries(_) => None,
+        }
+    }
 }
 
 impl<'a> List<'a> {
@@ -211,6 +219,7 @@ impl<'a> List<'a> {
     fn render(&self, open: Option<&ListPosition>) -> Markup {
         let view = &self.view;
         let page = self.rows.page();
+        let laptop = self.rows.laptop();
         let rows = match &self.rows {
             Rows::Events(list) => event_list::render(view, list, open),
             Rows::Deliveries(list) => delivery_list::render(
@@ -228,16 +237,21 @@ impl<'a> List<'a> {
             section.list id="list" aria-label="Events" {
                 @if open.is_none() { (notice(view.context)) }
                 (phrase::notice(view))
-                (self.summary.render(view))
+                (self.summary.render(view, laptop))
                 (self.causes.card(view, &self.undelivered))
                 (rows)
-                (foot(view, page, self.summary.total))
+                (foot(view, page, self.summary.total, laptop))
             }
         }
     }
 }
 
-fn foot(view: &View<'_>, page: &ListPage, total: Option<Count>) -> Markup {
+fn foot(
+    view: &View<'_>,
+    page: &ListPage,
+    total: Option<Count>,
+    laptop: Option<&OwnLaptop>,
+) -> Markup {
     let shown = grouped(page.times.len() as i64);
 
     html! { div.foot {
@@ -245,6 +259,8 @@ fn foot(view: &View<'_>, page: &ListPage, total: Option<Count>) -> Markup {
         span.keys data-script hidden { kbd { "X" } "Select" }
         @if view.tab == Tab::Failed && view.context.caller.is_operator() {
             span.keys data-script hidden { kbd { "T" } "Retry" }
+        } @else if laptop.is_some_and(OwnLaptop::is_connected) {
+            span.keys data-script hidden { kbd { "L" } "Send to my laptop" }
         } @else {
             button.keys type="button" data-shortcuts data-script hidden { kbd { "?" } "All keys" }
         }

@@ -1,6 +1,7 @@
 //! The newest events of a source or a subscription, in the rows of the workspace.
 
-use super::rows::plain_event_row;
+use super::own_laptop::OwnLaptop;
+use super::rows::EventRows;
 use crate::event_log::titles::Titles;
 use crate::events::{self, EventFilter, EventPage};
 use crate::http::RequestContext;
@@ -16,6 +17,7 @@ pub struct NewestEvents {
     pub events: EventPage,
     is_unavailable: bool,
     titles: Titles,
+    laptop: OwnLaptop,
     list: ListAddress,
 }
 
@@ -48,6 +50,7 @@ impl NewestEvents {
 
         let positions = Vec::from_iter(events.rows.iter().map(|(event, _)| event.position()));
         let titles = Titles::read(&db, &context.state.schemes, &positions).await?;
+        let laptop = OwnLaptop::of_rows(context, &db, &events.rows).await?;
 
         let list = match subscription {
             Some(id) => ListAddress::of_subscription(id),
@@ -57,6 +60,7 @@ impl NewestEvents {
             events,
             is_unavailable,
             titles,
+            laptop,
             list,
         })
     }
@@ -64,6 +68,14 @@ impl NewestEvents {
     /// Renders a heading and a card. `histogram` stands above the rows, and may be empty.
     pub fn render(&self, context: &RequestContext, histogram: Markup) -> Markup {
         let query = self.list.query().to_string();
+        let rows = EventRows {
+            schemes: &context.state.schemes,
+            titles: &self.titles,
+            laptop: &self.laptop,
+            query: &query,
+            has_checkboxes: false,
+            open: None,
+        };
 
         html! {
             div.head {
@@ -82,7 +94,7 @@ impl NewestEvents {
                 div.list.card {
                     (histogram)
                     ol.rows { @for (event, push) in &self.events.rows {
-                        (plain_event_row(&context.state.schemes, event, push, &self.titles, &query))
+                        (rows.render(event, push))
                     } }
                 }
             }

@@ -2,16 +2,20 @@
 
 use super::facts::Columns;
 use super::outcome::short_response;
+use super::own_laptop::OwnLaptop;
 use super::source_tile::source_tile;
 use crate::event_log::schemes::Schemes;
 use crate::event_log::store::events::{EventRow, ListPosition};
 use crate::event_log::titles::{Title, Titles};
 use crate::http::encode;
+use crate::sources::laptops::short_outcome;
+use crate::sources::store::forwards::{OwnResult, is_success};
 use crate::ui::icons::styled_icon;
 use crate::ui::links::{event_name, event_path};
-use crate::ui::words::{Tone, short_time, size};
+use crate::ui::words::{Tone, short_time, size, took};
 use hooks_inspector_api::events::PushState;
 use hooks_inspector_api::push::StateWord;
+use hooks_subscribe_api::forward::ForwardError;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 
@@ -44,7 +48,7 @@ pub struct RowResult {
     pub icon: (&'static str, &'static str),
     /// The state in words, for screen readers. Others see the icon.
     pub state: String,
-    /// The words that everybody gets. Success has none.
+    /// The words that everybody gets. A successful delivery has none.
     pub words: Option<Markup>,
     /// The CSS class of these words.
     pub class: &'static str,
@@ -66,6 +70,46 @@ impl RowResult {
             state: state.to_owned(),
             words: Some(html! { (words) }),
             class: tone.class(),
+        }
+    }
+
+    /// The event has no delivery. `laptop.js` finds such rows by their class.
+    fn stored(state: &str) -> Self {
+        Self {
+            class: "sr stored",
+            ..Self::quiet(("inbox", "quiet"), state)
+        }
+    }
+
+    /// What the caller's own `forward` has reported.
+    fn of_laptop(result: &OwnResult) -> Self {
+        let local = |icon: (&'static str, &'static str), words: &str| Self {
+            icon,
+            state: "Your laptop".to_owned(),
+            words: Some(html! { (words) }),
+            class: "local",
+        };
+
+        // Reports can be dropped or expire, so the event may have been sent all the same.
+        let Some(duration_ms) = result.duration_ms else {
+            return local(("inbox", "quiet"), "No result");
+        };
+
+        let error = result.error.as_deref();
+        let mut words = short_outcome(result.status, error);
+        if result.status.is_some() {
+            words = format!("{words} · {}", took(duration_ms));
+        }
+
+        if is_success(result.status) {
+            return local(("check", "fine"), &words);
+        }
+        if error == Some(ForwardError::Cancelled.as_str()) {
+            return local((Tone::Idle.icon(), Tone::Idle.class()), &words);
+        }
+        Self {
+            class: "local bad",
+            ..Self::in_words(Tone::Bad, "Failed on your laptop", words)
         }
     }
 
@@ -105,10 +149,19 @@ impl RowResult {
             _ if push.cancelled > 0 => {
                 Self::in_words(Tone::Idle, "Not sent", "skipped by a script".to_owned())
             }
-            _ if is_new => Self::quiet(("inbox", "quiet"), "Received"),
+            _ if is_new => Self::stored("Received"),
             // No subscription has it. A listener may have, but the relay does not record that.
-            _ => Self::quiet(("inbox", "quiet"), "Stored for listeners"),
+            _ => Self::stored("Stored for listeners"),
         }
+    }
+
+    fn text(&self) -> Markup {
+        html! { span class={ "result " (self.class) } {
+            @match &self.words {
+                Some(words) => { span.sr { (self.state) ": " } (words) },
+                None => (self.state),
+            }
+        } }
     }
 }
 
@@ -133,86 +186,83 @@ impl Row<'_> {
                 }
                 @if let Some(name) = self.recipient { " " span.recipient.cut { (name) } }
                 " "
-                span class={ "result " (result.class) } {
-                    @match &result.words {
-                        Some(words) => { span.sr { (result.state) ": " } (words) },
-                        None => (result.state),
-                    }
-                }
+                (result.text())
                 (amount)
             }
         } }
     }
 }
 
-/// Renders the row of an event. `query` is the list's filter, which the link to the event keeps.
-pub fn event_row(
-    schemes: &Schemes,
-    event: &EventRow,
-    push: &PushState,
-    titles: &Titles,
-    query: &str,
-    is_open: bool,
-) -> Markup {
-    render_event(schemes, event, push, titles, query, Some(is_open))
+/// What the rows of a list of events have in common.
+pub struct EventRows<'a> {
+    pub schemes: &'a Schemes,
+    pub titles: &'a Titles,
+    pub laptop: &'a OwnLaptop,
+    /// The list's filter, which the link to each event keeps.
+    pub query: &'a str,
+    pub has_checkboxes: bool,
+    /// The event that is open beside the list.
+    pub open: Option<&'a ListPosition>,
 }
 
-/// Renders the row of an event outside the workspace, where it can't be ticked or open.
-pub fn plain_event_row(
-    schemes: &Schemes,
-    event: &EventRow,
-    push: &PushState,
-    titles: &Titles,
-    query: &str,
-) -> Markup {
-    render_event(schemes, event, push, titles, query, None)
+impl EventRows<'_> {
+    /// Renders the row of one event.
+    pub fn render(&self, event: &EventRow, push: &PushState) -> Markup {
+        let EventRow {
+            source, sequence, ..
+        } = event;
+        let position = event.position();
+        let label = format!("{source}/{sequence}");
+        let title = self.titles.get(source, *sequence);
+        let erased = ["erased".to_owned()];
+
+        let row = Row {
+            id: row_id(&position),
+            event: &position,
+            href: event_path(source, *sequence, self.query),
+            tooltip: format!(
+                "{label}, {}, {}",
+                event.delivery_id(),
+                size(event.body_bytes.unsigned_abs())
+            ),
+            tick: self.has_checkboxes.then(|| (label.clone(), label)),
+            is_open: self.open == Some(&position),
+            name: match title {
+                Some(title) => title.name.clone(),
+                None => event_name(event.event_type.as_deref(), &event.method),
+            },
+            facts: if event.erased_at.is_some() {
+                &erased
+            } else {
+                facts_of(title)
+            },
+            recipient: None,
+            result: match self.laptop.result_of(event) {
+                Some(result) => RowResult::of_laptop(result),
+                None => RowResult::of_event(event, push),
+            },
+        };
+        row.render(self.schemes)
+    }
 }
 
-/// `is_open` is None outside the workspace.
-fn render_event(
-    schemes: &Schemes,
-    event: &EventRow,
-    push: &PushState,
-    titles: &Titles,
-    query: &str,
-    is_open: Option<bool>,
-) -> Markup {
-    let EventRow {
-        source, sequence, ..
-    } = event;
-    let label = format!("{source}/{sequence}");
-    let title = titles.get(source, *sequence);
-    let erased = ["erased".to_owned()];
+/// Renders only those parts of a row from which the browser updates the laptop's result.
+pub fn laptop_update(own: &OwnResult) -> Markup {
+    let result = RowResult::of_laptop(own);
+    let (icon, icon_class) = result.icon;
 
-    let row = Row {
-        id: row_id(&event.position()),
-        event: &event.position(),
-        href: event_path(source, *sequence, query),
-        tooltip: format!(
-            "{label}, {}, {}",
-            event.delivery_id(),
-            size(event.body_bytes.unsigned_abs())
-        ),
-        tick: is_open.is_some().then(|| (label.clone(), label)),
-        is_open: is_open == Some(true),
-        name: match title {
-            Some(title) => title.name.clone(),
-            None => event_name(event.event_type.as_deref(), &event.method),
-        },
-        facts: if event.erased_at.is_some() {
-            &erased
-        } else {
-            facts_of(title)
-        },
-        recipient: None,
-        result: RowResult::of_event(event, push),
-    };
-    row.render(schemes)
+    html! { li.row.troubled[result.words.is_some()] id=(id_of(&own.source, own.sequence)) {
+        a { (styled_icon(icon, icon_class)) (result.text()) }
+    } }
 }
 
 /// The id of an event's row. The rows of its deliveries append the subscription's id.
 pub fn row_id(event: &ListPosition) -> String {
-    format!("event-{}-{}", encode(&event.source), event.sequence)
+    id_of(&event.source, event.sequence)
+}
+
+fn id_of(source: &str, sequence: i64) -> String {
+    format!("event-{}-{sequence}", encode(source))
 }
 
 pub fn facts_of(title: Option<&Title>) -> &[String] {

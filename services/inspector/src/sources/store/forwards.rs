@@ -7,6 +7,7 @@ use uuid::Uuid;
 
 hooks_core::statements! {
     FORWARD_RESULTS = include_str!("forward_results.sql");
+    OWN_RESULTS = include_str!("own_results.sql");
 
     /// The newest request for an event to a `forward` of `$user_id`, or with `$or_ownerless` to one
     /// without an owner.
@@ -42,9 +43,24 @@ pub struct ReportedResult {
 
 impl ReportedResult {
     pub fn is_success(&self) -> bool {
-        self.status
-            .is_some_and(|status| (200..300).contains(&status))
+        is_success(self.status)
     }
+}
+
+/// An event, with the newest result of the caller's own `forward`.
+#[derive(Debug, FromRow)]
+pub struct OwnResult {
+    pub source: String,
+    pub sequence: i64,
+    /// None if there is no result.
+    pub duration_ms: Option<i32>,
+    pub status: Option<i32>,
+    pub error: Option<String>,
+}
+
+/// Whether a reported status means that the handler has accepted the event.
+pub fn is_success(status: Option<i32>) -> bool {
+    status.is_some_and(|status| (200..300).contains(&status))
 }
 
 /// A click on "Send to my laptop".
@@ -64,6 +80,27 @@ pub async fn results(
     Ok(db
         .list(query!(FORWARD_RESULTS { source, sequence }))
         .await?)
+}
+
+/// Looks up a user's results for those of the events whose source has no subscription.
+pub async fn own_results(
+    db: &Connection,
+    events: &[(&str, i64)],
+    user_id: Option<Uuid>,
+    or_ownerless: bool,
+) -> Result<Vec<OwnResult>, StoreError> {
+    if events.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let (sources, sequences): (Vec<&str>, Vec<i64>) = events.iter().copied().unzip();
+    let query = query!(OWN_RESULTS {
+        sources,
+        sequences,
+        user_id,
+        or_ownerless
+    });
+    Ok(db.list(query).await?)
 }
 
 pub async fn newest_request(

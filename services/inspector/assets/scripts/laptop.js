@@ -1,0 +1,67 @@
+// Keeps the results of the reader's own `hooksctl forward` current in the rows that are in view.
+// The live stream can't do that, because it follows only new events, and any event can be sent again.
+import { all, consoleUrl, find, findPart } from "./dom.js";
+import { clearFailure, showFailure } from "./failure-note.js";
+import { loadPage } from "./load.js";
+import { updateResult } from "./rows.js";
+
+const RESULTS_EVERY_MS = 1000;
+// Most readers run no `forward`, so their pages only look now and then whether one has started.
+const IDLE_EVERY_MS = 5000;
+// The server's limit for one request.
+const MAX_EVENTS = 64;
+// The results of events that have no delivery.
+const WITHOUT_DELIVERY = ".result:is(.local, .stored)";
+
+let isSignedOut = false;
+
+const showsLaptop = () => Boolean(find(document, ".result.local"));
+
+/** @param {HTMLElement} element */
+function isInView(element) {
+  const { top, bottom } = element.getBoundingClientRect();
+  return bottom > 0 && top < window.innerHeight;
+}
+
+/** @param {import("./load.js").Failure} failure */
+function markStale({ kind, reason }) {
+  isSignedOut = kind === "signed-out";
+  if (showsLaptop()) showFailure("laptop", `Your laptop's results could not be updated. ${reason}`);
+}
+
+async function refresh() {
+  const links = all(document, `.row > a:has(${WITHOUT_DELIVERY})`, HTMLAnchorElement);
+  const linksInView = links.filter(isInView).slice(0, MAX_EVENTS);
+  if (linksInView.length === 0) return;
+
+  const url = consoleUrl("events/laptop");
+  for (const link of linksInView) {
+    const [source, sequence] = link.pathname.split("/").slice(-2);
+    url.searchParams.append("id", `${decodeURIComponent(source)}/${sequence}`);
+  }
+
+  const page = await loadPage(url, {
+    expectedId: "laptop-results",
+    isBackground: true,
+    onFailure: markStale,
+  });
+  if (!page) return;
+
+  clearFailure("laptop");
+  for (const row of all(page, ".row")) {
+    const listedRow = findPart(row.id);
+    // The event may have got a delivery in the meantime.
+    if (listedRow?.querySelector(WITHOUT_DELIVERY)) updateResult(listedRow, row);
+  }
+}
+
+function keepCurrent() {
+  const delay = showsLaptop() ? RESULTS_EVERY_MS : IDLE_EVERY_MS;
+  window.setTimeout(async () => {
+    const isPaused = findPart("live-state")?.ariaPressed === "false";
+    if (!document.hidden && !isPaused) await refresh();
+    if (!isSignedOut) keepCurrent();
+  }, delay);
+}
+
+if (find(document, ".rows")) keepCurrent();

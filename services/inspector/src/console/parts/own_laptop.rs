@@ -1,0 +1,95 @@
+//! What the caller's own `hooksctl forward` has reported for the events of a list (ADR 59).
+
+use crate::event_log::store::events::EventRow;
+use crate::http::RequestContext;
+use crate::http::error::Error;
+use crate::sources::laptops;
+use crate::sources::store::forwards::{self, OwnResult};
+use crate::sources::store::listeners::listeners;
+use crate::ui::icons::styled_icon;
+use crate::ui::words::without_scheme;
+use hooks_core::db::Connection;
+use hooks_inspector_api::events::PushState;
+use maud::{Markup, html};
+use std::collections::BTreeSet;
+
+/// The caller's laptop, as far as it concerns events whose source has no subscription.
+#[derive(Debug, Default)]
+pub struct OwnLaptop {
+    /// An event without a result is only included while the caller forwards its source.
+    pub results: Vec<OwnResult>,
+    /// Where the caller forwards these sources right now.
+    targets: BTreeSet<String>,
+}
+
+impl OwnLaptop {
+    /// Reads the results for the rows that have no delivery to show.
+    pub async fn of_rows(
+        context: &RequestContext,
+        db: &Connection,
+        rows: &[(EventRow, PushState)],
+    ) -> Result<Self, Error> {
+        let mut events = Vec::new();
+        for (event, push) in rows {
+            if push.total() == 0 {
+                events.push((event.source.as_str(), event.sequence));
+            }
+        }
+        Self::read(context, db, &events).await
+    }
+
+    /// Reads the results of these events, whose sources the caller must be allowed to see.
+    pub async fn read(
+        context: &RequestContext,
+        db: &Connection,
+        events: &[(&str, i64)],
+    ) -> Result<Self, Error> {
+        let user_id = context.caller.user_id();
+        let or_ownerless = laptops::has_ownerless_tokens(context);
+        let mut results = forwards::own_results(db, events, user_id, or_ownerless).await?;
+        if results.is_empty() {
+            return Ok(Self::default());
+        }
+
+        let mut forwarded_sources = BTreeSet::new();
+        let mut targets = BTreeSet::new();
+        for listener in listeners(db, None).await? {
+            let is_listed = results
+                .iter()
+                .any(|result| result.source == listener.source);
+            if is_listed && laptops::is_own_forward(context, &listener) {
+                forwarded_sources.insert(listener.source);
+                targets.extend(listener.forward_target);
+            }
+        }
+
+        results.retain(|result| {
+            result.duration_ms.is_some() || forwarded_sources.contains(&result.source)
+        });
+        Ok(Self { results, targets })
+    }
+
+    /// What the row of this event says about the laptop, if anything.
+    pub fn result_of(&self, event: &EventRow) -> Option<&OwnResult> {
+        let mut results = self.results.iter();
+        results.find(|result| result.source == event.source && result.sequence == event.sequence)
+    }
+
+    /// Whether the caller forwards one of the sources right now.
+    pub fn is_connected(&self) -> bool {
+        !self.targets.is_empty()
+    }
+
+    /// Says beside the tabs whose results the rows show.
+    pub fn caption(&self) -> Markup {
+        let class = if self.is_connected() { "good" } else { "quiet" };
+
+        html! { @if !self.results.is_empty() { span.line.end {
+            (styled_icon("laptop", class))
+            span.cut {
+                "Results from your laptop"
+                @for target in &self.targets { ", " (without_scheme(target)) }
+            }
+        } } }
+    }
+}

@@ -1,0 +1,34 @@
+-- One row for each of these events whose source has no subscription, with the newest result of a
+-- `forward` of `$user_id`, or with `$or_ownerless` of one without an owner. Takes no row locks.
+with unsubscribed as materialized (
+    select listed.source
+    from (select distinct unnest($sources::text[]) as source) listed
+    -- With `not exists`, PostgreSQL may read the subscriptions of all sources.
+    left join lateral (
+        select id
+        from hooks_relay.push_subscriptions
+        where source = listed.source and deleted_at is null
+        limit 1
+    ) subscription on true
+    where subscription.id is null
+)
+select event.source, event.sequence, newest.duration_ms, newest.status, newest.error
+from unnest($sources::text[], $sequences::bigint[]) as event (source, sequence)
+left join lateral (
+    select duration_ms, status, error
+    from (
+        select id, token_id, duration_ms, status, error
+        from hooks_relay.forward_results
+        where source = event.source and sequence = event.sequence
+            and reported_at > now() - interval '1 day'
+        -- Keeps PostgreSQL from searching the whole table in the order of its ids.
+        offset 0
+    ) result
+    where token_id = any(array(
+        select id
+        from hooks_relay.tokens
+        where owner_id = $user_id or owner_id is null and $or_ownerless))
+    order by id desc
+    limit 1
+) newest on true
+where event.source = any(array(select source from unsubscribed))
