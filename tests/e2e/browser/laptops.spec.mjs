@@ -2,7 +2,17 @@
 import { expect } from "@playwright/test";
 import { press, see } from "../kit/browser.mjs";
 import { test as base } from "./support/fixtures.mjs";
-import { PHONE, WIDE, button, checkView, reloadUntil } from "./support/pages.mjs";
+import {
+  PHONE,
+  WIDE,
+  button,
+  checkView,
+  markPage,
+  openLive,
+  reloadUntil,
+  rows,
+  tab,
+} from "./support/pages.mjs";
 
 const EVENT = "/events/billing/1";
 const REFUND = { id: "re_1", amount: 2599, currency: "eur" };
@@ -67,4 +77,51 @@ test("an event that forward's filter excludes gets no result, and the page says 
   await checkView(dana.page, "laptop-no-result-phone");
   expect(dana.handler.bodies).toEqual([]);
   expect(emre.handler.bodies).toEqual([]);
+});
+
+test("rows follow each developer's own results, also when an old event is sent again", async ({
+  relay,
+  newDeveloper,
+}) => {
+  await relay.send("billing", "refund.created", REFUND);
+  const dana = await newDeveloper("dana", 500);
+  const emre = await newDeveloper("emre", 202);
+  await openLive(dana.page, "/events");
+  await emre.page.goto("/sources/billing");
+  const expectSamePage = await markPage(dana.page);
+  await see(dana.page, "Results from your laptop");
+  await expect(tab(dana.page, "Failures")).toHaveCount(0);
+
+  await relay.send("billing", "refund.updated", { id: "re_2" });
+  await expect(rows(dana.page)).toHaveText([/Failed on your laptop: 500/, /No result/]);
+  await checkView(dana.page, "laptop-rows");
+
+  // The live stream has never carried this event.
+  dana.handler.status = 200;
+  await relay.run("replay", "billing/1", "--listeners");
+  await expect(rows(dana.page).last()).toContainText("Your laptop: 200");
+  await expect(rows(emre.page).last()).toContainText("Your laptop: 202");
+  await expectSamePage();
+
+  await rows(dana.page).first().click();
+  await press(dana.page, "Send to my laptop");
+  await expect(rows(dana.page).first()).toContainText("Your laptop: 200");
+});
+
+test("the laptop's result is in view above two failed subscriptions", async ({
+  relay,
+  newDeveloper,
+  newReceiver,
+}) => {
+  const broken = await newReceiver(500);
+  await relay.subscribe("ledger", "billing", broken.url);
+  await relay.subscribe("mailer", "billing", broken.url);
+  await relay.send("billing", "refund.created", REFUND);
+  await relay.untilDeliveries(2, "failed");
+  const { page } = await newDeveloper("dana", 200);
+
+  await press(page, "Send to my laptop");
+  const results = page.locator("#result > *");
+  await expect(results).toHaveText([/Your laptop 200 OK/, /Not delivered/, /Not delivered/]);
+  await expect(results.first()).toBeInViewport({ ratio: 0.99 });
 });

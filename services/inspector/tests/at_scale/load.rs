@@ -24,6 +24,12 @@ pub const KINDS: [&str; 8] = [
     "star",
 ];
 
+/// Creates the results of three laptops.
+pub const LAPTOPS: &str = include_str!("laptops.sql");
+/// Gives one of those laptops to the administrator, who must have signed up.
+pub const ASSIGN_LAPTOP: &str = "update tokens
+    set owner_id = (select id from users where role = 'admin') where name = 'laptop 1'";
+
 /// The headers of all events of a type.
 fn headers(kind: &str) -> Vec<Header> {
     [
@@ -71,6 +77,7 @@ pub async fn load() -> TestDb {
         run(&db, include_str!("log.sql")).await;
         run(&db, include_str!("deliveries.sql")).await;
         run(&db, include_str!("rest.sql")).await;
+        run(&db, LAPTOPS).await;
     };
     tokio::join!(index(&db), scripts);
 

@@ -150,11 +150,15 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
     let admin = app.user("admin", "ada@example.com", &[]).await;
     let busy = app.user("member", "busy@example.com", &["alpha"]).await;
     let quiet = app.user("member", "quiet@example.com", &["theta"]).await;
+    app.db.execute(load::ASSIGN_LAPTOP, &[]).await;
     let places = places(&app.db, 10).await;
     let walker = Walker {
         app: &app,
         log: app.db.client().await,
     };
+
+    let forwarded = walker.get(&admin, "admin", "/events?source=epsilon").await;
+    assert_eq!(forwarded.matches("200 · 27 ms").count(), 50);
 
     for (path, is_for_members) in walk::paths(&places) {
         walker.get(&admin, "admin", &path).await;

@@ -194,6 +194,12 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
         "/login/oidc" => Some(Vec::new()),
         "/audit/{id}" => once("77"),
         "/events/replay" => Some(vec!["/events/replay?id=alpha/300000&id=theta/5".to_owned()]),
+        "/events/laptop" => {
+            // As many events as a page may name. The first half has results.
+            let ids =
+                Vec::from_iter((49_969..=50_032).map(|number| format!("id=epsilon/{number}")));
+            Some(vec![format!("/events/laptop?{}", ids.join("&"))])
+        }
         "/events/compare" => Some(vec![
             "/events/compare?id=alpha/300000&id=alpha/5".to_owned(),
         ]),

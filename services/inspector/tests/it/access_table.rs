@@ -77,6 +77,7 @@ const READER: &[&str] = &[
     "GET /",
     "GET /events",
     "GET /events/live",
+    "GET /events/laptop",
     "GET /events/{source}/{sequence}",
     "GET /events/{source}/{sequence}/body",
     "GET /events/{source}/{sequence}/compare",

@@ -1,6 +1,6 @@
 //! Tests whose `forward` is whose, and what the pages make of its reports.
 
-use crate::event_pages::{assert_order, page_text};
+use crate::event_pages::{assert_order, page_text, subscribe};
 use crate::test_app::{As, Browser, Stored, TestApp};
 use hooks_inspector::app::Dependencies;
 use hooks_inspector_api::dev::{Dev, SignInLinks};
@@ -9,6 +9,13 @@ use std::path::Path;
 use uuid::Uuid;
 
 const EVENT: &str = "/events/alpha/1";
+/// Everything that shows the event's row, or updates it.
+const LISTS: [&str; 4] = [
+    "/events",
+    EVENT,
+    "/sources/alpha",
+    "/events/laptop?id=alpha/1",
+];
 const BUTTON: &str = "Send to my laptop";
 
 /// An administrator and two members, who can all read an event.
@@ -25,8 +32,9 @@ impl Team {
             dev,
             ..Dependencies::default()
         };
-        let sources = "sources:\n  alpha: {verifier: stripe}\n  beta: {verifier: github}\n";
-        let app = TestApp::with(TestDb::create().await, sources, dependencies).await;
+        let yaml = "push: {allow_destinations: [loopback]}\n\
+            sources:\n  alpha: {verifier: stripe}\n  beta: {verifier: github}\n";
+        let app = TestApp::with(TestDb::create().await, yaml, dependencies).await;
         app.store("alpha", "2 hours", &[Stored::default()]).await;
 
         Self {
@@ -77,6 +85,17 @@ impl Team {
             .form(Some(caller), &format!("{EVENT}/forward"), &fields)
             .await
             .status
+    }
+
+    /// Asserts what the event's row says about the laptop, wherever it is shown.
+    async fn assert_row(&self, caller: &Browser, expected: Option<&str>) {
+        for path in LISTS {
+            let page = self.page(caller, path).await;
+            match expected {
+                Some(words) => assert!(page.contains(words), "{path}: {page}"),
+                None => assert!(!page.contains("our laptop: "), "{path}: {page}"),
+            }
+        }
     }
 
     async fn page(&self, caller: &Browser, path: &str) -> String {
@@ -134,6 +153,11 @@ async fn in_development_administrators_own_the_forwards_without_an_owner_and_cho
         &[BUTTON, "localhost:3000", "localhost:4000"],
     );
     assert_eq!(team.send(&team.bob, &second, 4000).await, 400);
+
+    team.report(&second, false, 200, "").await;
+    team.assert_row(&team.ada, Some("Your laptop: 200")).await;
+    team.assert_row(&team.bob, None).await;
+
     // The page is older than the connection.
     assert_eq!(
         team.send(&team.ada, &Uuid::nil().to_string(), 4000).await,
@@ -279,4 +303,75 @@ async fn missing_result_is_blamed_on_the_app_if_that_was_down() {
         ],
     );
     assert!(!page.contains("--where"), "{page}");
+}
+
+#[tokio::test]
+async fn row_shows_the_newest_own_result_and_never_that_of_a_teammate() {
+    let team = Team::with(None).await;
+    let bobs = team.connect(Some("bob"), 3000).await;
+    let eves = team.connect(Some("eve"), 4000).await;
+    let ownerless = team.connect(None, 5000).await;
+
+    team.report(&bobs, false, 500, "").await;
+    team.report(&ownerless, false, 202, "").await;
+    team.assert_row(&team.bob, Some("Failed on your laptop: 500 · 27 ms"))
+        .await;
+    team.assert_row(&team.eve, Some("Your laptop: No result"))
+        .await;
+    team.assert_row(&team.ada, None).await;
+
+    team.report(&bobs, true, 200, "").await;
+    team.report(&eves, false, 400, "").await;
+    team.assert_row(&team.bob, Some("Your laptop: 200 · 27 ms"))
+        .await;
+
+    let list = team.page(&team.bob, "/events").await;
+    assert_order(&list, &["Results from your laptop, localhost:3000"]);
+    assert!(!list.contains("localhost:4000"), "{list}");
+}
+
+#[tokio::test]
+async fn result_outlasts_its_forward_for_a_day() {
+    let team = Team::with(None).await;
+    let bobs = team.connect(Some("bob"), 3000).await;
+    team.report(&bobs, false, 200, "").await;
+
+    team.app.db.execute("delete from listeners", &[]).await;
+    team.assert_row(&team.bob, Some("Your laptop: 200")).await;
+
+    let expire = "update forward_results set reported_at = now() - interval '25 hours'";
+    team.app.db.execute(expire, &[]).await;
+    team.assert_row(&team.bob, None).await;
+}
+
+#[tokio::test]
+async fn subscription_brings_the_delivery_tabs_and_takes_over_the_rows() {
+    let team = Team::with(None).await;
+    let bobs = team.connect(Some("bob"), 3000).await;
+    team.report(&bobs, false, 500, "").await;
+    assert!(!team.page(&team.bob, "/events").await.contains("Failures"));
+
+    subscribe(&team.app, &team.ada, "shop", "latest").await;
+
+    team.assert_row(&team.bob, None).await;
+    assert!(team.page(&team.bob, "/events").await.contains("Failures"));
+    let other_source = team.page(&team.ada, "/events?source=beta").await;
+    assert!(!other_source.contains("Failures"), "{other_source}");
+}
+
+#[tokio::test]
+async fn update_of_rows_skips_hidden_sources_and_rejects_bad_ids() {
+    let team = Team::with(None).await;
+    let bobs = team.connect(Some("bob"), 3000).await;
+    team.report(&bobs, false, 200, "").await;
+
+    let hide = "update forward_results set source = 'beta'";
+    team.app.db.execute(hide, &[]).await;
+    assert_eq!(team.page(&team.bob, "/events/laptop?id=beta/1").await, "");
+
+    for query in ["id=alpha".to_owned(), ["id=alpha/1"; 65].join("&")] {
+        let path = format!("/events/laptop?{query}");
+        let response = team.app.get(As::Browser(&team.bob), &path).await;
+        assert_eq!(response.status, 400, "{path}");
+    }
 }

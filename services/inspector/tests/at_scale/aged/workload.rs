@@ -56,6 +56,7 @@ impl Workload {
         let log = read("log.sql");
         let deliveries = read("deliveries.sql");
         tokio::join!(load::run(&db, &log), load::run(&db, &deliveries));
+        load::run(&db, load::LAPTOPS).await;
         load::run(&db, "vacuum (analyze)").await;
 
         let yaml: String = db.query_one("table fixture.config", &[]).await.get(0);
@@ -185,6 +186,13 @@ impl Workload {
                 .call("inspector", "POST", "/api/auth/login", &login)
                 .await,
         );
+
+        if is_admin {
+            self.observer
+                .batch_execute(load::ASSIGN_LAPTOP)
+                .await
+                .expect("a laptop");
+        }
 
         for (path, _) in walk::paths(&self.places)
             .iter()
