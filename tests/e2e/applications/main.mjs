@@ -2,10 +2,11 @@ import { describe, it } from "node:test";
 import advice from "./advice.mjs";
 import backlogs from "./backlogs.mjs";
 import deliveries from "./deliveries.mjs";
+import developing from "./developing.mjs";
 import errors from "./errors.mjs";
 
 // The two backlogs mostly sleep, so they start first, and the other tests pass them three at a time.
 describe("applications", { concurrency: 5 }, () => {
-  for (const [name, test] of Object.entries({ ...backlogs, ...deliveries, ...advice, ...errors }))
-    it(name, test);
+  const tests = { ...backlogs, ...deliveries, ...advice, ...errors, ...developing };
+  for (const [name, test] of Object.entries(tests)) it(name, test);
 });

@@ -5,7 +5,7 @@ if [ -z "${HOOKS_TEST_OWN_MOUNTS:-}" ]; then
   HOOKS_TEST_OWN_MOUNTS=1 HOOKS_TEST_BIN_DIR=$bin exec unshare --mount "$root/tests/e2e/run" applications "$@"
 fi
 
-need /usr/bin/puma puma /usr/bin/php php-cli
+need /usr/bin/puma puma /usr/bin/php php-cli tmux tmux
 # These two packages have no command by which `need` could find them.
 /usr/bin/ruby -e 'gem "rails"; gem "sqlite3"' 2>/dev/null || need ruby-rails ruby-rails ruby-sqlite3 ruby-sqlite3
 npm_packages "$here"

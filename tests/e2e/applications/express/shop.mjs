@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import "@shopify/shopify-api/adapters/node";
 import { ApiVersion, shopifyApi } from "@shopify/shopify-api";
 import express from "express";
+import Stripe from "stripe";
 import twilio from "twilio";
 
 function throwBug(id) {
@@ -33,6 +34,19 @@ app.post("/shopify", express.text({ type: "*/*" }), async (request, response) =>
   if (!webhook.valid) return response.status(401).send(webhook.reason);
 
   await process(webhook.webhookId);
+  response.end();
+});
+
+app.post("/stripe", express.raw({ type: "application/json" }), async (request, response) => {
+  const signature = request.get("stripe-signature");
+  let event;
+  try {
+    event = Stripe.webhooks.constructEvent(request.body, signature, env.SECRET);
+  } catch (error) {
+    return response.status(400).send(error.message);
+  }
+
+  await process(event.id);
   response.end();
 });
 
