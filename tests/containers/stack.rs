@@ -122,6 +122,17 @@ impl Stack {
             .unwrap_or_else(|error| panic!("{error}"))
     }
 
+    /// Describes a `docker compose` with `args` that runs while the test goes on.
+    pub fn launch_compose(&self, args: &[&str]) -> process::Launch {
+        // Docker needs the user's environment to find its engine and its plugins.
+        process::Launch::binary("/usr/bin/env")
+            .arg("docker")
+            .args(self.words(args))
+            .dir(&self.root)
+            .envs(std::env::vars())
+            .envs(self.env.iter().cloned())
+    }
+
     /// Starts `services` (all if empty) and waits until they are healthy.
     pub async fn up(&self, services: &[&str]) {
         let mut args = vec!["up", "-d", "--no-build", "--wait", "--wait-timeout", "120"];

@@ -1,10 +1,10 @@
 //! The first steps of a new user, and the checks for production.
 
-use crate::engine::{try_docker, until_slowly};
+use crate::engine::{docker, try_docker, until_slowly};
 use crate::report::say;
 use crate::stack::Stack;
 use hooks_testkit::process::{Launch, run};
-use hooks_testkit::receiver::Receiver;
+use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::Value;
 use std::time::{Duration, Instant};
@@ -78,6 +78,7 @@ pub async fn readme_leads_from_up_to_a_delivery_at_the_host() {
     let application = Receiver::start_on(([0, 0, 0, 0], 0).into()).await;
     push_reaches_the_host(&stack, &application, &welcome).await;
     forward_continues_after_a_restart(&stack, &application, &welcome).await;
+    forward_runs_with_and_without_a_terminal(&stack, &application, &welcome).await;
     script_runs_in_the_image(&stack, &application).await;
     managed_source_accepts_events(&stack).await;
     other_commands_work(&stack).await;
@@ -191,6 +192,45 @@ async fn forward_continues_after_a_restart(stack: &Stack, application: &Receiver
         .filter_map(|request| request.header("x-hooks-sequence"))
         .collect();
     assert_eq!(sequences, ["1", "2"]);
+}
+
+/// Under `docker compose run`, `forward` outlives the end of its input, and reads `r` from a
+/// terminal.
+async fn forward_runs_with_and_without_a_terminal(
+    stack: &Stack,
+    application: &Receiver,
+    welcome: &str,
+) {
+    let port = application.address().port();
+    let container = |path: &str| format!("hooks-it-forward-{port}-{path}");
+    let forward = |path: &str| {
+        stack
+            .launch_compose(&["run", "--rm", "--no-deps", "--name", &container(path)])
+            .args(["hooksctl", "forward", "try", "--after", "latest"])
+            .arg(format!("--to={port}/{path}"))
+    };
+    let send = line_from(welcome, "curl");
+    application.respond_in_turn("/terminal", [Script::status(400), Script::status(200)]);
+
+    let piped = forward("piped").start();
+    piped.wait_log("Ctrl-C to stop", TIMEOUT).await;
+    let terminal = forward("terminal").terminal(100).start();
+    terminal.wait_log("Ctrl-C to stop", TIMEOUT).await;
+
+    shell(&send).await;
+    terminal.wait_log("r + Enter sends", TIMEOUT).await;
+    terminal.write("r\n");
+    terminal.wait_log("sent again", TIMEOUT).await;
+
+    shell(&send).await;
+    for (path, requests) in [("/piped", 2), ("/terminal", 3)] {
+        until(TIMEOUT, &format!("the next event at {path}"), async || {
+            application.requests_to(path).len() == requests
+        })
+        .await;
+    }
+
+    docker(&["stop", &container("piped"), &container("terminal")]).await;
 }
 
 /// The inspector encrypts the secret, and both ingest and hooksctl decrypt it.

@@ -13,6 +13,7 @@ import { until } from "../kit/until.mjs";
 const [packages, project] = process.argv.slice(2).map((folder) => resolve(folder));
 const LAUNCHER = join(project, "node_modules/.bin/hooksctl");
 const PROGRAMS = join(project, `node_modules/@hooksctl/${process.platform}-${process.arch}`);
+const CTRL_C = "\x03";
 
 const options = {
   cwd: project,
@@ -49,6 +50,30 @@ function start(line) {
   return child;
 }
 
+/** Starts a command in a terminal. Unlike `script`, Python does that in the same way on Linux and macOS. */
+function startInTerminal(line) {
+  const python = "import pty, sys; pty.spawn(sys.argv[1:])";
+  return start(`python3 -c '${python}' sh -c 'stty cols 100 rows 24; exec env TERM=xterm ${line}'`);
+}
+
+/** Starts a handler that counts its `requests`, and responds with its current `status`. */
+async function startHandler(status) {
+  const handler = { status, requests: 0 };
+  const server = createServer((_, response) => {
+    handler.requests++;
+    response.writeHead(handler.status).end();
+  });
+  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+
+  handler.url = `http://127.0.0.1:${server.address().port}`;
+  return handler;
+}
+
+function send(source) {
+  const sent = run("npx", ["hooksctl", "send", source]);
+  assert.equal(sent.status, 0, sent.stderr);
+}
+
 function install() {
   fs.mkdirSync(project);
   fs.writeFileSync(join(project, "package.json"), "{}");
@@ -61,24 +86,38 @@ function install() {
   assert(!lock.includes("hasInstallScript"), "a package has an install script");
 }
 
-/** Follows the hints of `dev` until a handler has an event. Returns the two running commands. */
+/** Follows the hints of `dev` until a handler has an event. Returns the two running commands, and the source. */
 async function deliverAnEvent() {
   // If the machine has no PostgreSQL, `.ci/release try` has downloaded one.
   const dev = start("npx hooksctl dev --ports 0");
   await dev.says("Ctrl-C stops everything");
   assert(!dev.output.includes("node_modules"), dev.output);
 
-  let requests = 0;
-  const handler = createServer((_, response) => response.end(String(++requests)));
-  await once(handler.listen(0, "127.0.0.1").unref(), "listening");
-
+  const handler = await startHandler(200);
   const [hint, source] = dev.output.match(/npx hooksctl forward (\S+) --to /);
-  const forward = start(`${hint}http://127.0.0.1:${handler.address().port} --after 0`);
-  const sent = run("npx", ["hooksctl", "send", source]);
-  assert.equal(sent.status, 0, sent.stderr);
+  const forward = start(`${hint}${handler.url} --after 0 < /dev/null`);
+  send(source);
   assert.match(run("npx", ["hooksctl", "send", "unknown"]).stderr, /npx hooksctl/);
-  await until("the handler to get the event", () => requests > 0);
-  return [forward, dev];
+  await until("the handler to get the event", () => handler.requests > 0);
+  return { forward, dev, source };
+}
+
+/** What the user types must reach `forward` through npm and the launcher. */
+async function forwardsInATerminal(source) {
+  const handler = await startHandler(400);
+  const forward = startInTerminal(`npx hooksctl forward ${source} --to ${handler.url} --after 0`);
+  await forward.says(`${source}/1 again`);
+
+  handler.status = 200;
+  forward.stdin.write("r\n");
+  await forward.says("sent again");
+
+  send(source);
+  await forward.says("2 delivered");
+  assert.equal(handler.requests, 3);
+
+  forward.stdin.write(CTRL_C);
+  await until("forward to stop", () => forward.exitCode !== null);
 }
 
 /** Ctrl-C signals every process of the group. */
@@ -121,9 +160,13 @@ function missingPackageIsExplained() {
 
 const began = performance.now();
 install();
-const [forward, dev] = await deliverAnEvent();
+const { forward, dev, source } = await deliverAnEvent();
 const seconds = ((performance.now() - began) / 1000).toFixed(1);
 console.log(`npm: ${seconds} s from the installation to the first delivered event`);
+
+await forwardsInATerminal(source);
+// The first `forward` has been at the end of its input all this time.
+await forward.says(`${source}/2`);
 
 await stopsOnCtrlC(forward);
 await stopsOnCtrlC(dev);
