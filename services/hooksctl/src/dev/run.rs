@@ -17,6 +17,7 @@ use crate::forwarding::Handover;
 use crate::output::Hint;
 use anyhow::{Context, Result};
 use hooks_core::Secret;
+use hooks_core::secrets::sealed::Keyring;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -155,10 +156,7 @@ impl Dev {
 
     fn start_services(&mut self, admin_url: &Secret, try_path: Option<Secret>) -> Result<()> {
         let url_for = |role: &str| self.database_url(role, admin_url);
-        let secret_keys = match std::env::var("HOOKS_SECRET_KEYS") {
-            Ok(keys) if !keys.is_empty() => Secret::from(keys),
-            _ => secrets::secret_keys(&self.folder)?,
-        };
+        let secret_keys = self.secret_keys()?;
         let common = CommonSettings {
             config: self.config.clone(),
             folder: self.config.parent().unwrap_or(Path::new("/")).to_owned(),
@@ -281,13 +279,25 @@ impl Dev {
 
     /// Lets the other commands in this folder renew signatures.
     fn hand_over_secrets(&self, file: &ConfigFile) {
-        let handover = serde_json::json!(Handover::new(&file.config));
-        if let Err(error) = self.folder.write(RENEWAL, &handover.to_string()) {
+        if let Err(error) = self.write_handover(file) {
             // The earlier secrets may no longer be valid.
             self.folder.remove(RENEWAL);
             self.console
                 .warn(&format!("replays keep their old signatures: {error:#}"));
         }
+    }
+
+    fn write_handover(&self, file: &ConfigFile) -> Result<()> {
+        let keys = Keyring::parse(&self.secret_keys()?).map_err(anyhow::Error::msg)?;
+        let handover = serde_json::to_string(&Handover::new(&file.config, &keys))?;
+        self.folder.write(RENEWAL, &handover)
+    }
+
+    fn secret_keys(&self) -> Result<Secret> {
+        Ok(match std::env::var("HOOKS_SECRET_KEYS") {
+            Ok(keys) if !keys.is_empty() => Secret::from(keys),
+            _ => secrets::secret_keys(&self.folder)?,
+        })
     }
 
     fn warn_about_secrets(&self, file: &ConfigFile) {

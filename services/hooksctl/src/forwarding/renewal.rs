@@ -6,6 +6,7 @@ use crate::database;
 use crate::database::sources::{default_config, with_secrets};
 use crate::discovery::{DevFolder, RENEWAL};
 use hooks_core::config::{Service, Source};
+use hooks_core::secrets::sealed::{Keyring, Location};
 use hooks_core::{Config, ExposeSecret as _, Secret};
 use hooks_verify::{Header, Renewable, Renewer, Request};
 use serde::{Deserialize, Serialize};
@@ -23,19 +24,20 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// variables may be set only in the terminal of `dev`.
 #[derive(Serialize, Deserialize)]
 pub struct Handover {
-    /// The result of [`export`] for each source of `hooks.yaml`.
-    file_sources: BTreeMap<String, Option<String>>,
+    /// The result of [`export`] for each source of `hooks.yaml`, encrypted as for a push-worker.
+    file_sources: BTreeMap<String, Option<Vec<u8>>>,
     managed_sources: bool,
     public_url: Option<String>,
 }
 
 impl Handover {
     /// Collects what renewals need from the configuration that `dev` runs with.
-    pub fn new(config: &Config) -> Self {
+    pub fn new(config: &Config, keys: &Keyring) -> Self {
         let mut file_sources = BTreeMap::new();
         for (name, source) in config.file_sources() {
-            let text = export(source, config).map(|text| text.expose_secret().to_owned());
-            file_sources.insert(name.clone(), text);
+            let location = Location::for_renewal(name);
+            let sealed = export(source, config).map(|text| keys.seal(&text, location));
+            file_sources.insert(name.clone(), sealed);
         }
 
         Self {
@@ -122,8 +124,11 @@ impl Renewal {
     /// The source's [`export`]. As in ingest, `hooks.yaml` overrides a managed source.
     async fn secrets(&mut self) -> Option<Secret> {
         let mut handover: Handover = serde_json::from_str(&self.folder.read(RENEWAL)?).ok()?;
-        if let Some(text) = handover.file_sources.remove(&self.source) {
-            return text.map(Secret::from);
+        if let Some(sealed) = handover.file_sources.remove(&self.source) {
+            let keys = database::keyring().ok()?;
+            return keys
+                .open(&sealed?, Location::for_renewal(&self.source))
+                .ok();
         }
 
         if let Some((asked_at, secrets)) = &self.last_lookup

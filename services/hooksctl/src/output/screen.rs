@@ -15,8 +15,6 @@ pub struct Screen {
     bar: ProgressBar,
     /// Takes the place of `bar` in a command that reads input.
     prompt: Option<PromptLine>,
-    /// The colours for standard output.
-    pub paint: Paint,
     /// The colours for standard error.
     pub paint_note: Paint,
     pub json: bool,
@@ -28,7 +26,6 @@ impl Screen {
         Self {
             bar: ProgressBar::hidden(),
             prompt: None,
-            paint: Paint::stdout(),
             paint_note: Paint::stderr(),
             json,
         }

@@ -236,6 +236,9 @@ async fn replay_renews_a_stale_signature_unless_an_option_or_the_source_forbids_
     output_of(laptop.command("replay --file events.jsonl")).await;
     laptop.expect_unchanged(&exported).await;
 
+    let handover = laptop.project.read(".hooks/renewal").expect("the file");
+    assert!(!handover.contains("whsec_"), "{handover}");
+
     stop(laptop.dev).await;
     assert_eq!(laptop.project.read(".hooks/renewal"), None);
 }
