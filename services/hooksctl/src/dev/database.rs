@@ -11,6 +11,7 @@ use hooks_core::db::{Connection, ConnectionOptions, Target};
 use hooks_core::secrets::token::{self, ADMIN_SCOPE, CREDENTIALS_SCOPE};
 use hooks_core::{ExposeSecret as _, Secret, query};
 use hooks_inspector_api::TokenKind;
+use hooks_inspector_api::dev::{ADMIN_TOKEN, LISTENER_TOKEN};
 use uuid::Uuid;
 
 /// Migrates the schema. `passwords` belong to the database that `dev` runs itself. In any other
@@ -49,7 +50,7 @@ pub async fn store_tokens(url: &Secret, tokens: &Tokens, sources: &[String]) -> 
     listener_scopes.extend([SYSTEM_SOURCE, CREDENTIALS_SCOPE].map(str::to_owned));
     store_token(
         &connection,
-        "dev listener",
+        LISTENER_TOKEN,
         TokenKind::Listener,
         &listener_scopes,
         &tokens.listener,
@@ -67,7 +68,7 @@ pub async fn store_tokens(url: &Secret, tokens: &Tokens, sources: &[String]) -> 
 
     store_token(
         &connection,
-        "dev admin",
+        ADMIN_TOKEN,
         TokenKind::Pat,
         &[ADMIN_SCOPE.to_owned()],
         &tokens.admin,

@@ -8,6 +8,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+/// The name of the token with which commands in the folder of `dev` listen.
+pub const LISTENER_TOKEN: &str = "dev listener";
+/// The name of the administrator's token in that folder.
+pub const ADMIN_TOKEN: &str = "dev admin";
+
 /// The variable with the address of ingest on this machine, such as `http://localhost:8080`.
 pub const INGEST_URL: &str = "HOOKS_DEV_INGEST_URL";
 /// The variable with the address of subscribe on this machine.

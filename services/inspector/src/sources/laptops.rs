@@ -1,26 +1,38 @@
 //! Whose laptop a `hooksctl forward` runs on, and what pages call its results (ADR 59).
 
 use crate::http::RequestContext;
+use hooks_inspector_api::dev::{ADMIN_TOKEN, LISTENER_TOKEN};
 use hooks_inspector_api::sources::Listener;
 use hooks_subscribe_api::forward::ForwardError;
 use uuid::Uuid;
 
-/// Whether tokens without an owner count as the caller's. Those of `dev` and Compose have none.
-pub fn has_ownerless_tokens(context: &RequestContext) -> bool {
+/// Whether the caller runs this relay with `dev` or Compose.
+pub fn runs_dev(context: &RequestContext) -> bool {
     context.state.dev.is_some() && context.caller.is_admin()
 }
 
-/// Whether a token with this owner is the caller's.
-pub fn is_own(context: &RequestContext, owner_id: Option<Uuid>) -> bool {
+/// The names of the tokens without an owner that count as the caller's, which are those that `dev`
+/// and Compose create. Any other may have been given to a teammate.
+pub fn built_in_tokens(context: &RequestContext) -> &'static [&'static str] {
+    if runs_dev(context) {
+        &[LISTENER_TOKEN, ADMIN_TOKEN, "bootstrap"]
+    } else {
+        &[]
+    }
+}
+
+/// Whether a token with this owner and name is the caller's.
+pub fn is_own(context: &RequestContext, owner_id: Option<Uuid>, token_name: &str) -> bool {
     match owner_id {
         Some(_) => owner_id == context.caller.user_id(),
-        None => has_ownerless_tokens(context),
+        None => built_in_tokens(context).contains(&token_name),
     }
 }
 
 /// Whether a listener is a `forward` of the caller.
 pub fn is_own_forward(context: &RequestContext, listener: &Listener) -> bool {
-    listener.forward_target.is_some() && is_own(context, listener.owner_id)
+    let token_name = listener.token_name.as_deref().unwrap_or_default();
+    listener.forward_target.is_some() && is_own(context, listener.owner_id, token_name)
 }
 
 /// What pages call a `forward`.

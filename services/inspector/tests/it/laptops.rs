@@ -136,7 +136,7 @@ async fn nobody_can_send_to_the_laptop_of_another_not_even_an_administrator() {
 }
 
 #[tokio::test]
-async fn in_development_administrators_own_the_forwards_without_an_owner_and_choose_one() {
+async fn in_development_administrators_own_the_built_in_tokens_and_choose_one() {
     let team = Team::with(Some(Dev {
         in_compose: false,
         links: SignInLinks::in_folder(Path::new("/nowhere")),
@@ -147,14 +147,20 @@ async fn in_development_administrators_own_the_forwards_without_an_owner_and_cho
     .await;
     team.connect(None, 3000).await;
     let second = team.connect(None, 4000).await;
+    let rename = "update tokens set name = 'dev listener'";
+    team.app.db.execute(rename, &[]).await;
+    let teammate = team.connect(None, 5000).await;
 
     assert_order(
         &team.page(&team.ada, EVENT).await,
-        &[BUTTON, "localhost:3000", "localhost:4000"],
+        &[BUTTON, "localhost:3000 dev", "localhost:4000 dev"],
     );
     assert_eq!(team.send(&team.bob, &second, 4000).await, 400);
 
+    assert_eq!(team.send(&team.ada, &teammate, 5000).await, 400);
+
     team.report(&second, false, 200, "").await;
+    team.report(&teammate, false, 404, "").await;
     team.assert_row(&team.ada, Some("Your laptop: 200")).await;
     team.assert_row(&team.bob, None).await;
 

@@ -145,7 +145,10 @@ fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
         };
         html! { li { a href=(Tab::Deliveries.path(context, data)) {
             (styled_icon("laptop", "good")) (name) " "
-            span.quiet { (result.status.map(status_text).unwrap_or_default()) }
+            span.quiet {
+                (result.status.map(status_text).unwrap_or_default())
+                @if result.is_replay { ", sent again " (time_ago(result.reported_at)) }
+            }
         } } }
     };
 
@@ -281,7 +284,7 @@ fn old_signature_advice(
         " old, which is more than most handlers accept. "
         @if !hooks_verify::can_sign(&source.verifier) {
             "Only the provider can sign it again, so turn off your handler’s check of the time."
-        } @else if laptops::has_ownerless_tokens(context) || hooks_verify::preset(&scheme.verifier).is_none() {
+        } @else if laptops::runs_dev(context) || hooks_verify::preset(&scheme.verifier).is_none() {
             "For a fresh one, restart " code { "forward" } " beside the relay’s hooks.yaml with "
             code { "--sign-with auto" } "."
         } @else {

@@ -41,7 +41,7 @@ impl Laptops {
 
         let mut results = Vec::new();
         for mut reported in forwards::results(db, source, *sequence).await? {
-            let is_own = laptops::is_own(context, reported.owner_id);
+            let is_own = laptops::is_own(context, reported.owner_id, &reported.token_name);
             if !is_own && !context.caller.is_admin() {
                 reported.response = None;
             }
@@ -57,12 +57,10 @@ impl Laptops {
             });
         }
 
-        let (user_id, or_ownerless) = (
-            context.caller.user_id(),
-            laptops::has_ownerless_tokens(context),
-        );
+        let user_id = context.caller.user_id();
+        let built_in_tokens = laptops::built_in_tokens(context);
         let request =
-            forwards::newest_request(db, source, *sequence, user_id, or_ownerless).await?;
+            forwards::newest_request(db, source, *sequence, user_id, built_in_tokens).await?;
         let unanswered = request.filter(|request| {
             !results
                 .iter()

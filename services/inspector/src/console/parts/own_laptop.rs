@@ -45,8 +45,8 @@ impl OwnLaptop {
         events: &[(&str, i64)],
     ) -> Result<Self, Error> {
         let user_id = context.caller.user_id();
-        let or_ownerless = laptops::has_ownerless_tokens(context);
-        let mut results = forwards::own_results(db, events, user_id, or_ownerless).await?;
+        let built_in_tokens = laptops::built_in_tokens(context);
+        let mut results = forwards::own_results(db, events, user_id, built_in_tokens).await?;
         if results.is_empty() {
             return Ok(Self::default());
         }

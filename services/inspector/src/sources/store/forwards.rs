@@ -9,15 +9,16 @@ hooks_core::statements! {
     FORWARD_RESULTS = include_str!("forward_results.sql");
     OWN_RESULTS = include_str!("own_results.sql");
 
-    /// The newest request for an event to a `forward` of `$user_id`, or with `$or_ownerless` to one
-    /// without an owner.
+    /// The newest request for an event to a `forward` of `$user_id`, or to one whose token has no
+    /// owner and is among `$built_in_tokens`.
     NEWEST_FORWARD_REQUEST =
         "select request.token_id, request.target, request.requested_at,
              extract(epoch from now() - request.requested_at)::float8 as age_seconds
          from hooks_relay.forward_requests as request
          join hooks_relay.tokens as token on token.id = request.token_id
          where request.source = $source and request.sequence = $sequence
-             and (token.owner_id = $user_id or token.owner_id is null and $or_ownerless)
+             and (token.owner_id = $user_id
+                 or token.owner_id is null and token.name = any($built_in_tokens::text[]))
          order by request.number desc
          limit 1";
 }
@@ -87,7 +88,7 @@ pub async fn own_results(
     db: &Connection,
     events: &[(&str, i64)],
     user_id: Option<Uuid>,
-    or_ownerless: bool,
+    built_in_tokens: &[&str],
 ) -> Result<Vec<OwnResult>, StoreError> {
     if events.is_empty() {
         return Ok(Vec::new());
@@ -98,7 +99,7 @@ pub async fn own_results(
         sources,
         sequences,
         user_id,
-        or_ownerless
+        built_in_tokens
     });
     Ok(db.list(query).await?)
 }
@@ -108,13 +109,13 @@ pub async fn newest_request(
     source: &str,
     sequence: i64,
     user_id: Option<Uuid>,
-    or_ownerless: bool,
+    built_in_tokens: &[&str],
 ) -> Result<Option<ForwardRequest>, StoreError> {
     let query = query!(NEWEST_FORWARD_REQUEST {
         source,
         sequence,
         user_id,
-        or_ownerless
+        built_in_tokens
     });
     Ok(db.find(query).await?)
 }

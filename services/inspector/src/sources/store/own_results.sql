@@ -1,5 +1,6 @@
 -- One row for each of these events whose source has no subscription, with the newest result of a
--- `forward` of `$user_id`, or with `$or_ownerless` of one without an owner. Takes no row locks.
+-- `forward` of `$user_id`, or of one whose token has no owner and is among `$built_in_tokens`.
+-- Takes no row locks.
 with unsubscribed as materialized (
     select listed.source
     from (select distinct unnest($sources::text[]) as source) listed
@@ -27,7 +28,7 @@ left join lateral (
     where token_id = any(array(
         select id
         from hooks_relay.tokens
-        where owner_id = $user_id or owner_id is null and $or_ownerless))
+        where owner_id = $user_id or owner_id is null and name = any($built_in_tokens::text[])))
     order by id desc
     limit 1
 ) newest on true
