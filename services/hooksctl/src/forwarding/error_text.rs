@@ -25,7 +25,7 @@ pub fn lines(body: &[u8], is_cut_off: bool, secrets: &Secrets) -> Vec<String> {
         return Vec::new();
     }
 
-    let mut lines = vec![printable(&error.headline)];
+    let mut lines = vec![printable(&first_line(&error))];
     let body = String::from_utf8_lossy(body);
     // The headline of JSON already has all the members that describe the error.
     if body.trim_start().starts_with(['{', '[']) {
@@ -45,6 +45,18 @@ pub fn lines(body: &[u8], is_cut_off: bool, secrets: &Secrets) -> Vec<String> {
 
     lines.extend(details.iter().take(MAX_DETAILS).map(|line| printable(line)));
     lines
+}
+
+/// The headline. It ends between words, which can leave little of a long line, so such a line is cut
+/// inside its last word instead.
+fn first_line(error: &HandlerError) -> String {
+    let mut lines = error.stored.lines();
+    let was_cut =
+        |line: &&str| line.len() > MAX_HEADLINE_BYTES && line.starts_with(&error.headline);
+    match lines.find(was_cut) {
+        Some(line) => format!("{}…", &line[..line.floor_char_boundary(MAX_HEADLINE_BYTES)]),
+        None => error.headline.clone(),
+    }
 }
 
 /// The paragraph that follows the headline, without the frames of libraries.
@@ -179,6 +191,12 @@ mod tests {
             shown("<p>KeyError: 1</p><table>\n<td>open-<b>sesame</b>.py, line 5, in f\n"),
             ["KeyError: 1", "  ***.py, line 5, in f"]
         );
+    }
+
+    #[test]
+    fn long_word_is_cut_instead_of_dropped() {
+        let body = format!("Error: {}", "x".repeat(1_000));
+        assert_eq!(shown(&body), [format!("{}…", &body[..MAX_HEADLINE_BYTES])]);
     }
 
     #[test]

@@ -27,8 +27,8 @@ pub struct Attempt {
     pub number: u32,
     pub outcome: AttemptResult,
     pub took: Duration,
-    /// What its line says after the event's type, in this order. JSON leaves them out.
-    pub remarks: Vec<&'static str>,
+    /// Whether the user has asked for it with `r`.
+    pub is_sent_again: bool,
     /// What the script has passed to `console.log`.
     pub logs: Vec<String>,
     /// The headers that the request lacked. See [`masked_headers`].
@@ -217,7 +217,7 @@ impl Forwarder {
                     number,
                     outcome,
                     took: Duration::ZERO,
-                    remarks: Vec::new(),
+                    is_sent_again: false,
                     logs,
                     masked: Vec::new(),
                     expired: None,
@@ -252,7 +252,7 @@ impl Forwarder {
             number,
             outcome,
             took,
-            remarks: Vec::new(),
+            is_sent_again: false,
             logs,
             masked: masked_headers(message, &request),
             expired,

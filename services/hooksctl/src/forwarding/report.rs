@@ -86,7 +86,10 @@ impl AttemptPrinter {
         for name in &attempt.masked {
             self.warn_of_masked_header(name);
         }
-        self.warn_of_expiry(message, attempt);
+        // If `r` fails, a command follows that has the same advice.
+        if !attempt.is_sent_again || next == NextStep::Done {
+            self.warn_of_expiry(message, attempt);
+        }
 
         if self.screen.json {
             let json = serde_json::to_string(&AttemptJson::new(message, attempt, next))?;
@@ -286,15 +289,21 @@ fn status_and_duration(attempt: &Attempt) -> String {
     }
 }
 
-/// What a line says after the type: the attempt's own remarks, and then what became of the event.
+/// What a line says after the type: how the event was sent, and then what became of it.
 fn remarks(attempt: &Attempt, next: NextStep) -> Vec<String> {
-    let mut remarks: Vec<String> = attempt.remarks.iter().copied().map(String::from).collect();
+    let mut remarks = Vec::new();
+    if attempt.is_sent_again {
+        remarks.push("sent again".to_owned());
+    }
     if attempt.is_renewed {
         remarks.push("newly signed".to_owned());
     }
 
     let ending = match next {
         NextStep::Done if attempt.expired.is_some() => "signature expired".to_owned(),
+        NextStep::Skip if attempt.is_sent_again && attempt.expired.is_some() => {
+            "signature expired".to_owned()
+        }
         NextStep::Cancelled => "cancelled by the script".to_owned(),
         NextStep::Wait if attempt.status().is_some() => "the target is down; waiting".to_owned(),
         NextStep::Skip if attempt.number > 1 => {

@@ -11,6 +11,7 @@ use super::mark::with_ascii_symbols;
 use super::table::{GAP, between_words};
 use super::{Colour, Mark, Paint, hanging, is_unicode, printable, size, stdout_width};
 use console::measure_text_width;
+use hooks_core::config::SYSTEM_SOURCE;
 use std::borrow::Cow;
 
 /// The room for an event's number, after the name of its source.
@@ -58,7 +59,10 @@ impl EventLines {
     /// The columns that every line begins with. They grow if they must.
     pub fn start(&mut self, time: &str, event: &str) -> String {
         let source = event.split('/').next().unwrap_or_default();
-        self.fit_source(source);
+        // The relay has few events of its own, which must not push all other lines aside.
+        if source != SYSTEM_SOURCE {
+            self.fit_source(source);
+        }
         self.event_width = self.event_width.max(event.len());
         self.time_width = self.time_width.max(time.len());
 

@@ -3,7 +3,7 @@
 
 use super::prompt_line::PromptLine;
 use super::streams::is_dumb;
-use super::{Paint, cut_line, line, note, stderr_is_terminal};
+use super::{Paint, cut_line, line, note, stderr_is_terminal, stdout_is_terminal};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::time::Duration;
 
@@ -49,7 +49,8 @@ impl Screen {
     /// Creates a screen whose status line stands still, so that the user can type after it.
     pub fn with_prompt(json: bool) -> Self {
         let mut screen = Self::plain(json);
-        if stderr_is_terminal() && !is_dumb() {
+        // The program behind a pipe may write to the same terminal, and would garble the line.
+        if stdout_is_terminal() && stderr_is_terminal() && !is_dumb() {
             screen.prompt = Some(PromptLine::on_stderr());
         }
         screen

@@ -8,7 +8,8 @@ use crate::error::CommandError;
 use crate::output::delivery::{brief, event_name, is_stopped, last_problem, state};
 use crate::output::fields::{List, time};
 use crate::output::{
-    Colour, Column, Paint, hooksctl, note, printable, see_also, stdout_is_terminal, with_commands,
+    Colour, Column, Paint, hooksctl, note, printable, quoted, see_also, stdout_is_terminal,
+    with_commands,
 };
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
@@ -66,12 +67,12 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let Bounds { from, until } = window.period.bounds()?;
     let is_narrowed = subscription.is_some() || source.is_some() || window.period.is_given();
 
-    let subscription = match subscription {
-        Some(name) => Some(inspector.subscription_id(&name).await?),
+    let subscription_id = match &subscription {
+        Some(name) => Some(inspector.subscription_id(name).await?),
         None => None,
     };
     let query = DeliveryQuery {
-        subscription,
+        subscription: subscription_id,
         source,
         state,
         from,
@@ -88,7 +89,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
 
     if deliveries.is_empty() && !global.json {
         if state == Some(DeliveryState::Failed) && stdout_is_terminal() {
-            note(&none_given_up(is_narrowed));
+            note(&none_given_up(is_narrowed, subscription.as_deref()));
         } else if is_narrowed || state.is_some() {
             note("No deliveries match.");
         } else {
@@ -150,13 +151,19 @@ fn has_result(delivery: &Delivery) -> bool {
 }
 
 /// Explains `--state failed`, from which people also expect the deliveries that are retrying.
-fn none_given_up(is_narrowed: bool) -> String {
+fn none_given_up(is_narrowed: bool, subscription: Option<&str>) -> String {
     let message = if is_narrowed {
         "No matching deliveries were given up."
     } else {
         "No deliveries were given up."
     };
-    let list = hooksctl!("deliveries list --state pending");
+    let list = match subscription {
+        Some(name) => hooksctl!(
+            "deliveries list --state pending --subscription {}",
+            quoted(name)
+        ),
+        None => hooksctl!("deliveries list --state pending"),
+    };
     let others = see_also(Paint::stderr(), "Waiting and retrying ones", &[list]);
     format!("{message}\n{others}")
 }

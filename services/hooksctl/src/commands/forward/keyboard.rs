@@ -1,6 +1,6 @@
 //! Waits for `r` and Enter. The terminal's settings stay as they are.
 
-use crate::output::{Screen, stdout_is_terminal};
+use crate::output::Screen;
 use crate::platform::terminal;
 use std::io::{BufRead as _, IsTerminal as _, stdin};
 use std::time::{Duration, Instant};
@@ -28,7 +28,7 @@ impl Keyboard {
     /// Starts to read, unless a stream is redirected or the output is JSON. In a pipe, the keys may
     /// be meant for another program, such as `less`.
     pub fn start(screen: &Screen) -> Self {
-        let is_interactive = stdin().is_terminal() && stdout_is_terminal() && screen.has_prompt();
+        let is_interactive = stdin().is_terminal() && screen.has_prompt();
         if screen.json || !is_interactive {
             return Self::default();
         }

@@ -126,7 +126,7 @@ impl Reporter {
             sequence: message.sequence,
             is_replay: !message.moves_cursor,
             is_signed: self.is_signed || attempt.is_renewed,
-            duration_ms: attempt.took.as_millis().try_into().unwrap_or(i32::MAX),
+            duration_ms: (attempt.took.as_secs_f64() * 1000.0).round() as i32,
             status: attempt.status().map(i32::from),
             error: error_of(&attempt.outcome),
             response: None,

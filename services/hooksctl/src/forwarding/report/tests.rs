@@ -139,7 +139,8 @@ async fn error_appears_again_if_it_changes_or_belongs_to_another_event() {
 #[tokio::test]
 async fn remarks_follow_the_type() {
     let mut attempt = attempt(200, "", 1, 28).await;
-    attempt.remarks = vec!["sent again", "newly signed"];
+    attempt.is_sent_again = true;
+    attempt.is_renewed = true;
     let invoice = event(8214, "invoice.paid");
 
     let line = printer(true, || 80).describe("14:41:30", &invoice, &attempt, NextStep::Done);

@@ -130,7 +130,7 @@ impl Run {
             .forwarder
             .attempt(&message, &body, is_replay, 1)
             .await?;
-        attempt.remarks.push("sent again");
+        attempt.is_sent_again = true;
         Ok((message, body, attempt))
     }
 
