@@ -34,7 +34,7 @@ const LAYERS: [(&str, &str); 6] = [
     ("inspector/actions", "push event_log phrases"),
     (
         "hooksctl",
-        "commands args forwarding dev client database whole_config discovery output compose \
+        "commands args dev forwarding client database whole_config discovery output compose \
          durable process ranges interrupt error platform",
     ),
 ];

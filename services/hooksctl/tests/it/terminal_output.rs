@@ -448,7 +448,7 @@ hh:mm:ss  demo/1       ✕ 302    N ms  order.paid
 hh:mm:ss  demo/2       ✕ 302    N ms  a.very.long.type.that.nobody.would.use
           │ redirects to /elsewhere
 0 delivered, not accepted: demo/1..2
-     hooksctl replay demo/1..2 --to http://localhost:PORT/hook",
+          hooksctl replay demo/1..2 --to http://localhost:PORT/hook",
     )
     .await;
 
