@@ -367,7 +367,11 @@ impl Cluster {
                 self.process = Process::None;
                 return Ok(false);
             }
-            if self.try_connect().await?.is_some() {
+
+            // Another server may have taken the port, and would reject our password.
+            let has_port =
+                Postmaster::read(&self.home.data()).is_some_and(|own| own.is_listening());
+            if has_port && self.try_connect().await?.is_some() {
                 return Ok(true);
             }
             sleep(POLL_INTERVAL).await;

@@ -20,6 +20,11 @@ impl Postmaster {
     pub fn is_alive(&self) -> bool {
         is_alive(self.pid)
     }
+
+    /// Whether the server has got its port. Only then does it write its socket folder to the file.
+    pub fn is_listening(&self) -> bool {
+        self.is_alive() && !self.socket_folder.as_os_str().is_empty()
+    }
 }
 
 /// Parses the file's first lines: pid, data folder, start time, port and socket folder.
