@@ -263,6 +263,24 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
             "/push/sub_down/trial?delivery={}",
             places.failed_delivery
         )]),
+        _ if path.starts_with("/sources/") => paths_to_sources(route, path),
+        "/help/{folder}/{name}" => Some(vec!["/help/guides/deliver".to_owned()]),
+        "/assets/{file}" => Some(vec![route.path.replace("{file}", "style.css")]),
+        // Its address depends on the build, and it reads no more than the style does.
+        "/assets/{folder}/{name}" => Some(Vec::new()),
+        "/tokens/{id}" | "/tokens/{id}/revoke" | "/me/tokens/{id}/revoke" => once(&places.token),
+        "/users/{id}" | "/users/{id}/deactivate" => once(&places.user),
+        // These search a list for the id, so one that is not in it costs the same.
+        "/problems/{id}/dismiss" | "/me/sessions/{id}/end" | "/users/invites/{id}/revoke" => {
+            once(&places.user)
+        }
+        _ => None,
+    }
+}
+
+/// The requests for the routes that name a source.
+fn paths_to_sources(route: &Route, path: &str) -> Option<Vec<String>> {
+    match path {
         "/sources/{name}" if route.is_page() => Some(
             ["alpha", "alpha?span=week", "theta"]
                 .map(|name| route.path.replace("{name}", name))
@@ -292,16 +310,6 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
                 .map(|id| route.path.replace("{source}", "alpha").replace("{id}", id))
                 .to_vec(),
         ),
-        "/help/{folder}/{name}" => Some(vec!["/help/guides/deliver".to_owned()]),
-        "/assets/{file}" => Some(vec![route.path.replace("{file}", "style.css")]),
-        // Its address depends on the build, and it reads no more than the style does.
-        "/assets/{folder}/{name}" => Some(Vec::new()),
-        "/tokens/{id}" | "/tokens/{id}/revoke" | "/me/tokens/{id}/revoke" => once(&places.token),
-        "/users/{id}" | "/users/{id}/deactivate" => once(&places.user),
-        // These search a list for the id, so one that is not in it costs the same.
-        "/problems/{id}/dismiss" | "/me/sessions/{id}/end" | "/users/invites/{id}/revoke" => {
-            once(&places.user)
-        }
         _ => None,
     }
 }
