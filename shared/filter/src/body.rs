@@ -178,8 +178,11 @@ impl BodyFormat {
         self.parse(body).ok()?.map(Json::into_text)
     }
 
-    /// Parses a decompressed body. None if it is empty.
-    pub(crate) fn parse(&self, body: &Bytes) -> Result<Option<Json>, Unreadable> {
+    /// Parses a decompressed body as filters see it: a form becomes an object. None if it is empty.
+    ///
+    /// # Errors
+    /// The body has another format, or is broken.
+    pub fn parse(&self, body: &Bytes) -> Result<Option<Json>, Unreadable> {
         let pairs = match self.read(body)? {
             None => return Ok(None),
             Some(BodyContent::Json(json)) => return Ok(Some(json)),

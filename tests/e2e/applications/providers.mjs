@@ -31,8 +31,8 @@ export const stripe = {
   preset: "stripe",
   flags: ["--set", "skew_window=1h"],
   expiredAge: 600,
-  request({ id, time, secret }) {
-    const body = JSON.stringify({ id, object: "event", type: "invoice.paid" }, null, 2);
+  request({ id, time, secret, data }) {
+    const body = JSON.stringify({ id, object: "event", type: "invoice.paid", data }, null, 2);
     return json(body, { "stripe-signature": `t=${time},v1=${hmac(secret, `${time}.${body}`)}` });
   },
 };

@@ -1,6 +1,7 @@
 //! Clients for the services.
 
 pub mod definition;
+pub mod export;
 mod failure;
 mod ingest;
 mod inspector;

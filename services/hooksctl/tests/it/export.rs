@@ -398,3 +398,99 @@ async fn export_refuses_a_file_that_would_be_deleted_with_its_container() {
         &["--output", "deleted with this container", "> FILE"],
     );
 }
+
+#[tokio::test]
+async fn distinct_events_of_all_pages_have_the_lines_of_an_ordinary_export() {
+    let relay = stream_relay("").await;
+    fill(&relay, EVENTS).await;
+    store_demo(&relay, "rare", b"{\"n\": null}").await;
+    let listener = as_listener(&relay);
+
+    let all = listener.run(&["events", "export", "demo"]).await;
+    let distinct = listener
+        .run(&["events", "export", "demo", "--distinct"])
+        .await;
+
+    let expected = [1, 2, 7, 3_501].map(|n| all.stdout.lines().nth(n - 1).expect("a line"));
+    assert_eq!(distinct.stdout, expected.join("\n") + "\n");
+    assert_says(
+        &distinct,
+        0,
+        &[
+            "Kept 4 of 3,501 events (",
+            "500 events of demo could not be read",
+        ],
+    );
+
+    let searched = ["events", "export", "demo", "body.n>3000", "--distinct"];
+    assert_eq!(sequences(&listener.run(&searched).await.stdout), [3_001]);
+}
+
+#[tokio::test]
+async fn distinct_export_names_a_limit_and_a_chosen_event_that_has_gone() {
+    let relay = stream_relay("").await;
+    let long_name = json!({"a".repeat(400): 1}).to_string();
+    store_demo(&relay, "long", long_name.as_bytes()).await;
+    store_demo(&relay, "erased", b"[]").await;
+
+    let proxy = Proxy::to(relay.address(Program::Subscribe)).await;
+    let gate = Gate::closed();
+    let is_page = |bytes: &[u8]| bytes.starts_with(b"GET /subscribe/demo/export");
+    let first_chosen = proxy.pause_when(At::bytes(is_page).nth(2), gate.clone());
+    let erase = async {
+        first_chosen.wait(TIMEOUT).await;
+        let erasure = "select erase_events(array['demo'], array[2]::bigint[])";
+        relay.db.execute(erasure, &[]).await;
+        gate.open();
+    };
+
+    let server = format!("http://{}", proxy.addr());
+    let export = [
+        "events",
+        "export",
+        "demo",
+        "--distinct",
+        "--server",
+        &server,
+    ];
+    let listener = as_listener(&relay);
+    let (output, ()) = tokio::join!(listener.run(&export), erase);
+
+    assert_eq!(sequences(&output.stdout), [1]);
+    assert_says(
+        &output,
+        0,
+        &[
+            "such a field is demo/1",
+            "lacks 1 chosen event",
+            "starting with demo/2",
+            "Kept 1 of 2 events (1 type, ",
+        ],
+    );
+}
+
+#[tokio::test]
+async fn distinct_export_neither_accepts_nor_suggests_options_that_cannot_work() {
+    let relay = stream_relay("").await;
+    let file = relay.config.dir().join("cases.jsonl");
+    std::fs::write(&file, "earlier cases").expect("a file");
+    let export = [
+        "events",
+        "export",
+        "demo",
+        "--distinct",
+        "-o",
+        file.to_str().expect("UTF-8"),
+    ];
+
+    for (option, expected) in [
+        ("--continue", "cannot be used with"),
+        ("--containing=ada", "cannot be used with"),
+        ("--since=1h", "already exists; delete it"),
+    ] {
+        let output = as_listener(&relay)
+            .run(&[&export[..], &[option]].concat())
+            .await;
+        assert_says(&output, 2, &[expected]);
+    }
+}

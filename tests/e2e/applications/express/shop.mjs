@@ -46,6 +46,9 @@ app.post("/stripe", express.raw({ type: "application/json" }), async (request, r
     return response.status(400).send(error.message);
   }
 
+  // This forgets that a customer need not have an address.
+  if (env.TAXES) response.set("tax-country", event.data.object.customer_address.country);
+
   await process(event.id);
   response.end();
 });

@@ -1,5 +1,6 @@
 //! `hooksctl events export`: writes stored events as JSON lines.
 
+mod distinct;
 mod target;
 
 use super::hints::search_hints;
@@ -8,15 +9,18 @@ use crate::args::Global;
 use crate::args::search::{SearchArgs, Selection};
 use crate::args::when::{Bounds, Period};
 use crate::client::Endpoint;
+use crate::client::export::{ExportPages, only_event};
 use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;
 use crate::output::{
-    Screen, counted, done, hooksctl, note, size, stdout_is_terminal, warn_of_redirection,
+    Screen, counted, done, grouped, hooksctl, note, size, stdout_is_terminal, warn_of_redirection,
 };
 use anyhow::Result;
+use distinct::Distinct;
 use hooks_core::Timestamp;
 use hooks_inspector_api::erasure::ErasurePlan;
-use hooks_subscribe_api::{ListQuery, Order};
+use hooks_subscribe_api::ListQuery;
+use std::collections::HashSet;
 use std::path::PathBuf;
 use std::time::Duration;
 use target::ExportTarget;
@@ -28,6 +32,8 @@ use target::ExportTarget;
 /// follow one another.
 ///
 ///   hooksctl events export demo --since 30d --output demo.jsonl
+///
+///   hooksctl events export github --since 30d --distinct -o cases.jsonl
 ///
 ///   hooksctl events export --containing ada@example.com --output ada.jsonl
 ///
@@ -47,6 +53,23 @@ pub struct ExportArgs {
     /// complete, this adds the events that have arrived since. It needs a source.
     #[arg(long = "continue", requires = "output", conflicts_with = "containing")]
     continues: bool,
+    /// Keep only events that show something new
+    ///
+    /// Chooses test cases for `replay --file`. Within each source and event type, it keeps the
+    /// first event in which a field has a new kind of value, is missing, or has another of a few
+    /// words, such as a second currency.
+    #[arg(long, conflicts_with_all = ["continues", "containing"])]
+    distinct: bool,
+}
+
+impl ExportArgs {
+    /// Whether the same command would work with `--continue`.
+    fn can_continue(&self, selection: &Selection) -> bool {
+        self.output.is_some()
+            && selection.source.is_some()
+            && selection.containing.is_none()
+            && !self.distinct
+    }
 }
 
 pub async fn run(global: &Global, args: ExportArgs) -> Result<()> {
@@ -60,6 +83,8 @@ pub async fn run(global: &Global, args: ExportArgs) -> Result<()> {
         screen: Screen::plain(false),
         events: 0,
         bytes: 0,
+        compared_events: 0,
+        kept_types: 0,
     };
 
     let writing = export.write(global, &args, &selection);
@@ -70,12 +95,10 @@ pub async fn run(global: &Global, args: ExportArgs) -> Result<()> {
     };
     export.screen.clear();
 
-    let can_continue =
-        args.output.is_some() && selection.source.is_some() && selection.containing.is_none();
     match &result {
         Ok(()) => export.summarize(global, &selection).await,
         Err(_) if export.events == 0 => export.target.abandon(),
-        Err(_) if can_continue => {
+        Err(_) if args.can_continue(&selection) => {
             note("The export is incomplete. Run the command again with --continue.")
         }
         Err(_) => note(&format!(
@@ -93,7 +116,7 @@ fn open_target(args: &ExportArgs, selection: &Selection) -> Result<ExportTarget>
         return Ok(ExportTarget::stdout());
     };
     if !args.continues {
-        return ExportTarget::new_file(path);
+        return ExportTarget::new_file(path, args.can_continue(selection));
     }
 
     // The file's last line gives the position in only one source.
@@ -113,6 +136,10 @@ struct Export {
     events: i64,
     /// How many bytes this run has written.
     bytes: u64,
+    /// How many events `--distinct` has chosen from.
+    compared_events: i64,
+    /// How many types `--distinct` has written events of.
+    kept_types: i64,
 }
 
 impl Export {
@@ -122,12 +149,8 @@ impl Export {
         args: &ExportArgs,
         selection: &Selection,
     ) -> Result<()> {
-        // The scan has a status line of its own.
-        let scan = plan::scan(global, selection, args.period).await?;
-        if args.output.is_some() || !stdout_is_terminal() {
-            self.screen = Screen::with_status(false);
-        }
-        if let Some(plan) = scan {
+        if let Some(plan) = plan::scan(global, selection, args.period).await? {
+            self.start_writing(args);
             return self.write_scanned(&plan).await;
         }
 
@@ -150,66 +173,104 @@ impl Export {
         };
         if selection.source.is_none() {
             let count = counted(sources.len() as i64, "source");
-            self.screen.note(&format!(
+            note(&format!(
                 "Exporting from the {count} that the token may read."
             ));
         }
 
-        for source in sources {
-            self.write_source(&source, query.clone()).await?;
+        if args.distinct {
+            return self.write_distinct(args, &sources, &query).await;
+        }
+
+        self.start_writing(args);
+        for source in &sources {
+            self.write_source(source, &query).await?;
         }
         self.target.finish()
     }
 
-    /// Writes the events of one source.
-    ///
-    /// It ends with the event that is the newest now, so that a busy source cannot keep the export
-    /// running.
-    async fn write_source(&mut self, source: &str, query: ListQuery) -> Result<()> {
-        let first = self
-            .first_sequence(source, &query, Order::OldestFirst)
-            .await?;
-        let last = self
-            .first_sequence(source, &query, Order::NewestFirst)
-            .await?;
-        let (Some(first), Some(last)) = (first, last) else {
+    /// Shows a status line from now on, unless the events themselves go to the terminal.
+    fn start_writing(&mut self, args: &ExportArgs) {
+        self.screen.clear();
+        self.screen = if args.output.is_some() || !stdout_is_terminal() {
+            Screen::with_status(false)
+        } else {
+            Screen::plain(false)
+        };
+    }
+
+    async fn write_source(&mut self, source: &str, query: &ListQuery) -> Result<()> {
+        let Some(mut pages) = ExportPages::open(&self.endpoint, source, query).await? else {
             return Ok(());
         };
 
-        let mut next = Some(ListQuery {
-            after: Some(first - 1),
-            before: last.checked_add(1),
-            ..query
-        });
-        while let Some(query) = next {
-            let checked = query.after.unwrap_or(0) - (first - 1);
-            let percent = checked as f64 * 100.0 / (last - first + 1) as f64;
+        while pages.has_more() {
             self.screen
-                .status(format!("{source} {percent:.0}%  {}", self.amount()));
+                .status(format!("{}  {}", pages.progress(), self.amount()));
 
-            let page = self.endpoint.export_page(source, &query).await?;
-            if let Some(lines) = &page.open_lines {
-                self.append(lines)?;
+            if let Some(lines) = pages.fetch(&self.endpoint).await? {
+                self.append(&lines)?;
             }
-            next = page.next;
         }
         Ok(())
     }
 
-    /// Returns the number of the first event in the query's range in this order, ignoring its
-    /// search.
-    async fn first_sequence(
-        &self,
-        source: &str,
+    /// Compares the events of all sources, and then fetches the chosen ones again.
+    async fn write_distinct(
+        &mut self,
+        args: &ExportArgs,
+        sources: &[String],
         query: &ListQuery,
-        order: Order,
-    ) -> Result<Option<i64>> {
-        let query = ListQuery {
-            q: None,
-            order: Some(order),
-            ..query.clone()
-        };
-        self.endpoint.first(source, query).await
+    ) -> Result<()> {
+        self.screen = Screen::with_status(false);
+        let mut chosen = Vec::new();
+        for source in sources {
+            let distinct = distinct::choose(&self.endpoint, source, query, &self.screen).await?;
+            self.compared_events += distinct.events_read;
+            chosen.push((source, distinct));
+        }
+
+        self.start_writing(args);
+        let mut gone = Vec::new();
+        for (source, distinct) in chosen {
+            gone.extend(self.write_chosen(source, &distinct).await?);
+        }
+        self.target.finish()?;
+
+        if let Some(first) = gone.first() {
+            self.screen.note(&format!(
+                "warning: the export lacks {} that retention or an erasure has just removed, \
+                 starting with {first}. To choose others, export again, with a --since that is \
+                 shorter than the retention.",
+                counted(gone.len() as i64, "chosen event")
+            ));
+        }
+        Ok(())
+    }
+
+    /// Writes the chosen events of one source, and returns the names of those that have gone.
+    async fn write_chosen(&mut self, source: &str, distinct: &Distinct) -> Result<Vec<String>> {
+        let mut gone = Vec::new();
+        let mut types = HashSet::new();
+
+        for (sequence, type_number) in &distinct.events {
+            let page = self
+                .endpoint
+                .export_page(source, &only_event(*sequence))
+                .await?;
+            let Some(line) = page.open_lines else {
+                gone.push(format!("{source}/{sequence}"));
+                continue;
+            };
+
+            self.append(&line)?;
+            types.insert(type_number);
+            self.screen
+                .status(format!("{source}  {} written", self.amount()));
+        }
+
+        self.kept_types += types.len() as i64;
+        Ok(gone)
     }
 
     /// Writes the events that the inspector has found. The export is complete only if it could read
@@ -218,11 +279,9 @@ impl Export {
         for event in &plan.events {
             // Also ask for the time, so that another relay's event of this name cannot match.
             let query = ListQuery {
-                after: Some(event.sequence - 1),
-                before: event.sequence.checked_add(1),
                 from: Some(event.received_at),
                 until: Some(Timestamp(event.received_at.0 + Duration::from_micros(1))),
-                ..ListQuery::default()
+                ..only_event(event.sequence)
             };
             let page = self.endpoint.export_page(&event.source, &query).await?;
             let Some(line) = page.open_lines else {
@@ -261,6 +320,20 @@ impl Export {
     }
 
     async fn summarize(&self, global: &Global, selection: &Selection) {
+        if self.compared_events > 0 {
+            done(&format!(
+                "Kept {} of {} ({}, {})",
+                grouped(self.events),
+                counted(self.compared_events, "event"),
+                counted(self.kept_types, "type"),
+                size(self.bytes)
+            ));
+            note(
+                "Bodies can hold personal data and credentials, so review them before you commit.",
+            );
+            return;
+        }
+
         done(&format!("Exported {}", self.amount()));
         if self.events == 0 {
             let Selection { source, text, .. } = selection;

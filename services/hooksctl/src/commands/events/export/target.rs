@@ -35,14 +35,18 @@ impl ExportTarget {
         }
     }
 
-    /// Starts an export in a file.
+    /// Starts an export in a file. `can_continue` says whether `--continue` would work instead.
     ///
     /// # Errors
     /// The file cannot be created, or is not empty.
-    pub fn new_file(path: &Path) -> Result<Self> {
+    pub fn new_file(path: &Path, can_continue: bool) -> Result<Self> {
         let output = OutputFile::open(path)?;
         if output.file.metadata()?.len() > 0 {
-            let problem = "already exists; add --continue, or choose another file";
+            let problem = if can_continue {
+                "already exists; add --continue, or choose another file"
+            } else {
+                "already exists; delete it, or choose another file"
+            };
             return Err(
                 CommandError::usage(format!("--output: {} {problem}", path.display())).into(),
             );

@@ -2,12 +2,11 @@
 //!
 //! The request builder removes framing headers, and keeps paths below the target's.
 
+use crate::client::export::decode_body;
 use crate::client::stream::{Message, MessageBody, SleepAwareInstant};
 use crate::error::CommandError;
 use crate::output::printable;
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use anyhow::{Result, anyhow, bail, ensure};
 use bytes::Bytes;
 use hooks_core::Timestamp;
 use hooks_http1::Request;
@@ -214,20 +213,6 @@ impl<'a> Line<'a> {
             body: request.body,
             masked,
         })
-    }
-}
-
-fn decode_body(text: Option<String>, base64: Option<String>) -> Result<Bytes> {
-    let base64 = base64.filter(|encoded| !encoded.is_empty());
-    match (text, base64) {
-        (Some(text), None) => Ok(text.into()),
-        (None, Some(encoded)) => {
-            let bytes = STANDARD
-                .decode(encoded)
-                .context("`body_base64` is invalid")?;
-            Ok(bytes.into())
-        }
-        _ => bail!("exactly one of `body` and `body_base64` must have a value"),
     }
 }
 
