@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { lines, path, read } from "../kit/relay.mjs";
 import { application } from "./applications.mjs";
 import { SECRET, stripe } from "./providers.mjs";
-import { addSource, printed, SECRET_FILE, terminal } from "./sources.mjs";
+import { addSource, printed, terminal } from "./sources.mjs";
 
 const EVENTS = 2000;
 const WITHOUT_ADDRESS = 1234;
@@ -38,7 +38,7 @@ async function testRareCrash(t) {
   assert.deepEqual(kept, [1, 300, WITHOUT_ADDRESS]);
   assert.match(exported, /Kept 3 of 2,000 events \(1 type/);
 
-  const signing = ["--sign-with", `stripe:file:${SECRET_FILE}`];
+  const signing = ["--sign-with", `stripe:${SECRET}`];
   const replay = terminal("replay", "--file", file, "--to", app.url("/stripe"), ...signing);
   const failure = await replay.then(assert.fail, (error) => error);
 

@@ -494,3 +494,33 @@ async fn distinct_export_neither_accepts_nor_suggests_options_that_cannot_work()
         assert_says(&output, 2, &[expected]);
     }
 }
+
+#[tokio::test]
+async fn interrupted_distinct_export_leaves_no_file() {
+    let relay = stream_relay("").await;
+    store_demo(&relay, "object", b"{}").await;
+    store_demo(&relay, "list", b"[]").await;
+    let file = relay.config.dir().join("cases.jsonl");
+
+    let proxy = Proxy::to(relay.address(Program::Subscribe)).await;
+    let is_page = |bytes: &[u8]| bytes.starts_with(b"GET /subscribe/demo/export");
+    let second_chosen = proxy.pause_when(At::bytes(is_page).nth(3), Gate::closed());
+    let running = as_listener(&relay)
+        .launch(&[
+            "events",
+            "export",
+            "demo",
+            "--distinct",
+            "-o",
+            "cases.jsonl",
+        ])
+        .args(["--server", &format!("http://{}", proxy.addr())])
+        .start();
+    second_chosen.wait(TIMEOUT).await;
+    assert!(file.metadata().expect("a file").len() > 0);
+
+    running.signal(Signal::Int);
+
+    assert!(!running.wait_exit(TIMEOUT).await.success());
+    assert!(!file.exists());
+}

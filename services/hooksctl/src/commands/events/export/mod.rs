@@ -98,6 +98,10 @@ pub async fn run(global: &Global, args: ExportArgs) -> Result<()> {
     match &result {
         Ok(()) => export.summarize(global, &selection).await,
         Err(_) if export.events == 0 => export.target.abandon(),
+        Err(_) if args.distinct && args.output.is_some() => {
+            export.target.discard();
+            note("The incomplete export was discarded. Run the command again.");
+        }
         Err(_) if args.can_continue(&selection) => {
             note("The export is incomplete. Run the command again with --continue.")
         }
@@ -240,8 +244,8 @@ impl Export {
         if let Some(first) = gone.first() {
             self.screen.note(&format!(
                 "warning: the export lacks {} that retention or an erasure has just removed, \
-                 starting with {first}. To choose others, export again, with a --since that is \
-                 shorter than the retention.",
+                 starting with {first}. To choose others, export again. If events keep \
+                 expiring, use a shorter --since.",
                 counted(gone.len() as i64, "chosen event")
             ));
         }
