@@ -76,6 +76,9 @@ jobs:
           - steps: docs platforms tests_as_root aged model bench power_cut packet_loss pg_upgrade queue pods provider_sdks
     steps:
       - uses: actions/checkout@v4
+        with:
+          # `deploy` and `pods` install the previous release's chart.
+          fetch-depth: 0
       - uses: ./.github/actions/steps
         with:
           steps: ${{ matrix.steps }}

@@ -173,6 +173,7 @@ jobs:
           name: archive-windows
           path: target/publish
       - run: |
+          .ci/release chart "$IMAGE"
           .ci/release assemble "$REPOSITORY/releases/download/v$VERSION"
           .ci/release notes "$REPOSITORY" "$IMAGE" | tee "$GITHUB_STEP_SUMMARY" > target/notes.md
           .ci/release npm "$REPOSITORY"
@@ -212,6 +213,14 @@ jobs:
           done
         env:
           PUSH: ${{ github.event_name == 'push' }}
+
+      - name: Push the chart for a tag
+        if: github.event_name == 'push'
+        run: |
+          helm registry login "${IMAGE%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+          helm push "target/publish/hooks-chart-$VERSION.tgz" "oci://$IMAGE/charts"
+        env:
+          TOKEN: ${{ github.token }}
 
       # Last, so that a release never names images that do not exist.
       - if: github.event_name == 'push'

@@ -3,7 +3,7 @@
 
 # The chart sets PUBLIC_HOST to its value `host`.
 public_url: https://${PUBLIC_HOST:-hooks.example.com}
-# The addresses of your ingress controller's pods.
+# The addresses from which your ingress controller or load balancer connects.
 trusted_proxies: [10.0.0.0/8]
 
 # You can add sources in the console, or here. Each key of the Secret that `providerSecret` names is a file in this folder.

@@ -1,5 +1,5 @@
-# shared/docs/guides/kubernetes.md explains how to install this chart. You must set `host`, `image.repository` and
-# `database.host`.
+# shared/docs/guides/kubernetes.md explains how to install this chart. You must set `host` and `database.host`, and
+# `image.repository` if it is empty below.
 
 # The public name of the relay, such as hooks.example.com.
 host: ""
@@ -17,7 +17,7 @@ database:
   # The network policies allow only this port.
   port: 5432
   name: hooks
-  # Owns the database, and must have CREATEROLE. Only the migration connects as this user.
+  # Owns the database, and must have CREATEROLE. Only the migration and `admin reencrypt` connect as this user.
   user: hooks
   # The services connect as hooks_ingest and so on. A second relay on the same server needs another prefix.
   rolePrefix: hooks
@@ -49,10 +49,18 @@ ingress:
   # The Secret with the certificate of `host`. Without one, the controller uses its default certificate.
   tlsSecretName: ""
 
-# The policies block all traffic that the relay doesn't need. To allow more, add a NetworkPolicy of your own.
+# The lists hold peers as in a NetworkPolicy: a namespaceSelector, a podSelector, both, or an ipBlock. To allow other
+# traffic, add a NetworkPolicy of your own.
 networkPolicy:
   enabled: true
+  # Every pod of this namespace may send requests to hooks. Set it to "" to admit only `proxies`.
   ingressControllerNamespace: traefik
+  # Who else may send requests. Keep this narrow, because a peer within hooks.yaml's `trusted_proxies` can claim any address.
+  proxies: []
+  # Whom the pods may reach on the ports of DNS, 53 and 5353. An empty list allows every address.
+  resolvers: []
+  # Whom the pods may reach on `database.port`. An empty list allows every address.
+  databases: []
   # Prometheus may reach the metrics from here.
   monitoringNamespace: monitoring
   # Whom push-workers may reach besides public IPv4 addresses. They also need `push.allow_destinations` in hooks.yaml.
@@ -69,6 +77,8 @@ ingest:
     # ingest.byte_budget, 128 MiB for connections, and what verifying and storing take beside them.
     limits: {memory: 640Mi}
   extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
 
 # If a pod stops, clients reconnect with their cursor.
 subscribe:
@@ -78,6 +88,8 @@ subscribe:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 512Mi}
   extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
 
 inspector:
   replicaCount: 1
@@ -87,6 +99,8 @@ inspector:
     # Searching a JSON body of 50 MiB can take 340 MiB.
     limits: {memory: 512Mi}
   extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
 
 # A stopping pod returns its claims. If a pod is killed, others take over its claims when the leases end.
 pushWorker:
@@ -97,6 +111,8 @@ pushWorker:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 384Mi}
   extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
   # Replaces replicaCount. It needs a metrics adapter, for which templates/autoscaler.yaml has the rule.
   autoscaling:
     enabled: false
@@ -111,12 +127,17 @@ maintenance:
     requests: {cpu: 10m, memory: 32Mi}
     limits: {memory: 256Mi}
   extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
 
+# These also apply to `admin reencrypt`.
 migrate:
   resources:
     requests: {cpu: 50m, memory: 32Mi}
     limits: {memory: 128Mi}
   extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
 
 # These apply to all pods.
 podAnnotations: {}
@@ -125,6 +146,22 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 priorityClassName: ""
+
+# The security context of all pods. Maintenance gets 10002 in place of 10001, so that it shares no user with the
+# push-workers. On OpenShift, which assigns its own ids, set all three to null.
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  seccompProfile: {type: RuntimeDefault}
+
+# The service account of all pods. hooks doesn't use Kubernetes' API, so the account's token is never mounted.
+serviceAccount:
+  create: false
+  # The default is the release's full name with `create`, and otherwise the namespace's default account.
+  name: ""
+  annotations: {}
 
 # What the names of all objects begin with. The default is the release's name, followed by `-hooks` unless it has that word.
 fullnameOverride: ""

@@ -1,4 +1,4 @@
-# For compose. With systemd, list your hosts instead; on Kubernetes, discover the pods by their annotations.
+# For compose. With systemd, list your hosts instead; for Kubernetes, see ../helm/examples/pod-monitor.yaml.
 # The rules need job="hooks" with a label `service`, job="hooks-postgres" and job="hooks-postgres-node".
 global:
   scrape_interval: 15s

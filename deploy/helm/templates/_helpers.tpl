@@ -7,6 +7,8 @@ The templates below that describe one component take a dictionary with these key
   image      The last part of its image's name.
   secrets    The keys of `existingSecret` that it may read, apart from the encryption key.
   hasKeys    Whether it gets the encryption key.
+
+Values that are newer than 1.1 may be missing, because `helm upgrade --reuse-values` ignores this chart's defaults.
 */}}
 
 {{/* What all names begin with. It leaves room for a component and a hash within 63 characters. */}}
@@ -19,19 +21,21 @@ The templates below that describe one component take a dictionary with these key
 {{- $name -}}
 {{- end }}
 
-{{- define "hooks.labels" -}}
-app.kubernetes.io/name: {{ include "hooks.fullname" . | quote }}
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{/* The namespace and the labels of every object. */}}
+{{- define "hooks.commonMetadata" -}}
+namespace: {{ .Release.Namespace | quote }}
+labels:
+  app.kubernetes.io/name: {{ include "hooks.fullname" . | quote }}
+  app.kubernetes.io/instance: {{ .Release.Name | quote }}
+  app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+  app.kubernetes.io/managed-by: {{ .Release.Service }}
+  helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 
-{{/* The name and the labels of a component's object. */}}
+{{/* The name, the namespace and the labels of a component's object. */}}
 {{- define "hooks.metadata" -}}
 name: {{ include "hooks.fullname" .root }}-{{ .name }}{{ .suffix | default "" }}
-labels:
-  {{- include "hooks.labels" .root | nindent 2 }}
+{{ include "hooks.commonMetadata" .root }}
   app.kubernetes.io/component: {{ .name }}
 {{- end }}
 
@@ -84,6 +88,12 @@ An entry of `extraEnv` with the same name takes its place.
 {{- include "hooks.databaseVariable" (dict "component" . "variable" $variable "user" $user "key" $role) -}}
 {{- end }}
 
+{{/* The variable with which a component connects as the database's owner. */}}
+{{- define "hooks.ownerVariable" -}}
+{{- $user := .root.Values.database.user -}}
+{{- include "hooks.databaseVariable" (dict "component" . "variable" "HOOKS_DATABASE_URL" "user" $user "key" "administrator") -}}
+{{- end }}
+
 {{/* The variables of every container. */}}
 {{- define "hooks.variables" -}}
 - {name: HOOKS_ENVIRONMENT, value: production}
@@ -111,18 +121,42 @@ annotations:
 {{- end }}
 {{- end }}
 
-{{/* What every pod has, except its container. `userId` is optional. */}}
+{{/* The name of the pods' service account, or nothing for the namespace's default. */}}
+{{- define "hooks.serviceAccountName" -}}
+{{- $account := .Values.serviceAccount | default dict -}}
+{{- if $account.name -}}
+  {{- $account.name -}}
+{{- else if $account.create -}}
+  {{- include "hooks.fullname" . -}}
+{{- end -}}
+{{- end }}
+
+{{/* The security context of a pod. `userId` is optional, and takes the place of the images' user. */}}
+{{- define "hooks.securityContext" -}}
+{{- $imageUser := 10001 -}}
+{{- $ids := dict "runAsUser" $imageUser "runAsGroup" $imageUser "fsGroup" $imageUser -}}
+{{- $context := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") -}}
+
+{{- range $key, $value := .root.Values.securityContext | default $ids -}}
+  {{- if and $.userId (hasKey $ids $key) (eq (int $value) $imageUser) -}}
+    {{- $context = set $context $key $.userId -}}
+  {{- else if ne (toJson $value) "null" -}}
+    {{- $context = set $context $key $value -}}
+  {{- end -}}
+{{- end -}}
+{{- toYaml $context -}}
+{{- end }}
+
+{{/* What every pod has, except its container. */}}
 {{- define "hooks.pod" -}}
 {{- $values := .root.Values -}}
-{{- $user := .userId | default 10001 -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext:
-  runAsNonRoot: true
-  runAsUser: {{ $user }}
-  runAsGroup: {{ $user }}
-  fsGroup: {{ $user }}
-  seccompProfile: {type: RuntimeDefault}
+  {{- include "hooks.securityContext" . | nindent 2 }}
+{{- with include "hooks.serviceAccountName" .root }}
+serviceAccountName: {{ quote . }}
+{{- end }}
 {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
 {{- with get $values $key }}
 {{ $key }}:
@@ -155,6 +189,9 @@ volumes:
   - name: providers
     secret: {secretName: {{ $values.providerSecret | quote }}}
   {{- end }}
+  {{- with .settings.extraVolumes }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 {{- end }}
 
 {{/* What every container has, except its name and variables. */}}
@@ -179,5 +216,8 @@ volumeMounts:
   {{- end }}
   {{- if and (eq .name "ingest") $values.providerSecret }}
   - {name: providers, mountPath: /run/secrets/hooks/providers, readOnly: true}
+  {{- end }}
+  {{- with .settings.extraVolumeMounts }}
+  {{- toYaml . | nindent 2 }}
   {{- end }}
 {{- end }}

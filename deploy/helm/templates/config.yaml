@@ -10,8 +10,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "hooks.configName" . }}
-  labels:
-    {{- include "hooks.labels" . | nindent 4 }}
+  {{- include "hooks.commonMetadata" . | nindent 2 }}
   {{- if .Values.config }}
   annotations:
     hooks/own-config-of: {{ .Release.Name | quote }}

@@ -4,8 +4,7 @@ apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: {{ quote $name }}
-  labels:
-    {{- include "hooks.labels" . | nindent 4 }}
+  {{- include "hooks.commonMetadata" . | nindent 2 }}
   {{- with .Values.ingress.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}

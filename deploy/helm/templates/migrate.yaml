@@ -20,8 +20,7 @@ spec:
       args: [migrate]
       {{- include "hooks.container" . | nindent 6 }}
       env:
-        {{- $owner := dict "component" . "variable" "HOOKS_DATABASE_URL" "user" $database.user "key" "administrator" }}
-        {{- include "hooks.databaseVariable" $owner | nindent 8 }}
+        {{- include "hooks.ownerVariable" . | nindent 8 }}
         {{- /* Without it, a user who lacks CREATEROLE would get a single role, as which no pod can log in. */}}
         - {name: HOOKS_ROLE_PREFIX, value: {{ $database.rolePrefix | quote }}}
         {{- range .roles }}

@@ -12,8 +12,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ $name }}-default
-  labels:
-    {{- include "hooks.labels" . | nindent 4 }}
+  {{- include "hooks.commonMetadata" . | nindent 2 }}
 spec:
   podSelector: {matchLabels: {app.kubernetes.io/name: {{ quote $name }}}}
   policyTypes: [Ingress, Egress]
@@ -22,17 +21,23 @@ spec:
         - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ $policy.monitoringNamespace | quote }}}}
       ports: [{port: admin}]
   egress:
-    - to:
-        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}
-      ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    {{- /* A policy sees the port behind a Service, which is 5353 for OpenShift's resolvers. */}}
+    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}, {port: 5353, protocol: UDP}, {port: 5353, protocol: TCP}]
+      {{- with $policy.resolvers }}
+      to:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     - ports: [{port: {{ .Values.database.port }}}]
+      {{- with $policy.databases }}
+      to:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ $name }}-public
-  labels:
-    {{- include "hooks.labels" . | nindent 4 }}
+  {{- include "hooks.commonMetadata" . | nindent 2 }}
 spec:
   podSelector:
     matchExpressions:
@@ -40,8 +45,17 @@ spec:
       - {key: app.kubernetes.io/component, operator: In, values: [ingest, subscribe, inspector]}
   policyTypes: [Ingress]
   ingress:
+    {{- /* An empty list of peers would admit everybody. */}}
+    {{- if not (or $policy.ingressControllerNamespace $policy.proxies) }}
+      {{- fail "no webhook could reach hooks: set networkPolicy.ingressControllerNamespace or networkPolicy.proxies" }}
+    {{- end }}
     - from:
-        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ $policy.ingressControllerNamespace | quote }}}}
+        {{- with $policy.ingressControllerNamespace }}
+        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ quote . }}}}
+        {{- end }}
+        {{- with $policy.proxies }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       ports: [{port: http}]
 {{- /*
 Ingest fetches the keys that some providers publish, and `recover` needs their APIs. The inspector needs the identity

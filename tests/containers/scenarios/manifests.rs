@@ -11,7 +11,10 @@ use tokio::process::Command;
 /// Values that turn on everything, and that differ from the defaults which the policies name.
 const OTHER_VALUES: &str = "database.port=6432,database.caSecret.name=authority,\
     providerSecret=hooks-providers,pushWorker.autoscaling.enabled=true,\
-    networkPolicy.ingressControllerNamespace=edge";
+    networkPolicy.ingressControllerNamespace=edge,serviceAccount.create=true,\
+    networkPolicy.proxies[0].ipBlock.cidr=10.0.0.0/24,\
+    networkPolicy.resolvers[0].ipBlock.cidr=10.0.1.0/24,\
+    networkPolicy.databases[0].ipBlock.cidr=10.0.2.0/24";
 /// The Secret that the guide creates.
 const SECRET: &str = "hooks";
 /// The services that accept requests from outside.
@@ -20,14 +23,33 @@ const PUBLIC: [&str; 3] = ["ingest", "inspector", "subscribe"];
 /// The Deployment that opens no port, and that an eviction may stop at any time.
 const MAINTENANCE: &str = "maintenance";
 
+/// Whom the policies should name.
+struct Peers {
+    proxies: &'static str,
+    resolvers: &'static str,
+    /// With the port.
+    database: &'static str,
+}
+
+const USUAL_PEERS: Peers = Peers {
+    proxies: "traefik",
+    resolvers: "anybody",
+    database: "anybody:5432",
+};
+const OTHER_PEERS: Peers = Peers {
+    proxies: "edge+10.0.0.0/24",
+    resolvers: "10.0.1.0/24",
+    database: "10.0.2.0/24:6432",
+};
+
 /// Checks selectors, ports, keys, mounts, policies and security contexts of the chart.
 pub async fn kubernetes_objects_are_consistent() {
     helm("lint --strict", &[]).await.expect("a clean chart");
 
     let usual = render(&[]).await;
     say(format_args!("{} objects", usual.0.len()));
-    check(&usual, "traefik", 5432);
-    check(&render(&[OTHER_VALUES]).await, "edge", 6432);
+    check(&usual, &USUAL_PEERS);
+    check(&render(&[OTHER_VALUES]).await, &OTHER_PEERS);
 
     // A generated secret would differ each time.
     assert_eq!(usual.0, render(&[]).await.0);
@@ -36,10 +58,14 @@ pub async fn kubernetes_objects_are_consistent() {
     migration_is_renamed_only_with_its_pod(&usual).await;
     changed_configuration_rolls_every_deployment(&usual).await;
     extra_variable_replaces_the_database_url().await;
+    pods_can_be_adapted().await;
     wrong_values_are_named().await;
 }
 
-fn check(objects: &Objects, ingress_namespace: &str, database_port: u16) {
+fn check(objects: &Objects, peers: &Peers) {
+    for object in &objects.0 {
+        assert_eq!(object["metadata"]["namespace"], "relay", "{object}");
+    }
     for workload in objects.workloads() {
         assert_restricted(workload);
         probes_and_selectors_fit(workload);
@@ -47,7 +73,7 @@ fn check(objects: &Objects, ingress_namespace: &str, database_port: u16) {
         only_own_credentials_are_mounted(workload);
     }
     services_ingresses_and_autoscalers_have_targets(objects);
-    policies_allow_what_is_needed_and_no_more(objects, ingress_namespace, database_port);
+    policies_allow_what_is_needed_and_no_more(objects, peers);
 }
 
 /// Runs Helm on the chart, with the example's values and with `--set` for each of `values`. Returns
@@ -72,7 +98,9 @@ async fn helm(command: &str, values: &[&str]) -> Result<String, String> {
 }
 
 async fn render(values: &[&str]) -> Objects {
-    let yaml = helm("template hooks", values).await.expect("manifests");
+    let yaml = helm("template hooks -n relay", values)
+        .await
+        .expect("manifests");
     let documents = serde_yaml::Deserializer::from_str(&yaml);
     Objects(
         documents
@@ -123,6 +151,30 @@ async fn extra_variable_replaces_the_database_url() {
     assert_eq!(urls, [&json!({"name": name, "value": "postgres://other"})]);
 }
 
+async fn pods_can_be_adapted() {
+    let objects = render(&[
+        "securityContext.runAsUser=null,securityContext.runAsGroup=null,securityContext.fsGroup=7",
+        "serviceAccount.name=existing",
+        "inspector.extraVolumes[0].name=extra,inspector.extraVolumeMounts[0].name=extra",
+    ])
+    .await;
+    assert_eq!(objects.by_kind("ServiceAccount").count(), 0);
+
+    let context =
+        json!({"runAsNonRoot": true, "fsGroup": 7, "seccompProfile": {"type": "RuntimeDefault"}});
+    for workload in objects.workloads() {
+        let name = component(workload);
+        let pod = pod(workload);
+        assert_eq!(pod["securityContext"], context, "{name}");
+        assert_eq!(pod["serviceAccountName"], "existing", "{name}");
+
+        for items in [&pod["volumes"], &pod["containers"][0]["volumeMounts"]] {
+            let has_extra = list(items).any(|item| item["name"] == "extra");
+            assert_eq!(has_extra, name == "inspector", "{name}");
+        }
+    }
+}
+
 async fn wrong_values_are_named() {
     for (value, key) in [
         ("host=", "host"),
@@ -132,6 +184,14 @@ async fn wrong_values_are_named() {
         ("ingest.replicas=3", "replicas"),
         ("image.tag=20270101", "tag"),
         ("database.sslMode=verify-ca", "database.caSecret.name"),
+        (
+            "networkPolicy.ingressControllerNamespace=",
+            "networkPolicy.proxies",
+        ),
+        (
+            "networkPolicy.proxies[0].podSelector.app=edge",
+            "podSelector",
+        ),
         ("fullnameOverride=my.relay", "fullnameOverride"),
     ] {
         let error = helm("template hooks", &[value]).await.expect_err(value);
@@ -150,7 +210,7 @@ impl Objects {
     fn workloads(&self) -> impl Iterator<Item = &Value> {
         self.0
             .iter()
-            .filter(|object| object["kind"] == "Deployment" || object["kind"] == "Job")
+            .filter(|object| pod_template(object).is_object())
     }
 
     fn named(&self, kind: &'static str, name: &Value) -> &Value {
@@ -177,12 +237,17 @@ fn text(value: &Value) -> &str {
         .unwrap_or_else(|| panic!("{value} is not a string"))
 }
 
+fn pod_template(workload: &Value) -> &Value {
+    let owner = workload["spec"].get("jobTemplate").unwrap_or(workload);
+    &owner["spec"]["template"]
+}
+
 fn pod(workload: &Value) -> &Value {
-    &workload["spec"]["template"]["spec"]
+    &pod_template(workload)["spec"]
 }
 
 fn labels(workload: &Value) -> &Value {
-    &workload["spec"]["template"]["metadata"]["labels"]
+    &pod_template(workload)["metadata"]["labels"]
 }
 
 fn component(workload: &Value) -> &str {
@@ -359,6 +424,7 @@ fn only_own_credentials_are_mounted(workload: &Value) {
             keys.remove("keys");
             keys
         }
+        "reencrypt" => BTreeSet::from(["administrator".to_owned(), "keys".to_owned()]),
         "subscribe" | MAINTENANCE => BTreeSet::from([role]),
         _ => BTreeSet::from([role, "keys".to_owned()]),
     };
@@ -452,11 +518,7 @@ fn services_ingresses_and_autoscalers_have_targets(objects: &Objects) {
 }
 
 /// Checks the allowed incoming and outgoing connections of each pod.
-fn policies_allow_what_is_needed_and_no_more(
-    objects: &Objects,
-    ingress_namespace: &str,
-    database_port: u16,
-) {
+fn policies_allow_what_is_needed_and_no_more(objects: &Objects, peers: &Peers) {
     for workload in objects.workloads() {
         let name = component(workload);
         let policies: Vec<_> = objects
@@ -476,7 +538,7 @@ fn policies_allow_what_is_needed_and_no_more(
 
         let mut ingress = BTreeSet::from(["monitoring:admin".to_owned()]);
         if PUBLIC.contains(&name) {
-            ingress.insert(format!("{ingress_namespace}:http"));
+            ingress.insert(format!("{}:http", peers.proxies));
         }
         assert_eq!(
             allowed_connections(&policies, "ingress", "from"),
@@ -485,8 +547,9 @@ fn policies_allow_what_is_needed_and_no_more(
         );
 
         let mut egress = BTreeSet::from([
-            format!("anybody:{database_port}"),
-            "kube-system:53".to_owned(),
+            peers.database.to_owned(),
+            format!("{}:53", peers.resolvers),
+            format!("{}:5353", peers.resolvers),
         ]);
         match name {
             "ingest" | "inspector" => _ = egress.insert("internet:443".to_owned()),
@@ -524,11 +587,14 @@ fn allowed_connections(policies: &[&Value], direction: &str, peer_key: &str) -> 
     connections
 }
 
-/// The name of a namespace, `receivers` for those with the label, or `internet` for all addresses
-/// except private ones.
+/// A range, the name of a namespace, `receivers` for those with the label, or `internet` for all
+/// addresses except private ones.
 fn peer_name(peer: &Value) -> String {
     if let Some(block) = peer.get("ipBlock") {
-        assert_eq!(block["cidr"], "0.0.0.0/0");
+        if block["cidr"] != "0.0.0.0/0" {
+            return text(&block["cidr"]).to_owned();
+        }
+
         let except: BTreeSet<&str> = list(&block["except"]).map(text).collect();
         for inner in [
             "10.0.0.0/8",

@@ -23,11 +23,24 @@ export const kubectl = (...args) =>
 export const shell = (commands) =>
   run("env", [`HOME=${path("home")}`, `KUBECONFIG=${path("kubeconfig")}`, "sh", "-ec", commands]);
 
-/** Runs the first commands below a heading of the guide. */
-export function followGuide(heading) {
-  const guide = readFileSync(shipped("../shared/docs/guides/kubernetes.md"), "utf8");
-  const [, commands] = guide.split(`## ${heading}\n`)[1].match(/```sh\n(.*?)```/s);
-  return shell(commands);
+export const guide = readFileSync(shipped("../shared/docs/guides/kubernetes.md"), "utf8");
+/** The first commands below a heading of the guide. */
+export const commandsOf = (heading) =>
+  guide.split(`## ${heading}\n`)[1].match(/```sh\n(.*?)```/s)[1];
+export const followGuide = (heading) => shell(commandsOf(heading));
+
+/** Installs the previous release's chart, with values.yaml and more options for Helm. */
+export async function installPreviousChart(options = "") {
+  const commit = await run(shipped("../.ci/release"), ["previous"]);
+  const archive = [
+    "archive",
+    "--prefix=hooks/",
+    "-o",
+    path("previous.tgz"),
+    `${commit}:deploy/helm`,
+  ];
+  await run("git", ["-C", shipped(".."), ...archive]);
+  await shell(`helm install hooks previous.tgz -n hooks -f values.yaml ${options}`);
 }
 
 /** Puts the chart, the example's values and the database's password where the guide's commands expect them. */
@@ -79,6 +92,7 @@ export async function startApiServer() {
     `--tls-cert-file=${certificate}`,
     `--tls-private-key-file=${key}`,
     `--token-auth-file=${write("users.csv", `${token},admin,1`)}`,
+    "--kubelet-preferred-address-types=InternalIP",
     "--service-account-issuer=test",
     `--service-account-key-file=${key}`,
     `--service-account-signing-key-file=${key}`,

@@ -1,12 +1,14 @@
 // Follows the guide to Kubernetes with a real API server and ingress controller. Only ../pods has a node.
 import assert from "node:assert/strict";
-import { run, urls } from "../kit/relay.mjs";
+import { run, urls, write } from "../kit/relay.mjs";
 import { until } from "../kit/until.mjs";
 import {
   certificate,
   create,
   followGuide,
   get,
+  guide,
+  installPreviousChart,
   key,
   kubectl,
   prepareFolder,
@@ -119,15 +121,9 @@ async function ingressServesAllServices() {
   );
 }
 
-export async function kubernetesAcceptsTheChart() {
-  await startApiServer();
-  prepareFolder("unused");
-  await followGuide("Create the Secret");
-  await followGuide("Install the chart");
-
-  const everything =
-    "deploy/helm -n hooks -f values.yaml --set pushWorker.autoscaling.enabled=true";
-  await shell(`helm template hooks ${everything} > all.yaml`);
+/** Renders the chart with these options, and has the API server check the objects. */
+async function checkRendered(options) {
+  await shell(`helm template hooks ${options} > all.yaml`);
   await kubectl(
     "apply",
     "--server-side",
@@ -137,6 +133,40 @@ export async function kubernetesAcceptsTheChart() {
     "all.yaml",
     ...STRICT,
   );
+}
+
+async function valuesOfTheGuideAreAccepted(options) {
+  const examples = [...guide.matchAll(/```yaml\n# values.yaml\n(.*?)```/gs)];
+  assert(examples.length > 0);
+  for (const [, values] of examples)
+    await checkRendered(`${options} -f ${write("example.yaml", values)}`);
+}
+
+/** With `--reuse-values`, the new chart doesn't get the defaults of its new values. */
+async function previousValuesKeepTheirMeaning() {
+  const contexts = async () =>
+    (await get("deployments")).map(({ spec }) => spec.template.spec.securityContext);
+  await installPreviousChart();
+  const before = await contexts();
+
+  for (const values of ["--reuse-values", "-f values.yaml"]) {
+    await shell(`helm upgrade hooks deploy/helm -n hooks ${values}`);
+    assert.deepEqual(await contexts(), before);
+  }
+  await shell("helm uninstall hooks -n hooks");
+}
+
+export async function kubernetesAcceptsTheChart() {
+  await startApiServer();
+  prepareFolder("unused");
+  await followGuide("Create the Secret");
+  await previousValuesKeepTheirMeaning();
+  assert.match(await followGuide("Install the chart"), /only from:\s+- the namespace traefik/);
+
+  const everything =
+    "deploy/helm -n hooks -f values.yaml --set pushWorker.autoscaling.enabled=true";
+  await checkRendered(everything);
+  await valuesOfTheGuideAreAccepted(everything);
 
   // A Job can't be changed, so these fail unless it gets another name.
   await shell(`helm upgrade hooks ${everything} --set image.tag=next`);

@@ -66,6 +66,9 @@ async function startKubelet() {
       apiVersion: "kubelet.config.k8s.io/v1beta1",
       kind: "KubeletConfiguration",
       cgroupDriver: "cgroupfs",
+      // For `kubectl logs`. Only this test's processes are in the node's network.
+      authentication: { anonymous: { enabled: true } },
+      authorization: { mode: "AlwaysAllow" },
       failSwapOn: false,
       makeIPTablesUtilChains: false,
       resolvConf: "",
