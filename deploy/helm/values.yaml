@@ -67,6 +67,10 @@ networkPolicy:
   receivers:
     - namespaceSelector: {matchLabels: {hooks-receivers: "true"}}
 
+# How long a terminating pod keeps serving, because proxies still send it requests. What exceeds 5 is added to each
+# terminationGracePeriodSeconds.
+preStopSeconds: 5
+
 # Run at least two replicas, so that one can be replaced while providers send.
 ingest:
   replicaCount: 2
@@ -148,7 +152,7 @@ affinity: {}
 priorityClassName: ""
 
 # The security context of all pods. Maintenance gets 10002 in place of 10001, so that it shares no user with the
-# push-workers. On OpenShift, which assigns its own ids, set all three to null.
+# push-workers. On OpenShift, which assigns its own ids, set all three to "". Null works too, except in a parent chart.
 securityContext:
   runAsNonRoot: true
   runAsUser: 10001

@@ -140,7 +140,7 @@ annotations:
 {{- range $key, $value := .root.Values.securityContext | default $ids -}}
   {{- if and $.userId (hasKey $ids $key) (eq (int $value) $imageUser) -}}
     {{- $context = set $context $key $.userId -}}
-  {{- else if ne (toJson $value) "null" -}}
+  {{- else if not (has $value (list nil "")) -}}
     {{- $context = set $context $key $value -}}
   {{- end -}}
 {{- end -}}

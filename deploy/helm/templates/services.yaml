@@ -5,6 +5,8 @@
   (dict "name" "inspector" "settings" .Values.inspector "port" 8082 "adminPort" 9082 "hasKeys" true "isPublic" true)
   (dict "name" "push-worker" "settings" .Values.pushWorker "port" 8083 "adminPort" 9083 "hasKeys" true "isPublic" false)
 }}
+{{- $usualPause := 5 }}
+{{- $pause := .Values.preStopSeconds | default $usualPause | int }}
 {{- range $services }}
 {{- $service := merge (dict "image" .name "secrets" (list (.name | replace "-" "_"))) . }}
 {{- $service = set $service "root" $ }}
@@ -27,7 +29,7 @@ spec:
       {{- include "hooks.podMetadata" $service | nindent 6 }}
     spec:
       {{- include "hooks.pod" $service | nindent 6 }}
-      terminationGracePeriodSeconds: {{ .settings.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ add .settings.terminationGracePeriodSeconds (sub $pause $usualPause) }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -61,7 +63,7 @@ spec:
             timeoutSeconds: 3
           {{- /* Proxies may send requests to a terminating pod for this long. */}}
           lifecycle:
-            preStop: {exec: {command: [sleep, "5"]}}
+            preStop: {exec: {command: [sleep, {{ quote $pause }}]}}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

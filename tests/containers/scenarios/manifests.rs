@@ -153,12 +153,17 @@ async fn extra_variable_replaces_the_database_url() {
 
 async fn pods_can_be_adapted() {
     let objects = render(&[
-        "securityContext.runAsUser=null,securityContext.runAsGroup=null,securityContext.fsGroup=7",
-        "serviceAccount.name=existing",
+        "securityContext.runAsUser=null,securityContext.runAsGroup=,securityContext.fsGroup=7",
+        "serviceAccount.name=existing,preStopSeconds=30",
         "inspector.extraVolumes[0].name=extra,inspector.extraVolumeMounts[0].name=extra",
     ])
     .await;
     assert_eq!(objects.by_kind("ServiceAccount").count(), 0);
+
+    let ingest = pod(objects.named("Deployment", &json!("hooks-ingest")));
+    let pause = &ingest["containers"][0]["lifecycle"]["preStop"];
+    assert_eq!(pause["exec"]["command"], json!(["sleep", "30"]));
+    assert_eq!(ingest["terminationGracePeriodSeconds"], 160);
 
     let context =
         json!({"runAsNonRoot": true, "fsGroup": 7, "seccompProfile": {"type": "RuntimeDefault"}});
