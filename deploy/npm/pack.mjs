@@ -86,7 +86,8 @@ if (Object.keys(optionalDependencies).length === 0) {
 fs.copyFileSync(new URL("hooksctl.js", import.meta.url), join(launcher, "hooksctl.js"));
 pack(launcher, {
   name: "hooksctl",
-  description: "The command line of hooks, a webhook relay that loses nothing and changes no byte",
+  description:
+    "The command line of hooks, a webhook relay that stores webhooks in PostgreSQL and delivers them with retries",
   bin: { hooksctl: "hooksctl.js" },
   engines: { node: ">=18" },
   optionalDependencies,
