@@ -165,7 +165,7 @@ impl Testbed {
         self.database.execute("vacuum analyze events", &[]).await;
     }
 
-    /// Creates a push subscription to all events of a source, as operators do.
+    /// Creates a subscription to all events of a source, as operators do.
     pub async fn subscribe(
         &self,
         name: &str,

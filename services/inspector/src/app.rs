@@ -131,7 +131,7 @@ pub async fn build(
     });
 
     if keyring.is_none() {
-        let reason = "HOOKS_SECRET_KEYS is not set: creating push subscriptions and rotating their \
+        let reason = "HOOKS_SECRET_KEYS is not set: creating subscriptions and rotating their \
             secrets is disabled";
         skeleton
             .readiness

@@ -78,17 +78,15 @@ fn events_api() -> Vec<Route> {
         route!(Get "/api/events/{source}/{sequence}/body" Reader api::body)
             .about("getEventBody", "Download the body of an event")
             .media(&["application/octet-stream"]),
-        route!(Post "/api/events/replay" Operator bulk_replay::api).about(
-            "replayEvents",
-            "Replay a batch of events to push subscriptions",
-        ),
+        route!(Post "/api/events/replay" Operator bulk_replay::api)
+            .about("replayEvents", "Replay a batch of events to subscriptions"),
         route!(Post "/api/events/replay-results" Operator bulk_replay::results_api).about(
             "getReplayResults",
             "Count the results of replayed events; changes nothing",
         ),
         route!(Post "/api/events/{source}/{sequence}/replay" Reader api::replay).about(
             "replayEvent",
-            "Replay an event to listeners or push subscriptions",
+            "Replay an event to listeners or subscriptions",
         ),
     ]
 }
@@ -141,43 +139,43 @@ fn subscriptions_api() -> Vec<Route> {
             "Apply a filter to the newest events of a source",
         ),
         route!(Get "/api/push-subscriptions" Reader api::subscriptions::list)
-            .about("listPushSubscriptions", "List push subscriptions"),
+            .about("listPushSubscriptions", "List subscriptions"),
         route!(Post "/api/push-subscriptions" Admin api::subscriptions::create)
             .large_body()
             .about(
                 "createPushSubscription",
-                "Create a push subscription; its signing secret is shown only once",
+                "Create a subscription; its signing secret is shown only once",
             )
             .requires(&["source", "url"])
             .idempotent(),
         route!(Get "/api/push-subscriptions/{id}" Reader api::subscriptions::show)
-            .about("getPushSubscription", "Show a push subscription"),
+            .about("getPushSubscription", "Show a subscription"),
         route!(Get "/api/push-subscriptions/{id}/status" Reader api::status::show).about(
             "getPushStatus",
-            "Show the status of a push subscription and what holds it up",
+            "Show the status of a subscription and what holds it up",
         ),
         route!(Get "/api/push-subscriptions/{id}/findings" Reader findings::list).about(
             "listPushFindings",
-            "Say what the failing events of a push subscription have in common",
+            "Say what the failing events of a subscription have in common",
         ),
         route!(Patch "/api/push-subscriptions/{id}" Admin api::subscriptions::update)
             .large_body()
             .about(
                 "updatePushSubscription",
-                "Update the settings of a push subscription; `dry_run` only checks them",
+                "Update the settings of a subscription; `dry_run` only checks them",
             ),
         route!(Delete "/api/push-subscriptions/{id}" Admin api::subscriptions::remove).about(
             "deletePushSubscription",
-            "Delete a push subscription and cancel its backlog",
+            "Delete a subscription and cancel its backlog",
         ),
         route!(Post "/api/push-subscriptions/{id}/pause" Operator api::subscriptions::pause).about(
             "pausePushSubscription",
-            "Pause a push subscription; its backlog is kept",
+            "Pause a subscription; its backlog is kept",
         ),
         route!(Post "/api/push-subscriptions/{id}/resume" Operator api::subscriptions::resume)
             .about(
                 "resumePushSubscription",
-                "Resume a paused or disabled push subscription",
+                "Resume a paused or disabled subscription",
             ),
         route!(
             Post "/api/push-subscriptions/{id}/rotate-secret"

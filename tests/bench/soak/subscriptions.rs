@@ -1,4 +1,4 @@
-//! The push subscriptions, and receivers that check every request.
+//! The subscriptions, and receivers that check every request.
 
 use super::event::{BILLING, SHOP, SoakEvent, secret};
 use super::ledger::{Ledger, Promise, Run};

@@ -48,7 +48,7 @@ pub struct SendOptions {
     preserve_path: bool,
     /// Change each request with this JavaScript
     ///
-    /// The rules are those of a push subscription. If the script fails, nothing is sent. Its output
+    /// The rules are those of a subscription. If the script fails, nothing is sent. Its output
     /// is never signed with the source's secret, so `--sign-with auto` is an error.
     #[arg(long, value_name = "FILE", requires = "to")]
     transform: Option<PathBuf>,
@@ -194,7 +194,7 @@ impl SendOptions {
         Ok(Forwarder::new(client, plan, script))
     }
 
-    /// Reads `--header`, with the checks of a push subscription.
+    /// Reads `--header`, with the checks of a subscription.
     fn headers(&self, target: &Target) -> Result<Vec<(String, Secret)>, CommandError> {
         let headers = value::headers(&self.header)?;
 

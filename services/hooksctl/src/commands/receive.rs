@@ -30,7 +30,7 @@ const INDENT: &str = "          ";
 
 /// Print requests and respond to them
 ///
-/// A receiver for trying out `forward` and push subscriptions. It only accepts requests from this
+/// A receiver for trying out `forward` and subscriptions. It only accepts requests from this
 /// machine. With --json, it prints headers and bodies in full.
 #[derive(Debug, clap::Args)]
 pub struct Args {

@@ -191,7 +191,7 @@ fn first_config() -> String {
          # Created by `hooksctl dev`, which applies changes at once.\n\
          \n\
          push:\n\
-         \x20 # Allow push subscriptions to send to this machine and its network.\n\
+         \x20 # Allow subscriptions to send to this machine and its network.\n\
          \x20 allow_destinations: [loopback, private]\n\
          \x20 # Store up to 1 KiB of error responses. Off by default, because they can \
          contain personal data.\n\

@@ -84,7 +84,7 @@ pub fn show(console: Console, service: &str, line: &str) {
         target::SUBSCRIPTION_DISABLED => {
             let stored_reason = text("reason");
             let reason = describe_state_reason(Some(DISABLED_BY_WORKER), &stored_reason);
-            console.warn(&format!("a push subscription was disabled: {reason}"));
+            console.warn(&format!("a subscription was disabled: {reason}"));
         }
         // `hooksctl sources check` explains weak verifiers, and each failed delivery has its own
         // line.

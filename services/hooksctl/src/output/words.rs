@@ -12,10 +12,10 @@ pub fn visible_sources(role: Role, sources: &[String]) -> String {
     }
 }
 
-/// Describes a source that is no longer configured but still has push subscriptions.
+/// Describes a source that is no longer configured but still has subscriptions.
 pub fn describe_remaining_push(subscriptions: i64) -> String {
     format!(
         "its events still go to {}",
-        counted(subscriptions, "push subscription")
+        counted(subscriptions, "subscription")
     )
 }

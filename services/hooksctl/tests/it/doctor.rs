@@ -509,7 +509,7 @@ async fn removed_source_with_push_subscriptions_is_reported() {
     assert!(
         listed
             .stdout
-            .contains("not in hooks.yaml, but its events still go to 1 push subscription"),
+            .contains("not in hooks.yaml, but its events still go to 1 subscription"),
         "{}",
         listed.stdout
     );

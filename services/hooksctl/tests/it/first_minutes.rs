@@ -223,7 +223,7 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
 ✓ Database        PostgreSQL VERSION, clock in step, schema current
 ✓ Services        ingest, subscribe, push-worker, inspector (X.Y.Z)
 ✓ Stream          demo responds in N ms
-✓ Deliveries      no push subscriptions
+✓ Deliveries      no subscriptions
 ✓ Requests        none rejected in the last hour
 No problems found.";
     assert_eq!(code, 0, "\n{summary}\n");

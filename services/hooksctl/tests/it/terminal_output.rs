@@ -40,7 +40,7 @@ async fn subscribe_and_send(relay: &Relay, receiver_port: u16) {
         relay.hooksctl(ADMIN).launch(&["push", "list"]),
         0,
         "
-No push subscriptions. Send every event of a source to a URL, with retries:
+No subscriptions. Send every event of a source to a URL, with retries:
   hooksctl push add SOURCE URL",
     )
     .await;

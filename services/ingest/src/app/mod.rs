@@ -357,7 +357,7 @@ impl service::RunningService for Running {
         let earlier_names = before.config().file_sources().keys();
         for name in earlier_names.filter(|name| !after.contains(name)) {
             log::warn!(
-                "source {name} is no longer configured: its webhooks now get 404. Its push \
+                "source {name} is no longer configured: its webhooks now get 404. Its \
                  subscriptions stay active until you delete them \
                  (hooksctl push list --source {name})"
             );

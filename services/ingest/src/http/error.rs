@@ -151,7 +151,7 @@ impl IngestError {
                 "Other requests needed the memory. Raise `ingest.byte_budget`.".into()
             }
             IngestError::Loop { hops } => format!(
-                "Relays have sent this event on {hops} times. Remove the push subscription or \
+                "Relays have sent this event on {hops} times. Remove the subscription or \
                  `forward` that sends it back."
             ),
             IngestError::NoToken => {

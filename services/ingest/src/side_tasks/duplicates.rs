@@ -75,7 +75,7 @@ impl Duplicates {
             .collect())
     }
 
-    /// Redelivers the event to listeners and push subscriptions. The audit log names the provider.
+    /// Redelivers the event to listeners and subscriptions. The audit log names the provider.
     ///
     /// # Errors
     /// The database failed, or cannot be reached.

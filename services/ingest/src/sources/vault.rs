@@ -105,7 +105,7 @@ struct SecretsRow {
     captured: Option<Vec<u8>>,
     renewable_until: Option<OffsetDateTime>,
     for_renewal: Option<Vec<u8>>,
-    /// Whether a push subscription renews the signatures of this source.
+    /// Whether a subscription renews the signatures of this source.
     is_needed: bool,
     verifier: Option<String>,
 }

@@ -147,7 +147,7 @@ impl Identity {
 pub enum Redelivery {
     /// It was only recorded: the provider retries by itself, or ingest requested the delivery.
     NotRequested,
-    /// Listeners and push subscriptions get the event again.
+    /// Listeners and subscriptions get the event again.
     Started,
     /// The event was delivered too recently or too often.
     RateLimited,

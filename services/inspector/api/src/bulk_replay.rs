@@ -1,4 +1,4 @@
-//! Replays of any number of events to push subscriptions, one batch per request (ADR 48).
+//! Replays of any number of events to subscriptions, one batch per request (ADR 48).
 
 use crate::events::{PushFilter, PushTargets};
 use crate::push::StateWord;
@@ -28,7 +28,7 @@ pub struct BulkReplay {
     /// Only events of this type, or of types such as `invoice.*,charge.failed`.
     #[serde(rename = "type")]
     pub event_type: Option<String>,
-    /// Only events for this push subscription. `state` then refers to it alone.
+    /// Only events for this subscription. `state` then refers to it alone.
     pub subscription: Option<SubscriptionId>,
     /// Only events whose push deliveries are in this state.
     #[schema(inline)]
@@ -89,7 +89,7 @@ pub fn distinct_events(results: &[SubscriptionBatch], list: EventList) -> BTreeS
 /// The numbers of a batch's events, by what happens to them for one subscription.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct SubscriptionBatch {
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub id: SubscriptionId,
     /// Events that it gets again.
     pub queued: Vec<i64>,
@@ -123,7 +123,7 @@ impl SubscriptionBatch {
 /// What a subscription has to send before it gets the next batch.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct BusySubscription {
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub id: SubscriptionId,
     /// Its name.
     pub name: String,
@@ -217,7 +217,7 @@ pub const BATCH_EVENTS: usize = 500;
 pub struct ReplayedEvents {
     /// Name of the source.
     pub source: String,
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub subscription: SubscriptionId,
     /// The numbers of up to 500 events, such as `queued` of a batch.
     pub events: Vec<i64>,
@@ -226,7 +226,7 @@ pub struct ReplayedEvents {
 /// What has become of events that were replayed to one subscription.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct BatchResults {
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub id: SubscriptionId,
     /// Its name.
     pub name: String,

@@ -83,7 +83,7 @@ text_enum! {
         ManagedByFile = "managed_by_file",
         /// 409: hooks.yaml has `managed_sources: false`.
         ManagedSourcesOff = "managed_sources_off",
-        /// 409: another push subscription or source has this name.
+        /// 409: another subscription or source has this name.
         NameTaken = "name_taken",
         /// 409: there is no active administrator to sign in as.
         NoAdmin = "no_admin",

@@ -27,7 +27,7 @@ pub struct SearchQuery {
     pub event_type: Option<String>,
     /// Only the event with this id, either the provider's id or the event id.
     pub delivery_id: Option<String>,
-    /// Only events for the push subscription with this id. `push` then refers to it alone, here and
+    /// Only events for the subscription with this id. `push` then refers to it alone, here and
     /// in the results.
     #[param(value_type = Option<String>)]
     pub subscription: Option<SubscriptionId>,
@@ -305,9 +305,9 @@ pub struct EventDetail {
     /// When the event was erased, or null. An erased event has an empty path, and no headers, body
     /// or sender.
     pub erased_at: Option<Timestamp>,
-    /// Its deliveries to push subscriptions.
+    /// Its deliveries to subscriptions.
     pub deliveries: Vec<Delivery>,
-    /// Push subscriptions without a delivery whose current filter excludes the event. Empty for an
+    /// Subscriptions without a delivery whose current filter excludes the event. Empty for an
     /// erased event.
     pub excluded: Vec<ExcludedSubscription>,
     /// Number of connected listeners of the source that are past this event.
@@ -316,12 +316,12 @@ pub struct EventDetail {
     pub duplicates: Duplicates,
 }
 
-/// A push subscription whose filter excludes an event.
+/// A subscription whose filter excludes an event.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct ExcludedSubscription {
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub subscription_id: SubscriptionId,
-    /// Name of the push subscription.
+    /// Name of the subscription.
     pub subscription_name: String,
     /// The condition that the event fails, such as `body.amount: {"$gte":1000}`, or why its body
     /// cannot be read.
@@ -360,7 +360,7 @@ pub struct ReplayTargets {
     pub dry_run: bool,
 }
 
-/// The push subscriptions that receive the event.
+/// The subscriptions that receive the event.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum PushTargets {
     /// No subscription.
@@ -373,7 +373,7 @@ pub enum PushTargets {
 }
 
 impl PushTargets {
-    /// Whether the replay leaves out push subscriptions.
+    /// Whether the replay leaves out subscriptions.
     pub fn is_none(&self) -> bool {
         *self == Self::None
     }
@@ -415,7 +415,7 @@ impl PartialSchema for PushTargets {
             .enum_values(Some(["all"]));
         let ids = ArrayBuilder::new().items(ObjectBuilder::new().schema_type(Type::String));
 
-        let description = "Push subscriptions that receive the event: `all`, or a list of ids. \
+        let description = "Subscriptions that receive the event: `all`, or a list of ids. \
                            Their filters apply, unless `ignore_filter` is set.";
 
         OneOfBuilder::new()

@@ -40,7 +40,7 @@ pub struct Overview {
     pub listeners: i64,
     /// The newest value of `ingest_rate`.
     pub events_per_minute: Option<f64>,
-    /// Pending deliveries of all push subscriptions, including events without a delivery yet. Only
+    /// Pending deliveries of all subscriptions, including events without a delivery yet. Only
     /// for administrators.
     pub pending: Option<i64>,
     /// Seconds since the oldest event arrived that an active subscription still has to get.

@@ -14,7 +14,7 @@ use uuid::Uuid;
 pub struct ProblemQuery {
     /// Only problems of this source, of its subscriptions, and of the relay.
     pub source: Option<String>,
-    /// Only problems of the push subscription with this id, and of the relay.
+    /// Only problems of the subscription with this id, and of the relay.
     pub subscription: Option<SubscriptionId>,
 }
 
@@ -81,7 +81,7 @@ pub struct Subject {
     pub name: String,
     /// The source itself, or that of the subscription.
     pub source: Option<String>,
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub subscription_id: Option<SubscriptionId>,
 }
 
@@ -92,7 +92,7 @@ text_enum! {
         Relay = "relay",
         /// A source.
         Source = "source",
-        /// A push subscription.
+        /// A subscription.
         Subscription = "subscription",
     }
 }

@@ -91,7 +91,7 @@ pub struct Source {
     pub last_provider_received_at: Option<Timestamp>,
     /// Number of connected listeners.
     pub listeners: i64,
-    /// Number of push subscriptions.
+    /// Number of subscriptions.
     pub push_subscriptions: i64,
     /// Events in the last hour. Null if there are not enough samples.
     pub last_hour: Option<i64>,

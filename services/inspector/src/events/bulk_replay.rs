@@ -1,4 +1,4 @@
-//! Replays any number of events to push subscriptions, one batch per request (ADR 48).
+//! Replays any number of events to subscriptions, one batch per request (ADR 48).
 
 use super::replay::{check_permissions, check_targets};
 use super::search::Search;
@@ -64,7 +64,7 @@ pub async fn results(
     check_source(context, &replayed.source)?;
     // PostgreSQL rejects text with NUL.
     if replayed.subscription.contains('\0') {
-        return Err(Error::NotFound("push subscription"));
+        return Err(Error::NotFound("subscription"));
     }
     if replayed.events.len() > BATCH_EVENTS {
         let message = format!("must have at most {BATCH_EVENTS} numbers");
@@ -73,7 +73,7 @@ pub async fn results(
 
     let db = context.connection().await?;
     let results = batch_results(&db, &context.actor(), replayed).await?;
-    results.ok_or(Error::NotFound("push subscription"))
+    results.ok_or(Error::NotFound("subscription"))
 }
 
 /// Queues the next batch, unless a subscription is still busy with the previous one.

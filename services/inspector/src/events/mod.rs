@@ -107,7 +107,7 @@ impl EventFilter {
 
         match events::subscription_choice(db, id).await? {
             Some(subscription) if visible.covers(&subscription.source) => Ok(Some(subscription)),
-            _ => Err(Error::NotFound("push subscription")),
+            _ => Err(Error::NotFound("subscription")),
         }
     }
 

@@ -6,7 +6,7 @@ use crate::push::event_replay::replay_event;
 use crate::push::rights::IGNORE_FILTER_NEEDS_ADMIN;
 use hooks_inspector_api::events::{PushTargets, ReplayResult, ReplayTargets};
 
-/// Replays an event of a source that the caller may see. Members may not replay to push
+/// Replays an event of a source that the caller may see. Members may not replay to
 /// subscriptions.
 pub async fn replay(
     context: &RequestContext,
@@ -34,7 +34,7 @@ pub fn check_permissions(context: &RequestContext, targets: &ReplayTargets) -> R
 
     if targets.push != PushTargets::None && !context.caller.is_operator() {
         return Err(Error::Forbidden(
-            "replaying to push subscriptions requires an operator or an administrator",
+            "replaying to subscriptions requires an operator or an administrator",
         ));
     }
 

@@ -130,9 +130,7 @@ pub async fn problems(
         let visible = context.caller.visible_sources();
         let found = found.filter(|subscription| visible.covers(&subscription.source));
         let Some(subscription) = found else {
-            return Err(Error::invalid(
-                "subscription: no push subscription has this id",
-            ));
+            return Err(Error::invalid("subscription: no subscription has this id"));
         };
 
         if let Some(source) = &query.source

@@ -1,4 +1,4 @@
-//! The rules for push subscriptions. `store/subscriptions.sql` must select every subscription to
+//! The rules for subscriptions. `store/subscriptions.sql` must select every subscription to
 //! which one of them can apply.
 
 use super::draft::{Draft, span, with_cause};

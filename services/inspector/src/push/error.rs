@@ -9,7 +9,7 @@ impl From<OperatorError> for Error {
         let message = error.to_string();
 
         match error {
-            OperatorError::NoSubscription(_) => Error::NotFound("push subscription"),
+            OperatorError::NoSubscription(_) => Error::NotFound("subscription"),
             OperatorError::NoDelivery(_) => Error::NotFound("delivery"),
             OperatorError::NoEvent { .. } => Error::NotFound("event"),
             OperatorError::EventErased {

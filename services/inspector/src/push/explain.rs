@@ -1,4 +1,4 @@
-//! Explains the status of a push subscription.
+//! Explains the status of a subscription.
 
 use super::store::status::Activity;
 use crate::ui::phrases::{self, backing_off, counted, duration, state_cause};

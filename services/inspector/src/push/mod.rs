@@ -1,4 +1,4 @@
-//! The API of push subscriptions and deliveries. The actions behind it are in the crate
+//! The API of subscriptions and deliveries. The actions behind it are in the crate
 //! `hooks-actions`.
 
 pub mod api;

@@ -1,4 +1,4 @@
-//! Reads the status of push subscriptions, for the API and for pages.
+//! Reads the status of subscriptions, for the API and for pages.
 
 use super::explain::status_message;
 use super::store;

@@ -247,7 +247,7 @@ impl Scenario {
         }
     }
 
-    /// Takes a push subscription and its deliveries through every action.
+    /// Takes a subscription and its deliveries through every action.
     async fn push(&mut self) {
         let input = json!({
             "source": "alpha",

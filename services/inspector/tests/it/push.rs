@@ -1,4 +1,4 @@
-//! Tests the API for push subscriptions and deliveries.
+//! Tests the API for subscriptions and deliveries.
 
 use crate::test_app::{As, Stored, TestApp};
 use serde_json::{Value, json};

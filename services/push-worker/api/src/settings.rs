@@ -1,4 +1,4 @@
-//! What operators set on a push subscription. The same struct is read from `hooks.yaml` and the
+//! What operators set on a subscription. The same struct is read from `hooks.yaml` and the
 //! API, stored as columns of `push_subscriptions`, shown by the inspector, and used by the worker.
 //!
 //! Code that must handle every setting names all fields, without `..`, so that a new setting breaks

@@ -3,7 +3,7 @@
 use hooks_core::text_enum;
 
 text_enum! {
-    /// The state of a push subscription.
+    /// The state of a subscription.
     SubscriptionState {
         /// Workers deliver its events.
         Active = "active",

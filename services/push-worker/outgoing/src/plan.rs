@@ -70,7 +70,7 @@ pub struct RequestPlan {
 /// Why a request is sent. This decides some of the relay's own headers.
 #[derive(Debug, Clone, Copy)]
 pub enum SendReason<'a> {
-    /// An attempt of a push subscription.
+    /// An attempt of a subscription.
     Attempt {
         /// The id of the delivery.
         delivery: &'a str,
@@ -81,7 +81,7 @@ pub enum SendReason<'a> {
         /// Whether an operator has requested the event again.
         replay: bool,
     },
-    /// A test of a push subscription. Its event has no sequence.
+    /// A test of a subscription. Its event has no sequence.
     Test,
     /// A developer passes the event on to their own handler.
     Forward {

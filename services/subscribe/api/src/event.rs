@@ -140,13 +140,13 @@ pub struct EventDetail {
     /// The event as a stream has it.
     #[serde(flatten)]
     pub event: StreamEvent<'static>,
-    /// One entry for each push subscription that delivers or delivered the event.
+    /// One entry for each subscription that delivers or delivered the event.
     pub push: Vec<EventDelivery>,
     /// The duplicates that have arrived.
     pub duplicates: Duplicates,
 }
 
-/// The delivery of an event to one push subscription.
+/// The delivery of an event to one subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct EventDelivery {
     /// The delivery's id.

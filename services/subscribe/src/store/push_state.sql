@@ -1,4 +1,4 @@
--- The deliveries of one event, one row per push subscription. A source has few subscriptions; each
+-- The deliveries of one event, one row per subscription. A source has few subscriptions; each
 -- costs one lookup by (subscription, source, sequence).
 select subscription.id as subscription_id, subscription.name as subscription,
     delivery.id, delivery.state, delivery.attempts,

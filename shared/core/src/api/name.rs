@@ -1,4 +1,4 @@
-//! Checks names that users choose for tokens, people and push subscriptions. Others see them in
+//! Checks names that users choose for tokens, people and subscriptions. Others see them in
 //! lists.
 
 use crate::FieldError;

@@ -164,7 +164,7 @@ pub struct Source {
     pub verify_token: Option<Secret>,
     /// The senders that may pass the CloudEvents handshake.
     pub allowed_origins: Vec<String>,
-    /// Whether events are only stored, and not yet passed to streams and push subscriptions.
+    /// Whether events are only stored, and not yet passed to streams and subscriptions.
     pub paused: bool,
     /// Whether push-workers and hooksctl may renew the provider's signatures.
     pub resign: bool,

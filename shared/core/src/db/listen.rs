@@ -19,7 +19,7 @@ pub enum Hint {
     Everything,
     /// An operator requested a replay to listeners.
     Replay,
-    /// An operator changed push subscriptions or deliveries.
+    /// An operator changed subscriptions or deliveries.
     Push,
     /// Tokens were revoked.
     Tokens,

@@ -36,12 +36,12 @@ macro_rules! id {
 }
 
 id! {
-    /// The id of a push subscription: `sub_…`.
+    /// The id of a subscription: `sub_…`.
     SubscriptionId
 }
 
 id! {
-    /// The id of the delivery of one event to one push subscription: `dlv_…`. It is not the
+    /// The id of the delivery of one event to one subscription: `dlv_…`. It is not the
     /// provider's `delivery_id`.
     DeliveryId
 }

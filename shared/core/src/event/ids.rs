@@ -13,17 +13,17 @@ pub fn event_id(now: OffsetDateTime) -> String {
     with_prefix("evt_", now)
 }
 
-/// Generates the id of the delivery of one event to one push subscription, `dlv_…`.
+/// Generates the id of the delivery of one event to one subscription, `dlv_…`.
 pub fn delivery_id(now: OffsetDateTime) -> String {
     with_prefix("dlv_", now)
 }
 
-/// Generates the id of a push subscription, `sub_…`.
+/// Generates the id of a subscription, `sub_…`.
 pub fn subscription_id(now: OffsetDateTime) -> String {
     with_prefix("sub_", now)
 }
 
-/// Generates the id of a test of a push subscription, `test_…`.
+/// Generates the id of a test of a subscription, `test_…`.
 pub fn test_id(now: OffsetDateTime) -> String {
     with_prefix("test_", now)
 }

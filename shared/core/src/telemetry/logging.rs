@@ -24,9 +24,9 @@ pub mod target {
     pub const SOURCE_WARNING: &str = "hooks_core::source_warning";
     /// A stream has skipped a stale event. Logged at the level `debug`.
     pub const STALE_EVENT: &str = "hooks_subscribe::listener::stale_event";
-    /// Deliveries of a push subscription have failed permanently.
+    /// Deliveries of a subscription have failed permanently.
     pub const DELIVERIES_FAILED: &str = "hooks_push_worker::deliveries_failed";
-    /// A push subscription was disabled. The record has `reason`.
+    /// A subscription was disabled. The record has `reason`.
     pub const SUBSCRIPTION_DISABLED: &str = "hooks_push_worker::subscription_disabled";
 }
 

@@ -300,7 +300,7 @@ fn ordering_section(preset: &Preset, ordering: &OrderingSetup) -> [String; 3] {
 fn credential_section(preset: &Preset, credential: &SourceCredential) -> [String; 3] {
     if credential.expires {
         let text = format!(
-            "A push subscription removes the provider's credential, {credential}. **{}.**",
+            "A subscription removes the provider's credential, {credential}. **{}.**",
             SourceCredential::INSTEAD
         );
         return [
@@ -311,7 +311,7 @@ fn credential_section(preset: &Preset, credential: &SourceCredential) -> [String
     }
 
     let text = format!(
-        "A push subscription removes the provider's credential, {credential}. If your handler \
+        "A subscription removes the provider's credential, {credential}. If your handler \
          checks it, [forward it](../guides/deliver.md#if-your-handler-checks-the-providers-token). \
          **{}.**",
         credential.risk()

@@ -1,4 +1,4 @@
-//! Push subscriptions and their deliveries.
+//! Subscriptions and their deliveries.
 
 use super::Inspector;
 use crate::client::Pages;
@@ -28,7 +28,7 @@ impl Inspector {
     }
 
     async fn find_subscriptions(&self, query: SubscriptionQuery) -> Result<Vec<Subscription>> {
-        self.pages(&["api", "push-subscriptions"], &query, "push subscriptions")?
+        self.pages(&["api", "push-subscriptions"], &query, "subscriptions")?
             .all()
             .await
     }
@@ -54,7 +54,7 @@ impl Inspector {
             }
         }
 
-        let text = format!("there is no push subscription `{}`", printable(name));
+        let text = format!("there is no subscription `{}`", printable(name));
         let message = with_commands(&text, &[("list them", &hooksctl!("push list"))]);
         Err(CommandError::not_found(message).into())
     }
@@ -82,7 +82,7 @@ impl Inspector {
         request: &CreateSubscriptionRequest,
     ) -> Result<SubscriptionWithSecret> {
         let url = self.url(&["api", "push-subscriptions"]);
-        self.post(url, request, "push subscriptions").await
+        self.post(url, request, "subscriptions").await
     }
 
     pub async fn update_subscription(
@@ -203,5 +203,5 @@ impl Inspector {
 
 /// Names a subscription in error messages.
 fn about(id: &SubscriptionId) -> String {
-    format!("push subscription {id}")
+    format!("subscription {id}")
 }

@@ -34,7 +34,7 @@ const COLUMNS: [Column; 5] = [
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Only of this push subscription
+    /// Only of this subscription
     #[arg(long, short = 's', value_name = "NAME")]
     subscription: Option<String>,
     /// Only of this source

@@ -1,4 +1,4 @@
-//! `hooksctl deliveries`: deliveries to push subscriptions, through the inspector's API.
+//! `hooksctl deliveries`: deliveries to subscriptions, through the inspector's API.
 
 mod act;
 mod cancel;

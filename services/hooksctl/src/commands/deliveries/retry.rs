@@ -41,7 +41,7 @@ pub struct Args {
     /// Events such as demo/2, or ids of deliveries
     #[arg(conflicts_with_all = ["source", "since", "until", "status", "state", "all", "dry_run"])]
     deliveries: Vec<String>,
-    /// Only to this push subscription
+    /// Only to this subscription
     #[arg(long, short = 's', value_name = "NAME")]
     subscription: Option<String>,
     /// All of this source

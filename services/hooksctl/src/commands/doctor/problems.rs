@@ -157,7 +157,7 @@ fn healthy_deliveries(subscriptions: &[Subscription]) -> CheckResult {
     let longest = lag.oldest_seconds.unwrap_or_default();
 
     let brief = if subscriptions.is_empty() {
-        "no push subscriptions".to_owned()
+        "no subscriptions".to_owned()
     } else if longest < MIN_DELAY_SECONDS {
         "no failures, none delayed".to_owned()
     } else {

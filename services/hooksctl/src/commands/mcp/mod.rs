@@ -36,7 +36,7 @@ pub struct Args {
     /// Let the agent send events to this port or URL
     #[arg(long, value_name = "URL")]
     to: Option<String>,
-    /// Let the agent replay to push subscriptions
+    /// Let the agent replay to subscriptions
     #[arg(long)]
     allow_replay: bool,
     /// Run in this folder

@@ -26,7 +26,7 @@ use hooks_push_api::settings::NewSubscription;
 use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};
 
-/// Apply the push subscriptions in hooks.yaml
+/// Apply the subscriptions in hooks.yaml
 ///
 /// Shows the changes, then asks. Subscriptions are matched by name; others are only deleted with
 /// --prune. A secret in the file applies when the subscription is created; later, use

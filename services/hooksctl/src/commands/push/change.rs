@@ -249,7 +249,7 @@ pub(super) async fn report_matches(inspector: &Inspector, source: &str, filter: 
     note(&text);
 }
 
-/// Change the settings of a push subscription
+/// Change the settings of a subscription
 ///
 /// They apply from the next attempt on. A change of the order shows its warnings first. On a
 /// terminal, it then asks if there is a backlog.
@@ -379,7 +379,7 @@ async fn confirm_new_order(
     Ok(plan.warnings)
 }
 
-/// Pause a push subscription and keep its backlog
+/// Pause a subscription and keep its backlog
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -402,7 +402,7 @@ pub async fn pause(global: &Global, args: PauseArgs) -> Result<()> {
     report(global, &id, "paused", &args.subscription)
 }
 
-/// Resume a paused or disabled push subscription
+/// Resume a paused or disabled subscription
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -483,7 +483,7 @@ pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
     line(&response.signing_secret)
 }
 
-/// Delete a push subscription
+/// Delete a subscription
 ///
 /// Its backlog is cancelled.
 ///

@@ -10,7 +10,7 @@ use hooks_inspector_api::push::Subscription;
 use hooks_push_api::settings::SubscriptionSettings;
 use serde_json::{Map, Value, json};
 
-/// Print the push subscriptions as YAML for `push apply`
+/// Print the subscriptions as YAML for `push apply`
 ///
 /// Leaves out signing secrets. Credentials, scripts and the paths of URLs become `***`, for which
 /// `push apply` keeps the stored value.

@@ -1,4 +1,4 @@
-//! `hooksctl push`: push subscriptions, through the inspector's API.
+//! `hooksctl push`: subscriptions, through the inspector's API.
 
 mod apply;
 mod change;

@@ -39,7 +39,7 @@ const COLUMNS: [Column; 8] = [
     Column::left("Options"),
 ];
 
-/// List push subscriptions
+/// List subscriptions
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -49,7 +49,7 @@ pub struct ListArgs {
     source: Option<String>,
 }
 
-/// Show the status and the settings of a push subscription
+/// Show the status and the settings of a subscription
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -62,7 +62,7 @@ pub async fn list(global: &Global, args: ListArgs) -> Result<()> {
     let inspector = global.inspector()?;
     let subscriptions = inspector.subscriptions(args.source.as_deref()).await?;
     if subscriptions.is_empty() && !global.json {
-        let hint = "No push subscriptions. Send every event of a source to a URL, with retries:";
+        let hint = "No subscriptions. Send every event of a source to a URL, with retries:";
         note(&with_commands(
             hint,
             &[("", &hooksctl!("push add SOURCE URL").needs(Role::Admin))],

@@ -1,4 +1,4 @@
-//! Replays any number of events to push subscriptions, one batch per request (ADR 48).
+//! Replays any number of events to subscriptions, one batch per request (ADR 48).
 
 use super::plan::{self, ReplayPlan};
 use super::results::{FINISHING, Results, nothing_sent, print_for_scripts};

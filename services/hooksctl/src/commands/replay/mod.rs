@@ -78,7 +78,7 @@ pub struct Args {
         conflicts_with_all = ["subscription", "listeners"]
     )]
     to: Option<String>,
-    /// Deliver again to a push subscription
+    /// Deliver again to a subscription
     #[arg(long, group = "where", value_name = "NAME")]
     subscription: Vec<String>,
     /// Send to the connected listeners

@@ -1,4 +1,4 @@
-//! Asks the relay to send events again, to push subscriptions or listeners.
+//! Asks the relay to send events again, to subscriptions or listeners.
 
 use super::plan::{self, ReplayPlan};
 use super::results::nothing_sent;

@@ -335,7 +335,7 @@ pub async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
 
     // For any other source, the inspector explains why it cannot be deleted.
     if source.managed_by == ManagedBy::Api && source.status != SourceStatus::Deleted {
-        let subscriptions = counted(source.push_subscriptions, "push subscription");
+        let subscriptions = counted(source.push_subscriptions, "subscription");
         note(&format!(
             "{} has {subscriptions}. Its URL will respond with 404. Its events stay.",
             printable(&source.name)

@@ -1,4 +1,4 @@
--- Every source that was ever defined, with its newest event, its listeners and its push
+-- Every source that was ever defined, with its newest event, its listeners and its
 -- subscriptions. A managed source has no head until ingest has seen it. Listeners and subscriptions
 -- are each counted in one pass.
 select all_sources.source,

@@ -366,7 +366,7 @@ sections:
         type: boolean
         default: false
         read_by: [ingest, subscribe, inspector]
-        about: Stores events, but holds them back from streams and push subscriptions.
+        about: Stores events, but holds them back from streams and subscriptions.
       resign:
         type: boolean
         default: true
@@ -588,7 +588,7 @@ sections:
 
   # The other keys, and all defaults, come from `Settings` in `services/push-worker/api/src/settings.rs`.
   - id: subscription
-    title: Push subscriptions
+    title: Subscriptions
     about: >-
       Under `push.subscriptions.<name>`. A reload does not apply them: run `hooksctl push apply`. See
       [Keep staging and production as code](../guides/environments.md).

@@ -11,7 +11,7 @@ use hooks_push_api::encrypted::EncryptedSetting;
 #[derive(Debug, thiserror::Error)]
 pub enum OperatorError {
     /// The subscription does not exist, or the actor may not see its source.
-    #[error("push subscription {0} does not exist")]
+    #[error("subscription {0} does not exist")]
     NoSubscription(SubscriptionId),
     /// The delivery does not exist.
     #[error("delivery {0} does not exist")]
@@ -40,7 +40,7 @@ pub enum OperatorError {
     Forbidden(&'static str),
     /// Another subscription has the same name.
     #[error(
-        "another push subscription already has this name; choose a different name, or update that \
+        "another subscription already has this name; choose a different name, or update that \
          subscription"
     )]
     NameTaken,

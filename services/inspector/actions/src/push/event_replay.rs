@@ -1,4 +1,4 @@
-//! Replays a stored event of any age to push subscriptions and to connected listeners.
+//! Replays a stored event of any age to subscriptions and to connected listeners.
 
 use super::error::OperatorError;
 use super::recipients::{self, Recipient};

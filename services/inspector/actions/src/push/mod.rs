@@ -1,4 +1,4 @@
-//! Operators' actions on push subscriptions and deliveries. The invariants that comments cite
+//! Operators' actions on subscriptions and deliveries. The invariants that comments cite
 //! are in services/push-worker/README.md.
 //!
 //! Every action first locks the subscription's cursor row and then acts in a second statement. So

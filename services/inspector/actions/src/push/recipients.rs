@@ -16,7 +16,7 @@ use uuid::Uuid;
 /// A subscription with its filter and its ordering key.
 #[derive(Debug, Clone, FromRow)]
 pub struct Recipient {
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub id: SubscriptionId,
     /// Changes whenever the filter or the rule for keys does.
     pub filter_id: Option<Uuid>,

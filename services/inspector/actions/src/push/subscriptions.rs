@@ -1,4 +1,4 @@
-//! Creates, changes and deletes push subscriptions.
+//! Creates, changes and deletes subscriptions.
 
 use super::checks::{SettingsContext, check_pem, slow_errors};
 use super::encrypted;

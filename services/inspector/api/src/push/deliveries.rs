@@ -18,7 +18,7 @@ use utoipa::{IntoParams, ToSchema};
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
 pub struct DeliveryQuery {
-    /// Only deliveries of this push subscription.
+    /// Only deliveries of this subscription.
     #[param(inline)]
     pub subscription: Option<SubscriptionId>,
     /// Only deliveries of this source.
@@ -42,16 +42,16 @@ pub struct DeliveryQuery {
     pub cursor: Option<String>,
 }
 
-/// An event that is, was or will be sent to a push subscription.
+/// An event that is, was or will be sent to a subscription.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct Delivery {
     /// Id of the delivery.
     pub id: DeliveryId,
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub subscription_id: SubscriptionId,
-    /// Name of the push subscription.
+    /// Name of the subscription.
     pub subscription_name: String,
-    /// State of the push subscription.
+    /// State of the subscription.
     pub subscription_state: SubscriptionState,
     /// Name of the source.
     pub source: String,
@@ -347,7 +347,7 @@ impl<'a> FromSql<'a> for ResponseText {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BulkRetry {
-    /// Only deliveries of this push subscription.
+    /// Only deliveries of this subscription.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub subscription: Option<SubscriptionId>,
     /// Only deliveries of this source.
@@ -431,7 +431,7 @@ impl BulkRetryResult {
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BulkCancel {
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub subscription: SubscriptionId,
     /// Only events received at or after this time (RFC 3339).
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -1,4 +1,4 @@
-//! Push subscriptions and their deliveries.
+//! Subscriptions and their deliveries.
 
 mod changes;
 mod deliveries;

@@ -1,4 +1,4 @@
-//! Push subscriptions, their status and their tests.
+//! Subscriptions, their status and their tests.
 
 use super::ResponseText;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
@@ -30,11 +30,11 @@ pub struct SubscriptionQuery {
     pub name: Option<String>,
 }
 
-/// A push subscription.
+/// A subscription.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema, FromRow)]
 #[schema(as = PushSubscription)]
 pub struct Subscription {
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub id: SubscriptionId,
     /// Name of the source.
     pub source: String,
@@ -59,7 +59,7 @@ pub struct Subscription {
     pub previous_secret_until: Option<Timestamp>,
     /// Notes on how requests are signed and authenticated. Empty in lists.
     pub notes: Vec<String>,
-    /// State of the push subscription.
+    /// State of the subscription.
     pub state: SubscriptionState,
     /// Why the subscription is in this state.
     pub state_reason: Option<String>,
@@ -138,7 +138,7 @@ pub struct UpdateSubscriptionQuery {
     pub dry_run: bool,
 }
 
-/// A push subscription after an update. After a dry run, it is unchanged.
+/// A subscription after an update. After a dry run, it is unchanged.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct UpdatedSubscription {
     /// The subscription as it is stored.
@@ -155,7 +155,7 @@ pub struct UpdatedSubscription {
     pub warnings: Vec<String>,
 }
 
-/// A push subscription with its signing secret.
+/// A subscription with its signing secret.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct SubscriptionWithSecret {
     /// The subscription as it is stored.
@@ -185,10 +185,10 @@ pub const REDIRECT_ADVICE: &str = "Redirects are not followed. If this one leads
     TLS, keep the URL and add `--header 'X-Forwarded-Proto: https'`. Otherwise change the URL to the \
     redirect's target, as shown by a test.";
 
-/// The status of a push subscription.
+/// The status of a subscription.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct SubscriptionStatus {
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub id: SubscriptionId,
     /// The status in words, including what holds the subscription up.
     pub status_message: String,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 use utoipa::ToSchema;
 
-/// How long the previous secrets stay valid by default, in seconds: one day, as for push
+/// How long the previous secrets stay valid by default, in seconds: one day, as for
 /// subscriptions.
 pub const DEFAULT_OVERLAP_SECONDS: u32 = 86_400;
 

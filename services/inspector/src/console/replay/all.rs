@@ -312,7 +312,7 @@ async fn recipients(
         subscriptions.retain(|subscription| ids.contains(&subscription.id));
         // Somebody else's link must not hide a recipient.
         if subscriptions.len() != ids.len() {
-            return Err(Error::NotFound("push subscription"));
+            return Err(Error::NotFound("subscription"));
         }
     }
 

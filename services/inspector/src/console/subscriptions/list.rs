@@ -1,4 +1,4 @@
-//! Push subscriptions: the list, and actions on one.
+//! Subscriptions: the list, and actions on one.
 
 use super::alerts;
 use super::new_subscription::PREFILLED;

@@ -1,4 +1,4 @@
-//! The pages of push subscriptions.
+//! The pages of subscriptions.
 
 pub mod alerts;
 pub mod created;

@@ -89,7 +89,7 @@ fn other_actions(path: &str) -> Markup {
 /// A deleted subscription still has a page, but nothing that could be changed.
 fn ensure_exists(subscription: &Subscription) -> Result<(), Error> {
     if subscription.state == SubscriptionState::Deleted {
-        return Err(Error::NotFound("push subscription"));
+        return Err(Error::NotFound("subscription"));
     }
     Ok(())
 }

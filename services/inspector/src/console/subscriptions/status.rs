@@ -1,4 +1,4 @@
-//! The status of one push subscription: its problems, its progress and its numbers.
+//! The status of one subscription: its problems, its progress and its numbers.
 
 use crate::console::parts::chart::AttemptChart;
 use crate::console::parts::problem_view;

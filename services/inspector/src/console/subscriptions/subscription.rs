@@ -1,4 +1,4 @@
-//! The page of one push subscription.
+//! The page of one subscription.
 
 use super::facts;
 use super::status::StatusPanel;

@@ -89,7 +89,7 @@ impl Search {
         !self.query.is_empty() || !self.types.is_empty()
     }
 
-    /// Whether a push subscription can have the same conditions.
+    /// Whether a subscription can have the same conditions.
     pub fn is_filter(&self) -> bool {
         self.words.is_empty() && self.query.values().is_empty() && self.query.filter().is_some()
     }

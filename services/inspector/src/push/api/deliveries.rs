@@ -65,7 +65,7 @@ pub async fn list(
         Some(id) => {
             let source = crate::push::subscriptions::show(&db, &id).await?.source;
             if !visible.covers(&source) {
-                return Err(Error::NotFound("push subscription"));
+                return Err(Error::NotFound("subscription"));
             }
             Some((id, query.source.clone().unwrap_or(source)))
         }
@@ -446,7 +446,7 @@ pub async fn bulk_cancel(
     let subscription = crate::push::subscriptions::show(&db, &input.subscription).await?;
     let visible = context.caller.visible_sources();
     if !visible.covers(&subscription.source) {
-        return Err(Error::NotFound("push subscription"));
+        return Err(Error::NotFound("subscription"));
     }
 
     let actor = context.actor();

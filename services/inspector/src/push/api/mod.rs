@@ -1,4 +1,4 @@
-//! The JSON API of push subscriptions and deliveries.
+//! The JSON API of subscriptions and deliveries.
 
 pub mod deliveries;
 pub mod filter;

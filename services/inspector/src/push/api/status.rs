@@ -1,4 +1,4 @@
-//! The status of a push subscription, and what holds it up.
+//! The status of a subscription, and what holds it up.
 
 use super::subscriptions::find;
 use crate::http::error::Error;

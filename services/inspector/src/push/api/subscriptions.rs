@@ -1,4 +1,4 @@
-//! Push subscriptions.
+//! Subscriptions.
 
 use crate::http::error::Error;
 use crate::http::{
@@ -480,13 +480,13 @@ pub async fn find(context: &RequestContext) -> Result<Subscription, Error> {
     let id = &context.id::<SubscriptionId>();
     // PostgreSQL rejects text with NUL.
     if id.contains('\0') {
-        return Err(Error::NotFound("push subscription"));
+        return Err(Error::NotFound("subscription"));
     }
 
     let subscription = subscriptions::show(&*context.connection().await?, id).await?;
     let visible = context.caller.visible_sources();
     if !visible.covers(&subscription.source) {
-        return Err(Error::NotFound("push subscription"));
+        return Err(Error::NotFound("subscription"));
     }
 
     with_encrypted(context, redact_url(context, subscription)).await

@@ -31,7 +31,7 @@ use serde_json::{Map, Value, json};
 /// The most managed sources, not counting deleted ones. Every service keeps all of them in memory.
 const MAX_SOURCES: i64 = 1000;
 
-/// How long a replaced secret can stay valid: 30 days, as for the secrets of push subscriptions.
+/// How long a replaced secret can stay valid: 30 days, as for the secrets of subscriptions.
 const MAX_OVERLAP_SECONDS: u32 = 30 * 86_400;
 
 /// The overlap that ends all earlier secrets at once.

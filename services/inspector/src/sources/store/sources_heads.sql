@@ -1,4 +1,4 @@
--- Every source in the log, or only one, with its newest event and the number of listeners and push
+-- Every source in the log, or only one, with its newest event and the number of listeners and
 -- subscriptions. Neither table has an index by source, so each is counted in one pass.
 select head.source,
     head.last_sequence as sequence,

@@ -73,7 +73,7 @@ pub struct ListArgs {
     /// Only of this type
     #[arg(long = "type", value_name = "TYPE", conflicts_with = "containing")]
     event_type: Option<String>,
-    /// Only events for this push subscription (name or id)
+    /// Only events for this subscription (name or id)
     #[arg(long, short = 's', value_name = "NAME", conflicts_with_all = NOT_WITH_DELIVERIES)]
     subscription: Option<String>,
     /// Only in this state, such as failed or undelivered

@@ -30,13 +30,13 @@ const MAX_VALUES: usize = 6;
 const MAX_VALUE_BYTES: usize = 160;
 const MAX_METHOD_BYTES: usize = 10;
 
-/// Lists the deliveries of events to push subscriptions, newest first, each with its last result.
+/// Lists the deliveries of events to subscriptions, newest first, each with its last result.
 /// explain_event has the attempts and responses.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListDeliveries {
     source: Option<Source>,
-    /// The name of a push subscription.
+    /// The name of a subscription.
     subscription: Option<String>,
     /// Only deliveries in this state. `pending` is waiting or retrying, and `failed` is given up.
     #[schemars(with = "Option<String>", extend("enum" = DeliveryState::ALL))]

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 /// Enough for advice that names several causes, with their commands.
 const MAX_ADVICE_BYTES: usize = 1024;
 
-/// Lists what is wrong now with sources, push subscriptions and the relay, the most urgent first.
+/// Lists what is wrong now with sources, subscriptions and the relay, the most urgent first.
 /// A problem with the severity `notice` needs no attention.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

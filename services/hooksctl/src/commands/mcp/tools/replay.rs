@@ -24,7 +24,7 @@ use std::time::Instant;
 #[serde(deny_unknown_fields)]
 pub struct ReplayEvent {
     event: EventArgument,
-    /// The name of one push subscription of the event's source, whose filter does not exclude the
+    /// The name of one subscription of the event's source, whose filter does not exclude the
     /// event. Works only if the user has set --allow-replay.
     subscription: Option<String>,
 }
@@ -41,7 +41,7 @@ impl Tool for ReplayEvent {
     }
 }
 
-/// Queues a delivery of the event to the push subscription `name`.
+/// Queues a delivery of the event to the subscription `name`.
 async fn queue(context: &Context, event: &EventArgument, name: &str) -> Result<Value> {
     ensure!(
         context.args.allow_replay,

@@ -442,7 +442,7 @@ pub async fn after(
 /// A subscription by which a list of events can be filtered.
 #[derive(Debug, PartialEq, FromRow)]
 pub struct SubscriptionChoice {
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub id: SubscriptionId,
     /// Its name.
     pub name: String,

@@ -382,7 +382,7 @@ pub struct CancelPlan {
 /// Selects the deliveries of a subscription that a cancellation affects.
 #[derive(Debug, Clone, Copy)]
 pub struct CancelScope<'a> {
-    /// Id of the push subscription.
+    /// Id of the subscription.
     pub subscription_id: &'a SubscriptionId,
     /// Only events of this source.
     pub source: Option<&'a str>,

@@ -1,4 +1,4 @@
-//! The SQL of push subscriptions and deliveries, with typed functions around it.
+//! The SQL of subscriptions and deliveries, with typed functions around it.
 
 pub mod deliveries;
 pub mod statements;

@@ -1,4 +1,4 @@
-//! The status of push subscriptions.
+//! The status of subscriptions.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
