@@ -1,4 +1,4 @@
-//! Every response in the README's table, and the order of the checks.
+//! Every response under "Request processing" in the README, and the order of the checks.
 
 use crate::support::{
     SECRET, SOURCES, bare, event_count, hub, ingest_with, launch, plain, post, start_ingest,

@@ -41,7 +41,7 @@ pub const ALERT_TEXTS: &str =
     from events where source = 'hooks.system'";
 
 pub const SOURCE: &str = "render";
-/// The lease in the conformance table of the README.
+/// The default of `push.lease`.
 pub const LEASE: Duration = Duration::from_secs(60);
 /// The first wait of the default schedule, in seconds.
 pub const FIRST_WAIT: f64 = 5.0;
