@@ -312,6 +312,27 @@ async function heldWebhookSurvivesSigterm() {
   await arrival(id);
 }
 
+async function webhooksAreAcceptedWhileTheWorkerDrains() {
+  const resume = pauseApplication();
+  await send(relay.url);
+  await untilWorks("an open request", () =>
+    sql("select 1 from hooks_relay.deliveries where state = 'processing'"),
+  );
+
+  await relay.terminate();
+  await untilWorks(
+    "the inspector to stop",
+    async () => (await relay.processes()).inspector === "-1",
+  );
+  const { id, status } = await send(relay.url);
+  assert.equal(status, 200);
+
+  resume();
+  assert.equal(await relay.exitCode(), 0);
+  relay = await Container.start();
+  await arrival(id);
+}
+
 async function otherRolesWorkOrAreExplained() {
   await sql(
     "create role creator login createrole password 'root'",
@@ -383,6 +404,7 @@ const slow = [
   hostileInputFitsTheMemory,
   greedyTokenCostsOthersNothing,
   heldWebhookSurvivesSigterm,
+  webhooksAreAcceptedWhileTheWorkerDrains,
   otherRolesWorkOrAreExplained,
   inspectorRunsAlone,
 ];
