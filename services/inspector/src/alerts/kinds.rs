@@ -226,7 +226,9 @@ pub fn describe(kind: ProblemKind) -> Description {
             sentence: "Requests that look like the provider's are rejected.",
             advice: "Compare the source's secret and settings with the provider's.",
             end: "An event arrives from the provider, and the secret was changed or nothing \
-                  is rejected for 30 seconds. A warning of the kind `webhooks_missing` remains.",
+                  is rejected for 30 seconds. It also ends, even without a repair, after an hour \
+                  without a rejection, or after a day if the scheme can't tell who sent a \
+                  request. A warning of the kind `webhooks_missing` remains.",
         },
         ProblemKind::WebhookDisabled => Description {
             alerting: SOON,

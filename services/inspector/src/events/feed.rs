@@ -149,7 +149,7 @@ pub async fn updates_since(
         let rows =
             events::after(db, &head.source, seen, head.sequence, Day::containing(at)).await?;
 
-        // Only the day of the head is read, so some events can be absent.
+        // Only the head's day and the day before are read, so some events can be absent.
         if rows.len() as i64 == missing_events {
             return Ok(rows
                 .into_iter()

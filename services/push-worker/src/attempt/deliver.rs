@@ -260,7 +260,7 @@ async fn whole_event(
     Ok(event)
 }
 
-/// Returns how much of the lease is left beyond a whole attempt and its or None if it
+/// Returns how much of the lease is left beyond a whole attempt and its margin, or None if it
 /// does not cover these.
 fn spare_lease(job: &Job) -> Option<Duration> {
     let subscription = &job.subscription;
