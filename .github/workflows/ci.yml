@@ -21,7 +21,7 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  # All steps of `.ci/run`, grouped into parallel jobs.
+  # All steps of `.ci/run`, with `clients` and `api`, grouped into parallel jobs.
   steps:
     if: github.event.schedule != '17 5 * * 1'
     runs-on: ubuntu-24.04
