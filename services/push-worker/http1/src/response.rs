@@ -248,10 +248,13 @@ fn parse_head(response: &httparse::Response<'_, '_>) -> Head {
     let has_option = |name: &str| connection.iter().any(|option| option == name);
     let is_http_1_0 = response.version == Some(0);
     let server_closes = has_option("close") || (is_http_1_0 && !has_option("keep-alive"));
+    // After an exception, uvicorn closes the connection without saying so, and the next event on it
+    // would fail too.
+    let may_close_silently = head.status == 500;
 
     let body_end = BodyEnd::of(&head);
     head.framing = body_end.framing;
-    head.must_close = server_closes || !body_end.allows_reuse;
+    head.must_close = server_closes || may_close_silently || !body_end.allows_reuse;
     head
 }
 
@@ -513,9 +516,9 @@ mod tests {
             ),
             (
                 b"HTTP/1.1 100 Continue\r\n\r\n\
-                  HTTP/1.1 500 No\r\nTransfer-Encoding: chunked\r\n\r\n\
+                  HTTP/1.1 503 No\r\nTransfer-Encoding: chunked\r\n\r\n\
                   2;x=y\r\nno\r\n1\r\n!\r\n0\r\nA: b\r\n\r\n",
-                500,
+                503,
                 b"no!",
                 true,
             ),
@@ -605,6 +608,15 @@ mod tests {
                 .0,
             99
         );
+    }
+
+    #[tokio::test]
+    async fn connection_is_not_reused_after_a_handler_has_crashed() {
+        let bytes = b"HTTP/1.1 500 Internal Server Error\r\nContent-Length: 2\r\n\r\nno";
+
+        let result = exchange(bytes, 2, Server::StaysOpen).await;
+
+        assert_eq!(result.expect("a response"), (500, b"no".to_vec(), false));
     }
 
     #[tokio::test]
