@@ -5,14 +5,20 @@
 
 use crate::output::printable;
 use hooks_outgoing::handler_error::{
-    HandlerError, MAX_HEADLINE_BYTES, MAX_READ_BYTES, without_markup,
+    HandlerError, MAX_HEADLINE_BYTES, MAX_READ_BYTES, reversed_traceback, without_markup,
 };
 use hooks_verify::mask::Secrets;
 
 /// How many lines may follow the headline.
 const MAX_DETAILS: usize = 3;
 /// What the paths of other people's code contain. Its frames would hide those of the handler.
-const LIBRARY_PATHS: [&str; 4] = ["node_modules", "node:", "-packages", "/gems/"];
+const LIBRARY_PATHS: [&str; 5] = [
+    "node_modules",
+    "node:",
+    "-packages",
+    "/lib/python",
+    "/gems/",
+];
 /// The number of words in `File "views.py", line 5, in hook`, with room for a space in the path.
 const MAX_FRAME_WORDS: usize = 7;
 
@@ -62,10 +68,14 @@ fn first_line(error: &HandlerError) -> String {
 /// The paragraph that follows the headline, without the frames of libraries.
 fn details(error: &HandlerError) -> Vec<String> {
     let headline = error.headline.as_str();
-    let is_headline = |line: &str| headline.contains(line.trim()) || line.starts_with(headline);
+    // A headline may join two lines, or be the beginning of a long one.
+    let is_headline = |line: &str| {
+        let text = line.trim();
+        headline.starts_with(text) || headline.ends_with(text) || line.starts_with(headline)
+    };
 
-    without_markup(&error.stored)
-        .lines()
+    let text = reversed_traceback(&error.stored).unwrap_or_else(|| without_markup(&error.stored));
+    text.lines()
         .map(with_short_spaces)
         .skip_while(|line| line.is_empty() || !is_headline(line))
         .skip_while(|line| line.is_empty() || is_headline(line))
@@ -177,6 +187,36 @@ mod tests {
             [
                 "KeyError in WebhooksController#create: key not found: :tax",
                 "  app/models/shop.rb:5:in `fetch'"
+            ]
+        );
+    }
+
+    #[test]
+    fn python_traceback_gives_its_last_exception_and_the_innermost_own_frame() {
+        let body = r#"Traceback (most recent call last):
+  File "/shop/main.py", line 5, in rate
+KeyError: 'jpy'
+
+During handling of the above exception, another exception occurred:
+
+Traceback (most recent call last):
+  File "/shop/main.py", line 22, in hook
+  File "/shop/main.py", line 12, in parse
+    return Invoice(**fields)
+  File "/shop/site-packages/pydantic/main.py", line 3, in __init__
+ValidationError: 1 validation error for Invoice
+id
+  Input should be a valid string
+    For further information visit the documentation
+"#;
+
+        assert_eq!(
+            shown(body),
+            [
+                "ValidationError: 1 validation error for Invoice",
+                "id",
+                "  Input should be a valid string",
+                r#"  File "/shop/main.py", line 12, in parse"#
             ]
         );
     }

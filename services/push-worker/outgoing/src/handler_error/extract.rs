@@ -4,6 +4,7 @@ use super::json;
 use super::lines::{self, BlockKind, Line};
 use super::markup::Page;
 use super::text::{one_line, trimmed};
+use super::traceback::reversed_traceback;
 
 /// How a body is written. Only its text can tell, because no content type is stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -67,7 +68,7 @@ impl Extract {
         match Format::of(body) {
             Format::Json => Self::without_details(json::message(body).as_deref().unwrap_or(body)),
             Format::Markup => Self::read_page(body),
-            Format::Plain => Self::read_plain(body),
+            Format::Plain => Self::read_plain(reversed_traceback(body).as_deref().unwrap_or(body)),
         }
     }
 

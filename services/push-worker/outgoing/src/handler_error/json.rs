@@ -17,6 +17,10 @@ const MESSAGE_NAMES: [&str; 11] = [
     "path",
     "field",
 ];
+/// The members in which Pydantic and Zod list the steps to an invalid field.
+const PATH_NAMES: [&str; 2] = ["loc", "path"];
+/// The member in which Pydantic repeats the event, which may have a `message` of its own.
+const INPUT_NAME: &str = "input";
 /// How many strings are joined: enough for an exception's name, its message and a field.
 const MAX_PARTS: usize = 3;
 
@@ -25,6 +29,7 @@ pub(super) fn message(json: &str) -> Option<String> {
     let mut parts: Vec<String> = Vec::new();
     let mut first_filler = None;
     let mut is_in_message = false;
+    let mut has_path = false;
 
     let mut rest = json;
     while parts.len() < MAX_PARTS
@@ -32,7 +37,17 @@ pub(super) fn message(json: &str) -> Option<String> {
     {
         rest = after.trim_start();
         if let Some(value) = rest.strip_prefix(':') {
-            if is_dump_name(escaped) {
+            if is_dump_name(escaped) || escaped == INPUT_NAME {
+                rest = after_container(value);
+            } else if PATH_NAMES.contains(&escaped)
+                && let Some(path) = dotted_path(value)
+            {
+                // A second path belongs to the next error.
+                if has_path {
+                    break;
+                }
+                has_path = true;
+                parts.push(path);
                 rest = after_container(value);
             }
             is_in_message = MESSAGE_NAMES
@@ -54,6 +69,24 @@ pub(super) fn message(json: &str) -> Option<String> {
         return first_filler;
     }
     Some(parts.join(": "))
+}
+
+/// Turns a leading `["items", 0, "id"]` into `items.id`. Indexes would split one bug into several.
+fn dotted_path(json: &str) -> Option<String> {
+    let list = json.trim_start().strip_prefix('[')?;
+    let end = list.find(['[', '{', ']']).unwrap_or(list.len());
+
+    let mut names = Vec::new();
+    let mut rest = &list[..end];
+    while let Some((escaped, after)) = next_string(rest) {
+        names.extend(first_line(escaped));
+        rest = after;
+    }
+
+    if names.is_empty() {
+        return None;
+    }
+    Some(names.join("."))
 }
 
 /// Skips the object or array that a text begins with, if it begins with one.

@@ -10,6 +10,9 @@ mod lines;
 mod markup;
 mod pattern;
 mod text;
+mod traceback;
+
+pub use traceback::reversed_traceback;
 
 use extract::{Extract, Format};
 use hooks_verify::mask::Secrets;
@@ -130,6 +133,13 @@ fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) ->
     let has_secret = fits && is_page && Extract::of(body) != *extract;
     if (fits || begins_with_headline) && !has_secret && has_headline(beginning) {
         return beginning.to_owned();
+    }
+
+    if let Some(traceback) = reversed_traceback(body) {
+        let stored = cut(&traceback, max_bytes);
+        if has_headline(stored) {
+            return stored.to_owned();
+        }
     }
 
     // Debug pages go on to list source code, variables and headers, so they never fill the space.

@@ -36,7 +36,11 @@ fn headline_is_the_same_whether_or_not_the_body_fits() {
             r#"{"error":"Bad Request","message":"a \"b\"\nc"}"#,
             "a \"b\"",
         ),
-        (r#"[{"loc":["body","id"],"msg":"odd"}]"#, "body: id: odd"),
+        (r#"[{"loc":["body","id"],"msg":"odd"}]"#, "body.id: odd"),
+        (
+            r#"[{"loc":["a","b",0,"c"],"msg":"odd","input":{"title":"x"}},{"loc":["d"]}]"#,
+            "a.b.c: odd",
+        ),
         ("{\n\"error\": \"Not Found\",\n\"id\": 1\n}", "Not Found"),
         (r#"{"exception":"KeyError"}"#, "KeyError"),
         (r#"{"message":"reasons:"}"#, "reasons:"),
@@ -74,6 +78,19 @@ fn long_json_is_stored_behind_its_headline() {
 
     assert_eq!(error.headline, "no id");
     assert!(error.stored.starts_with("no id\n{\"trace\":"), "{error:?}");
+}
+
+#[test]
+fn long_traceback_is_stored_from_the_place_of_the_error() {
+    let outer = "  File \"routing.py\", line 7, in app\n    await call()\n".repeat(50);
+    let frame = "  File \"main.py\", line 12, in rate";
+    let error = find(format!(
+        "Traceback (most recent call last):\n{outer}{frame}\n    MARKED\nKeyError: 'jpy'\n\nA=MARKED"
+    ));
+
+    let lines: Vec<&str> = error.stored.lines().collect();
+    assert_eq!(lines[..2], ["KeyError: 'jpy'", frame]);
+    assert!(!error.stored.contains("MARKED"), "{error:?}");
 }
 
 #[test]
