@@ -542,9 +542,15 @@ impl Rules<'_> {
             return None;
         }
 
+        // A handler's bug shrinks the window too, but its events wait only for their retries.
+        let keeps_up = facts.untried().events <= i64::from(facts.window_size);
+
         let pace = match (facts.backoff_until, facts.window_reason) {
             (Some(until), reason) => phrases::backing_off(reason, until - facts.read_at),
             (None, None | Some(WindowReason::Slow)) => return None,
+            (None, Some(WindowReason::ServerErrors | WindowReason::Recovering)) if keeps_up => {
+                return None;
+            }
             (None, reason) => window::sending(facts.window_size.into(), reason) + ".",
         };
         let message = format!("{} {pace}", self.backlog_because("hooks is backing off"));
@@ -793,7 +799,7 @@ fn retrying_summary(count: i64, status: Option<i32>) -> String {
     };
 
     let number = capped_count(count);
-    format!("{number} {are} retrying: the receiver responds with {status}.")
+    format!("{number} {are} retrying, most recently after a {status}.")
 }
 
 fn expiring(name: &str, end: OffsetDateTime, now: OffsetDateTime) -> Option<Draft> {
@@ -841,7 +847,7 @@ mod tests {
         assert_eq!(retrying_summary(1, None), "1 delivery is retrying.");
         assert_eq!(
             retrying_summary(1001, Some(500)),
-            "1,000+ are retrying: the receiver responds with 500."
+            "1,000+ are retrying, most recently after a 500."
         );
     }
 

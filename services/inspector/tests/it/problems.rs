@@ -4,6 +4,16 @@ use crate::overview::subscribe_all;
 use crate::test_app::{As, Browser, Stored, TestApp};
 use std::time::Instant;
 
+/// Gives `alpha-1` a delivery that has failed with 500, and waits for its retry.
+const STUCK: &str = "with delivery as (
+        insert into deliveries (id, subscription_id, source, sequence, received_at, state,
+            attempts, cycle_attempts, next_attempt_at)
+        values ('dlv_1', 'sub_alpha1', 'alpha', 1, now(), 'pending', 1, 1, now() + '1 hour'))
+    insert into attempts (delivery_id, number, claim_token, started_at, duration_ms, outcome,
+        status, url, worker, late)
+    values ('dlv_1', 1, gen_random_uuid(), now() - interval '29 minutes', 5, 'http_error',
+        500, '', 'w', false)";
+
 /// Starts an inspector with subscriptions of `alpha` and `beta`, and a member who sees `alpha`.
 async fn with_subscriptions(each: i32) -> (TestApp, Browser) {
     let app = TestApp::open().await;
@@ -43,19 +53,11 @@ async fn problems(app: &TestApp, caller: &Browser, query: &str) -> String {
 #[tokio::test]
 async fn stuck_delivery_is_a_problem_until_it_succeeds() {
     let (app, member) = with_subscriptions(1).await;
-    let stuck = "with delivery as (
-            insert into deliveries (id, subscription_id, source, sequence, received_at, state,
-                attempts, cycle_attempts, next_attempt_at)
-            values ('dlv_1', 'sub_alpha1', 'alpha', 1, now(), 'pending', 1, 1, now() + '1 hour'))
-        insert into attempts (delivery_id, number, claim_token, started_at, duration_ms, outcome,
-            status, url, worker, late)
-        values ('dlv_1', 1, gen_random_uuid(), now() - interval '29 minutes', 5, 'http_error',
-            500, '', 'w', false)";
     let retried = "update deliveries set cycle_attempts = 0, next_attempt_at = now()";
     let in_flight = "update deliveries set state = 'processing', claim_token = gen_random_uuid(),
         claim_expires_at = now() + '1 hour'";
 
-    for sql in [stuck, retried, in_flight] {
+    for sql in [STUCK, retried, in_flight] {
         app.db.execute(sql, &[]).await;
         assert_eq!(
             problems(&app, &member, "").await,
@@ -72,6 +74,25 @@ async fn stuck_delivery_is_a_problem_until_it_succeeds() {
         .execute("update attempts set outcome = 'succeeded'", &[])
         .await;
     assert_eq!(problems(&app, &member, "").await, "");
+}
+
+#[tokio::test]
+async fn server_errors_count_as_overload_only_if_other_events_wait() {
+    let (app, member) = with_subscriptions(1).await;
+    let shrink = "update subscription_cursors
+        set cursor = 1, window_size = 1, window_reason = 'server_errors' where source = 'alpha'";
+    app.db.execute(STUCK, &[]).await;
+    app.db.execute(shrink, &[]).await;
+    assert_eq!(
+        problems(&app, &member, "").await,
+        "alpha-1 retrying warning"
+    );
+
+    let events = [Stored::with_body(b"{}"), Stored::with_body(b"{}")];
+    app.store("alpha", "1 second", &events).await;
+
+    let listed = problems(&app, &member, "").await;
+    assert!(listed.contains("alpha-1 backing_off"), "{listed}");
 }
 
 #[tokio::test]
