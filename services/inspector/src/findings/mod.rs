@@ -38,6 +38,11 @@ pub async fn list(context: RequestContext) -> Result<Json<Findings>, Error> {
 ///
 /// The process examines one subscription at a time, and those who wait hold no connection.
 pub async fn of(state: &State, subscription: &Subscription) -> Result<Vec<KeptFinding>, Error> {
+    // Kept findings must not outlast the last failure.
+    if subscription.open == 0 && subscription.failed == 0 {
+        return Ok(Vec::new());
+    }
+
     if let Some(findings) = recent(state, subscription).await? {
         return Ok(findings);
     }

@@ -493,3 +493,14 @@ async fn long_ids_are_not_rounded_into_a_claim() {
 
     assert_eq!(outage.text().await, "");
 }
+
+#[tokio::test]
+async fn finding_ends_with_the_last_failure() {
+    let outage = Outage::of(500, in_yen).await;
+    assert_eq!(outage.findings().await.len(), 1);
+
+    let deliver = "update deliveries set state = 'delivered', failure = null";
+    outage.app.db.execute(deliver, &[]).await;
+
+    assert_eq!(outage.text().await, "");
+}
