@@ -100,7 +100,7 @@ impl Dev {
         database::store_tokens(&admin_url, &tokens, &file.sources()).await?;
 
         self.hand_over_secrets(&file);
-        self.start_services(&admin_url, file.try_path())?;
+        self.start_services(&admin_url, &file)?;
         self.welcome(&file, &tokens, &admin_url).await?;
         self.warn_about_secrets(&file);
 
@@ -154,7 +154,7 @@ impl Dev {
         }
     }
 
-    fn start_services(&mut self, admin_url: &Secret, try_path: Option<Secret>) -> Result<()> {
+    fn start_services(&mut self, admin_url: &Secret, file: &ConfigFile) -> Result<()> {
         let url_for = |role: &str| self.database_url(role, admin_url);
         let secret_keys = self.secret_keys()?;
         let common = CommonSettings {
@@ -164,7 +164,8 @@ impl Dev {
             base_port: self.base_port,
             secret_keys,
             maintenance_url: url_for("maintenance")?,
-            try_path,
+            try_path: file.try_path(),
+            drain: file.config.push.limits.drain,
             verbose: self.console.is_verbose(),
         };
 
@@ -273,7 +274,7 @@ impl Dev {
         self.warn_about_secrets(file);
 
         if let Some(services) = &self.services {
-            services.reload(change).await;
+            services.reload(change, file.config.push.limits.drain).await;
         }
     }
 

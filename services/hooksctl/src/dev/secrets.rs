@@ -6,6 +6,7 @@ use crate::discovery::{SECRET_KEYS, TOKENS, lookup};
 use anyhow::{Result, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use hooks_core::secrets::sealed::Keyring;
 use hooks_core::secrets::token;
 use hooks_core::{ExposeSecret as _, Secret};
 use rand::RngCore;
@@ -111,7 +112,7 @@ pub fn hint(token: &Secret) -> String {
 /// Returns `HOOKS_SECRET_KEYS` for the services. Creates a key on first use.
 pub fn secret_keys(folder: &Folder) -> Result<Secret> {
     let text = folder.read_or_create(SECRET_KEYS, || {
-        format!("dev:{}\n", STANDARD.encode(random::<32>()))
+        format!("{}\n", Keyring::mint("dev").expose_secret())
     })?;
     Ok(Secret::from(text.trim()))
 }

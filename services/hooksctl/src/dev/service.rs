@@ -22,8 +22,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-/// How long a service may take to stop. A push-worker waits up to 30 seconds for responses.
+/// How long a service may take to stop, unless it is a push-worker.
 const STOP_TIMEOUT: Duration = Duration::from_secs(35);
+/// How long a push-worker may take beyond `push.drain`. Its last writes can take 15 seconds.
+const DRAIN_MARGIN: Duration = Duration::from_secs(20);
 /// The pause after the first crash. It doubles with each further one, up to [`MAX_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const MAX_PAUSE: Duration = Duration::from_secs(30);
@@ -58,6 +60,7 @@ pub struct Supervisor {
     pub registry: Registry,
     pub announced: watch::Sender<Option<ServiceAddresses>>,
     pub reload: mpsc::Receiver<ConfigChange>,
+    pub longest_drain: watch::Receiver<Duration>,
 }
 
 /// What has changed in the configuration.
@@ -246,12 +249,12 @@ impl Supervisor {
 
                     let step = format!("{} was rebuilt; restarting it", self.plan.name);
                     self.console.show_step(&step);
-                    stop(self.plan.name, &mut child, self.console).await;
+                    self.stop(&mut child).await;
                     return ProcessEnd::Restart;
                 }
                 status = child.wait() => return ProcessEnd::ByItself(status),
                 () = shutdown.cancelled() => {
-                    stop(self.plan.name, &mut child, self.console).await;
+                    self.stop(&mut child).await;
                     return ProcessEnd::Stopping;
                 }
                 Some(change) = self.reload.recv() => {
@@ -266,24 +269,34 @@ impl Supervisor {
 
                     self.plan.program.refresh().await;
                     if !self.warn_of_other_release("keeps its old configuration") {
-                        stop(self.plan.name, &mut child, self.console).await;
+                        self.stop(&mut child).await;
                         return ProcessEnd::Restart;
                     }
                 }
             }
         }
     }
+
+    async fn stop(&self, child: &mut Child) {
+        let Some(pid) = child.id().map(|pid| pid as i32) else {
+            return;
+        };
+        let name = self.plan.name;
+        let limit = stop_timeout(name, *self.longest_drain.borrow());
+
+        signal(pid, Signal::TERM);
+        if timeout(limit, child.wait()).await.is_err() {
+            self.console
+                .warn(&format!("{name} does not stop; killing it"));
+            let _ = child.kill().await;
+        }
+    }
 }
 
-async fn stop(name: &str, child: &mut Child, console: Console) {
-    let Some(pid) = child.id().map(|pid| pid as i32) else {
-        return;
-    };
-
-    signal(pid, Signal::TERM);
-    if timeout(STOP_TIMEOUT, child.wait()).await.is_err() {
-        console.warn(&format!("{name} does not stop; killing it"));
-        let _ = child.kill().await;
+fn stop_timeout(service: &str, drain: Duration) -> Duration {
+    match service {
+        "push-worker" => drain.saturating_add(DRAIN_MARGIN),
+        _ => STOP_TIMEOUT,
     }
 }
 
@@ -349,6 +362,14 @@ fn address_field(fields: &str, prefix: &str) -> Option<SocketAddr> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_push_worker_gets_time_for_its_drain() {
+        let drain = Duration::from_secs(600);
+
+        assert!(stop_timeout("push-worker", drain) > drain);
+        assert_eq!(stop_timeout("ingest", drain), STOP_TIMEOUT);
+    }
 
     #[test]
     fn service_addresses_are_read_from_text_and_json_logs() {

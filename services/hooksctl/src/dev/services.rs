@@ -69,6 +69,8 @@ pub struct CommonSettings {
     pub maintenance_url: Secret,
     /// Path and query of the source `try`, if there is one.
     pub try_path: Option<Secret>,
+    /// The setting `push.drain`.
+    pub drain: Duration,
     pub verbose: bool,
 }
 
@@ -85,6 +87,9 @@ struct RunningService {
 #[derive(Debug)]
 pub struct Services {
     running: Vec<RunningService>,
+    /// The longest `push.drain` so far, because a worker that is restarted for a new configuration
+    /// stops with its old one.
+    longest_drain: watch::Sender<Duration>,
     shutdown_guard: DropGuard,
 }
 
@@ -131,6 +136,7 @@ impl Services {
     ) -> Result<Self> {
         let shutdown = CancellationToken::new();
         let shutdown_guard = shutdown.clone().drop_guard();
+        let longest_drain = watch::Sender::new(common.drain);
 
         let mut running: Vec<RunningService> = Vec::new();
         for service in &SERVICES {
@@ -146,6 +152,7 @@ impl Services {
                 registry: registry.clone(),
                 announced,
                 reload: requests,
+                longest_drain: longest_drain.subscribe(),
             };
 
             let shutdown = shutdown.clone();
@@ -171,6 +178,7 @@ impl Services {
         }
         Ok(Self {
             running,
+            longest_drain,
             shutdown_guard,
         })
     }
@@ -207,7 +215,10 @@ impl Services {
     }
 
     /// Notifies every supervisor that the configuration has changed.
-    pub async fn reload(&self, change: ConfigChange) {
+    pub async fn reload(&self, change: ConfigChange, drain: Duration) {
+        self.longest_drain
+            .send_modify(|longest| *longest = drain.max(*longest));
+
         for service in &self.running {
             let _ = service.reload.send(change).await;
         }
