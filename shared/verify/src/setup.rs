@@ -38,29 +38,6 @@ impl Preset {
         notes
     }
 
-    /// The options of `hooksctl sources add` for this preset, without the secret. Extra keys have
-    /// example values.
-    pub fn source_options(&self) -> Vec<String> {
-        let mut verifier_keys = String::new();
-        let mut options = Vec::new();
-        for key in self.extra_keys() {
-            match key.level {
-                Level::Verifier => verifier_keys += &format!(", {}: {}", key.name, key.example),
-                Level::Source => {
-                    options.push(format!("--{} {}", key.name.replace('_', "-"), key.example))
-                }
-            }
-        }
-
-        let verifier = if verifier_keys.is_empty() {
-            format!("--verifier {}", self.name)
-        } else {
-            format!("--verifier '{{preset: {}{verifier_keys}}}'", self.name)
-        };
-        options.insert(0, verifier);
-        options
-    }
-
     /// The settings of a source with this preset: `verifier`, and the extra keys for which
     /// `entered` has a text. Commas or spaces separate the items of a list.
     pub fn source_settings<'a>(

@@ -63,11 +63,6 @@ impl Instance {
         }
     }
 
-    /// The hash of the current configuration.
-    pub fn config_hash(&self) -> String {
-        self.applied.borrow().config_hash.clone()
-    }
-
     /// Reports a new configuration.
     pub fn reconfigured(&self, config: &impl ServiceConfig) {
         self.applied.send_modify(|applied| {

@@ -110,9 +110,32 @@ fn secret_comes_later(setup: &Setup) -> bool {
             .is_some_and(|secret| secret.origin == SecretOrigin::Provider)
 }
 
+/// The options of `hooksctl sources add` for a preset, without the secret. Extra keys have
+/// example values.
+fn source_options(preset: &Preset, setup: &Setup) -> Vec<String> {
+    let mut verifier_keys = String::new();
+    let mut options = Vec::new();
+    for key in &setup.keys {
+        match key.level {
+            Level::Verifier => verifier_keys += &format!(", {}: {}", key.name, key.example),
+            Level::Source => {
+                options.push(format!("--{} {}", key.name.replace('_', "-"), key.example))
+            }
+        }
+    }
+
+    let verifier = if verifier_keys.is_empty() {
+        format!("--verifier {}", preset.name)
+    } else {
+        format!("--verifier '{{preset: {}{verifier_keys}}}'", preset.name)
+    };
+    options.insert(0, verifier);
+    options
+}
+
 fn add_command(preset: &Preset, setup: &Setup) -> String {
     let name = source_name(preset);
-    let mut options = preset.source_options();
+    let mut options = source_options(preset, setup);
     if signs_url(preset) {
         options.push(format!(
             "--public-url https://hooks.example.com/ingest/{name}"

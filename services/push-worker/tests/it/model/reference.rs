@@ -1,7 +1,8 @@
 //! What the documents promise, as a queue for each key. It knows no SQL.
 //!
 //! It is told every request, result and action, and is shown the stored states after each
-//! transaction. Quotations are from `shared/docs/concepts/ordering.md`, unless they name a source.
+//! transaction. Quotations are from `concepts/ordering.md` and `reference/subscriptions.md` in
+//! `shared/docs/`, unless they name a source.
 
 use super::story::{
     Action, Customer, Minutes, Order, PERIOD, RETRY_AFTER, Recovery, Response, SCHEDULE, Settings,
@@ -179,7 +180,7 @@ impl Reference {
         match self.settings.order {
             Order::Plain | Order::Ordered => None,
             Order::Latest => Some(Key::SameForAll),
-            // "An event without a key is not ordered."
+            // "An event that has no value in any of the fields is not ordered."
             _ if customer == Customer::Guest => None,
             Order::ByKey | Order::LatestByKey => Some(Key::Of(customer)),
         }
@@ -281,7 +282,7 @@ impl Reference {
             !event.is_in_flight() && !self.is_queue_busy(index),
         )?;
 
-        // An earlier event "still waits for an open request", also if its worker has died.
+        // An earlier event "still waits for a request of that key", also if its worker has died.
         if matches!(event.state, State::Claimed(_)) {
             return Ok(());
         }
@@ -306,7 +307,7 @@ impl Reference {
             event.cycle.due.earliest <= self.now,
         )?;
 
-        // "A newer event with the same key replaces it", but a replay "is never replaced".
+        // "Newer events replace the waiting one", but a replay "is never replaced".
         let is_superseded = self.queue(index).any(|(other, newer)| {
             other > index && newer.has_period && newer.state == State::Pending
         });
@@ -336,7 +337,7 @@ impl Reference {
 
     /// A worker has found nothing to claim.
     pub fn found_nothing(&self) -> Checked {
-        // "While a bulk retry or cancellation runs, the subscription starts no request."
+        // During a bulk retry or cancellation, "the subscription starts no requests".
         if !self.has_room() || self.action.is_some() {
             return Ok(());
         }
@@ -535,7 +536,7 @@ impl Reference {
 
         match action {
             Action::Erase(_) | Action::EraseAll(_) => {
-                // After an erasure, the receiver "may also still be working on one request".
+                // After an erasure, the receiver "may still be working on one request".
                 event.state = State::Cancelled;
                 event.is_erased = true;
                 event.key = None;
@@ -571,7 +572,7 @@ impl Reference {
                 && self.events[..index]
                     .iter()
                     .any(|other| is_claimed(other) && other.key == key);
-            // After any other change, "pending deliveries keep their old key, or have none".
+            // After any other change, "deliveries still have their old key, or none".
             let gets_key = event.state == State::InLog
                 || !order.has_keys()
                 || before == Order::Ordered && !is_second_request;
@@ -580,7 +581,7 @@ impl Reference {
             if event.is_open() && gets_key {
                 event.key = key;
             }
-            // After such a change, "pending deliveries stop waiting for their period".
+            // After such a change, "deliveries stop waiting for their period".
             if event.has_period {
                 event.has_period = false;
                 event.cycle.due.earliest = 0;
@@ -698,7 +699,7 @@ impl Reference {
         event.has_period = false;
     }
 
-    /// "The newest event of a key is never dropped", and "the wait does not start again".
+    /// "The newest event is never dropped", and "a newer event doesn't reset the timer".
     fn replace(&mut self, index: usize, by: usize) -> Checked {
         let older = self.events[index];
         let is_allowed = by > index
@@ -726,7 +727,7 @@ impl Reference {
         Ok(())
     }
 
-    /// With `latest_only`, "a bulk retry sends only the newest event of each key".
+    /// With `latest_only`, a bulk retry "sends only the newest event of each key".
     fn retry_in_bulk(&mut self, index: usize, new_state: State) -> Checked {
         let key = self.key_of(self.events[index].customer);
         let supersedes = |newer: &Event| {
@@ -734,7 +735,7 @@ impl Reference {
                 newer.state,
                 State::InLog | State::Cancelled | State::Replaced(_)
             );
-            // It "does not recognise newer events that were sent under another key".
+            // It "doesn't recognise newer events that were sent before the change".
             let has_same_key = key == Some(Key::SameForAll) || key.is_some() && newer.key == key;
             self.settings.order.is_latest_only() && has_same_key && counts
         };
