@@ -160,7 +160,7 @@ fn other_word_advice(error: &clap::Error) -> Option<String> {
     let (purpose, command) = match word.as_str() {
         "subscription" => ("list subscriptions", output::hooksctl!("push list")),
         "listen" => (
-            "send events to your app",
+            "send events to your receiver",
             output::hooksctl!("forward SOURCE --to localhost:3000"),
         ),
         "retry" => (

@@ -74,7 +74,7 @@ async function sampleEvent(on) {
 
   await on.getByRole("button", { name: "Copy the command" }).first().click();
   await runShown(on.locator("#send"));
-  await currentStep(on, "Receive it in your app");
+  await currentStep(on, "Get it to your handler");
   await see(on, "1 stored");
   await look(on, "start-next");
   console.log("the steps stay after the first event, and the first is ticked without a reload");

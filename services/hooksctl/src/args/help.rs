@@ -8,7 +8,7 @@ Receive, forward and replay webhooks.
 Start        dev         Run the relay on this machine
              open        Sign in to its console
              send        Send a signed test event
-             forward     Send events to your app
+             forward     Send events to your receiver
              receive     Print requests and respond to them
              tail        Print events as they arrive
              publish     Publish an event of your own

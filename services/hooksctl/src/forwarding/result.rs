@@ -63,7 +63,7 @@ impl AttemptResult {
     pub fn advice(&self) -> Option<&'static str> {
         match self {
             AttemptResult::Rejected(response) if is_redirect_to_https(response) => Some(
-                "forward does not follow redirects: if your application has no TLS, add --header \
+                "forward does not follow redirects: if your receiver has no TLS, add --header \
                  'X-Forwarded-Proto: https'; otherwise give the final URL with --to",
             ),
             AttemptResult::Rejected(response) if is_redirect(response) => {

@@ -102,11 +102,6 @@ pub fn plain(text: &str) -> String {
     printable(text).replacen('`', "", 2 * pairs)
 }
 
-/// Returns the problem's label after the symbol of its severity.
-pub fn badge(problem: &Problem) -> String {
-    format!("{} {}", mark(problem), printable(&problem.label))
-}
-
 /// Returns the symbol of the problem's severity, for standard output.
 pub fn mark(problem: &Problem) -> String {
     let mark = match problem.severity {

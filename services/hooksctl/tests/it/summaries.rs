@@ -156,11 +156,11 @@ warehouse  orders  ✕ Lagging       1,212         0  wms.example.com/orders";
     assert_screen(list(), 80, 0, narrow).await;
 
     let ascii = "
-Name       Source  Status         Backlog  Given up  URL
-billing    stripe  FAIL Failures       44         5  billing.example.com/webh...
-ledger     stripe  ok Up to date        0         0  ledger.example.com/in
-previews   github  - Paused            96         0  ci.example.com/hook
-warehouse  orders  FAIL Lagging     1,212         0  wms.example.com/orders";
+Name       Source  Status           Backlog  Given up  URL
+billing    stripe  FAIL Failures         44         5  billing.example.com/we...
+ledger     stripe  ok   Up to date        0         0  ledger.example.com/in
+previews   github  -    Paused           96         0  ci.example.com/hook
+warehouse  orders  FAIL Lagging       1,212         0  wms.example.com/orders";
     assert_screen(list().env("LANG", "C"), 80, 0, ascii).await;
 }
 

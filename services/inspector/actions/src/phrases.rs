@@ -103,14 +103,17 @@ pub fn failure_cause(status: Option<i32>, error: Option<&str>) -> String {
 
 /// An HTTP status with its name, such as `503 Service Unavailable`.
 pub fn status_text(status: i32) -> String {
-    let status_code = u16::try_from(status)
-        .ok()
-        .and_then(|code| actix_web::http::StatusCode::from_u16(code).ok());
-
-    match status_code.and_then(|code| code.canonical_reason()) {
-        Some(reason) => format!("{status} {reason}"),
+    match status_name(status) {
+        Some(name) => format!("{status} {name}"),
         None => status.to_string(),
     }
+}
+
+/// The standard name of an HTTP status, such as `Service Unavailable`.
+pub fn status_name(status: i32) -> Option<&'static str> {
+    let number = u16::try_from(status).ok()?;
+    let code = actix_web::http::StatusCode::from_u16(number).ok()?;
+    code.canonical_reason()
 }
 
 /// What became of the provider's signature in an attempt (`attempts.signature`).

@@ -8,10 +8,9 @@ use super::store::{self, Times};
 use super::wording::{self, Failures};
 use crate::http::error::Error;
 use crate::push::cause::{Cause, ErrorKeys, FailureGroup};
-use crate::push::store::deliveries::{FailureRow, failures};
+use crate::push::store::deliveries::{FailureRow, failures, group_by_cause};
 use crate::state::{KeptFinding, State};
 use hooks_inspector_api::push::{LastOutcome, Subscription};
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 /// How many of the largest causes are examined.
@@ -24,7 +23,7 @@ pub async fn examine(
     let all = failures(&*state.connection().await?, &subscription.id).await?;
 
     let mut findings = Vec::new();
-    for (cause, rows) in largest_causes(&all.rows) {
+    for (cause, rows) in group_by_cause(&all.rows).into_iter().take(MAX_CAUSES) {
         if !can_depend_on_event(cause) || rows.len() < MIN_VOTES {
             continue;
         }
@@ -49,21 +48,6 @@ pub async fn examine(
         }
     }
     Ok(findings)
-}
-
-/// Groups failures by their cause. Replays from other sources have none.
-fn largest_causes(rows: &[FailureRow]) -> Vec<(Cause, Vec<&FailureRow>)> {
-    let mut by_cause: BTreeMap<Cause, Vec<&FailureRow>> = BTreeMap::new();
-    for row in rows {
-        if let Some(cause) = row.cause {
-            by_cause.entry(cause).or_default().push(row);
-        }
-    }
-
-    let mut causes = Vec::from_iter(by_cause);
-    causes.sort_by_key(|(_, rows)| Reverse(rows.len()));
-    causes.truncate(MAX_CAUSES);
-    causes
 }
 
 /// Whether a handler may have seen the event. A 429 is about the events before it.

@@ -48,6 +48,7 @@ async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
     assert_order(
         &plan,
         &[
+            "Send 3 deliveries to warehouse?",
             "2 in the backlog, 1 given up",
             "current filter excludes 1 of them",
         ],

@@ -9,7 +9,7 @@ use hooks_testkit::db::TestDb;
 use std::path::Path;
 
 const TRY_URL: &str = "http://localhost:8080/ingest/try?key=k3y";
-const LAST_STEP: &str = "One step is left: receive the events of alpha";
+const LAST_STEP: &str = "One step is left: get the events of alpha";
 
 async fn first_page(app: &TestApp, caller: &Browser) -> String {
     let page = app.get(As::Browser(caller), "/").await;

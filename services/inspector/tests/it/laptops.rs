@@ -304,7 +304,7 @@ async fn missing_result_is_blamed_on_the_app_if_that_was_down() {
     assert_order(
         &page,
         &[
-            "Waiting for your app",
+            "Waiting for your receiver",
             "Nothing was listening on localhost:3000",
         ],
     );

@@ -450,7 +450,7 @@ async fn use_subscription_forms(app: &TestApp, ada: &Browser) {
     let plan_path = format!("/deliveries/retry?subscription={id}");
     let plan = app.get(As::Browser(ada), &plan_path).await;
     assert!(
-        plan.status == 200 && plan.text().contains("Retry 1 delivery"),
+        plan.status == 200 && plan.text().contains("Send 1 delivery"),
         "{}",
         plan.text()
     );

@@ -221,7 +221,7 @@ fn print_attempts(detail: &DeliveryDetail) -> Result<()> {
         Column::left(""),
         Column::left("Attempt"),
         Column::left("Time").at_least(9),
-        Column::left("Result").at_least(19),
+        Column::left("Result").at_least(19).at_most(80),
         Column::right("Duration"),
     ];
 

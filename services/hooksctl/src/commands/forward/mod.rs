@@ -20,13 +20,13 @@ use hooks_push_api::settings::StartPosition;
 use keyboard::Keyboard;
 use reporter::Reporter;
 
-/// Forward events to your application
+/// Forward events to your receiver
 ///
 /// The first run starts with new events, later ones where the last one stopped. Each event keeps
 /// its original body and headers, and gets X-Hooks-Source, X-Hooks-Sequence and
 /// X-Hooks-Delivery-Id.
 ///
-/// While your application is down, forward waits, also behind a proxy such as Docker's. A 5xx is
+/// While your receiver is down, forward waits, also behind a proxy such as Docker's. A 5xx is
 /// tried three times within 10 seconds. After any other response, or none in time, it continues
 /// with the next event. When it catches up, events older than the source's skew window are left
 /// out.

@@ -10,6 +10,7 @@ use crate::output::{
     prose, quoted, step, with_commands,
 };
 use anyhow::Result;
+use console::{Alignment, measure_text_width, pad_str};
 use hooks_http1::certificate_expiry;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::audit::by;
@@ -79,9 +80,17 @@ pub async fn list(global: &Global, args: ListArgs) -> Result<()> {
         .map(|subscription| health.of_subscription(subscription))
         .collect();
 
+    // In ASCII, the marks are words of different lengths.
+    let mark_width = rows
+        .iter()
+        .map(|row| measure_text_width(&status(row).0))
+        .max()
+        .unwrap_or_default();
+
     let optional_columns = OptionalColumns::needed_by(&subscriptions);
     let columns = optional_columns.select(COLUMNS.to_vec());
-    List::new(global.json, &columns).print(&rows, |row| optional_columns.select(cells(row)))
+    List::new(global.json, &columns)
+        .print(&rows, |row| optional_columns.select(cells(row, mark_width)))
 }
 
 /// Which of the optional columns the list has.
@@ -114,7 +123,7 @@ impl OptionalColumns {
     }
 }
 
-fn cells(row: &WithProblems<'_, Subscription>) -> Vec<String> {
+fn cells(row: &WithProblems<'_, Subscription>, mark_width: usize) -> Vec<String> {
     let subscription = row.subject;
     let settings = &subscription.settings;
     // The path of a chat's webhook is its credential.
@@ -123,12 +132,14 @@ fn cells(row: &WithProblems<'_, Subscription>) -> Vec<String> {
     } else {
         printable(&settings.url)
     };
+    let (mark, label) = status(row);
+    let mark = pad_str(&mark, mark_width, Alignment::Left, None);
 
     vec![
         Paint::stdout().paint(Colour::Strong, &printable(&settings.name)),
         printable(&subscription.source),
         printable(filter_text(settings).as_deref().unwrap_or("all events")),
-        status(row),
+        format!("{mark} {label}"),
         backlog_count(&subscription.lag),
         capped_count(subscription.failed),
         url,
@@ -209,13 +220,16 @@ fn certificates(tls: &Tls) -> String {
     descriptions.join(", ")
 }
 
-fn status(row: &WithProblems<'_, Subscription>) -> String {
+/// Returns the painted mark and the label of a subscription's status.
+fn status(row: &WithProblems<'_, Subscription>) -> (String, String) {
     if let Some(problem) = row.most_urgent() {
-        return problems::badge(problem);
+        return (problems::mark(problem), printable(&problem.label));
     }
 
     let (mark, label) = match row.subject.state {
-        SubscriptionState::Active if row.problems.is_none() => return "? Active".to_owned(),
+        SubscriptionState::Active if row.problems.is_none() => {
+            return ("?".to_owned(), "Active".to_owned());
+        }
         SubscriptionState::Active if row.subject.lag.events > 0 => {
             (Mark::Good, StateWord::Sending.label())
         }
@@ -224,7 +238,8 @@ fn status(row: &WithProblems<'_, Subscription>) -> String {
         SubscriptionState::Disabled => (Mark::Bad, "Disabled"),
         SubscriptionState::Deleted => (Mark::Neutral, "Deleted"),
     };
-    format!("{} {label}", mark.painted(Paint::stdout(), is_unicode()))
+    let mark = mark.painted(Paint::stdout(), is_unicode());
+    (mark, label.to_owned())
 }
 
 pub async fn show(global: &Global, args: ShowArgs) -> Result<()> {
@@ -275,7 +290,8 @@ async fn print_with(
 
     let current = inspector.subscription_status(&subscription.id).await?;
     let name = Paint::stdout().paint(Colour::Strong, &printable(&subscription.settings.name));
-    line(&format!("{name}    {}", status(&checked)))?;
+    let (mark, label) = status(&checked);
+    line(&format!("{name}    {mark} {label}"))?;
 
     let mut adviser = Adviser::default();
     let listed = checked.problems.unwrap_or_default();
@@ -438,7 +454,7 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
     } else if has_one_key {
         format!("one at a time (on failure: {on_failure})")
     } else {
-        format!("up to {max_in_flight} concurrent requests")
+        format!("up to {}", counted(*max_in_flight, "concurrent request"))
     };
     let rate = rate
         .map(|rate| format!(", {rate} per second"))

@@ -523,8 +523,9 @@ enum BulkAction {
 }
 
 impl BulkAction {
-    fn verb(self) -> &'static str {
+    fn verb(self, filter: &BulkFilter) -> &'static str {
         match self {
+            Self::Retry if is_whole_backlog(filter) => "Send",
             Self::Retry => "Retry",
             Self::Cancel => "Cancel",
         }
@@ -577,7 +578,7 @@ impl BulkPreview {
     ) -> Response {
         let noun = quantity::noun(self.count, "delivery");
         let number = count(self.count, BulkCancel::MAX_EXACT_COUNT);
-        let verb = self.action.verb();
+        let verb = self.action.verb(filter);
         let button = format!("{verb} {number} {noun}");
         let question = match name {
             _ if self.count == 0 => format!("Nothing to {}", verb.to_lowercase()),

@@ -208,20 +208,20 @@ fn unanswered_card(data: &EventData, request: &ForwardRequest) -> Card {
     }
 
     // `forward` reports once that nothing listens, and then waits silently.
-    let is_app_down = data.laptops.newest_own().iter().any(|result| {
+    let is_receiver_down = data.laptops.newest_own().iter().any(|result| {
         result.target == request.target && error_of(result) == Some(ForwardError::NotListening)
     });
-    if is_app_down {
+    if is_receiver_down {
         let text = html! {
-            "Nothing was listening on " (place) ". Start your app, and " code { "forward" }
+            "Nothing was listening on " (place) ". Start your receiver, and " code { "forward" }
             " sends the event."
         };
-        return Card::new(Tone::Warning, html! { "Waiting for your app" }, text);
+        return Card::new(Tone::Warning, html! { "Waiting for your receiver" }, text);
     }
 
     let text = html! {
         code { "forward" } " hasn’t reported a response of " (place) ". It may still be waiting for "
-        "your app, or its " code { "--where" } " may exclude this event. Look at its terminal."
+        "your receiver, or its " code { "--where" } " may exclude this event. Look at its terminal."
     };
     Card::new(Tone::Warning, html! { "No result from your laptop" }, text)
 }

@@ -97,7 +97,7 @@ fn empty_tab(view: &View<'_>) -> Markup {
     html! { @match view.tab {
         Tab::Failed => {
             h2 { "No failures" }
-            p { "Nothing is retrying, and nothing was given up." }
+            p { "No delivery to a subscription is retrying or was given up." }
         },
         Tab::Pending => {
             h2 { "Nothing is waiting" }

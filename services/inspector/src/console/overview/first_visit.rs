@@ -113,7 +113,7 @@ impl<'a> FirstVisit<'a> {
             div.block {
                 span.step.current { "2" }
                 div {
-                    h2 { "One step is left: receive the events of " (provider.name) " in your app" }
+                    h2 { "One step is left: get the events of " (provider.name) " to your handler" }
                     (step.content)
                 }
             }
@@ -132,7 +132,7 @@ impl<'a> FirstVisit<'a> {
         ];
 
         let lead = match steps.iter().filter(|step| step.is_done).count() {
-            0 => "Three steps take a webhook all the way to your app.",
+            0 => "Three steps take a webhook all the way to your handler.",
             1 => "One step done, two to go.",
             _ => "Two steps done, one to go.",
         };
@@ -212,14 +212,14 @@ impl<'a> FirstVisit<'a> {
         let subscribe_path = source.map_or("/push/new".to_owned(), new_subscription_path);
 
         let content = html! { @if self.has_receiver {
-            p { "Your app has connected, and gets every new event while it runs." }
+            p { "Your receiver has connected, and gets every new event while it runs." }
         } @else {
             p { "Run this on your laptop while you develop." }
             (command("forward", &forward))
             div.quiet { "Already deployed? " a.link href=(subscribe_path) { "Deliver to a URL instead" } }
         } };
         Step {
-            title: "Receive it in your app".to_owned(),
+            title: "Get it to your handler".to_owned(),
             is_done: self.has_receiver,
             content,
         }
@@ -289,7 +289,7 @@ impl<'a> FirstVisit<'a> {
         };
         let receiver = FlowEnd {
             icon: "laptop",
-            name: "Your app",
+            name: "Your receiver",
             state: if self.has_receiver {
                 "Connected"
             } else {
@@ -315,7 +315,7 @@ impl<'a> FirstVisit<'a> {
                 }
             } @else {
                 ol.rows { @for row in rows { (preview_row(&state.schemes, row)) } }
-                @if !self.has_receiver { p.foot { "After step 2, your next event goes on to your app." } }
+                @if !self.has_receiver { p.foot { "After step 2, your next event goes on to your receiver." } }
             }
         } }
     }

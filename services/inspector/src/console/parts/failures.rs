@@ -6,9 +6,9 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::push::api::deliveries::details;
 use crate::push::cause::{Cause, ErrorKeys, FailureGroup, MAX_ERROR_GROUPS};
-use crate::push::store::deliveries::FailureRow;
+use crate::push::store::deliveries::{FailureRow, group_by_cause};
 use crate::ui::list_address::{ListAddress, Param};
-use crate::ui::phrases::status_text;
+use crate::ui::phrases::status_name;
 use crate::ui::words::grouped;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
@@ -84,18 +84,8 @@ pub struct FailureGroups {
 impl FailureGroups {
     /// Groups `rows`, which begin with the newest.
     pub fn of<'a>(rows: impl IntoIterator<Item = &'a FailureRow>, is_partial: bool) -> Self {
-        let mut by_cause: BTreeMap<Cause, Vec<&FailureRow>> = BTreeMap::new();
-        for row in rows {
-            if let Some(cause) = row.cause {
-                by_cause.entry(cause).or_default().push(row);
-            }
-        }
-
-        let mut causes = Vec::from_iter(by_cause);
-        causes.sort_by_key(|(_, rows)| Reverse(rows.len()));
-
         let mut groups = Vec::new();
-        for (rank, (cause, rows)) in causes.into_iter().enumerate() {
+        for (rank, (cause, rows)) in group_by_cause(rows).into_iter().enumerate() {
             let parts = if rank < MAX_EXAMPLES {
                 split_by_error(&rows)
             } else {
@@ -307,7 +297,7 @@ fn explanation(cause: Cause, example: Option<&DeliveryDetail>) -> String {
     match (cause, error, example) {
         (Cause::Ended(_), _, Some(example)) => example.status_message.clone(),
         (_, Some(error), _) => preview(error).lines().next().unwrap_or_default().to_owned(),
-        (Cause::Status(status), _, _) => status_text(status),
+        (Cause::Status(status), _, _) => status_name(status).unwrap_or_default().to_owned(),
         _ => String::new(),
     }
 }

@@ -417,7 +417,7 @@ fn listener(context: &RequestContext, listener: &Listener) -> Target {
     let (tone, text) = if listener.behind > 0 {
         (Tone::Busy, counted(listener.behind, "event") + " behind")
     } else {
-        (Tone::Good, "Up to date".to_owned())
+        (Tone::Good, "Connected".to_owned())
     };
     let health = Health {
         tone,

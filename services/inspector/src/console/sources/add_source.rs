@@ -221,7 +221,7 @@ fn effect(context: &RequestContext, values: &Pairs) -> Markup {
     };
     let receiver = FlowEnd {
         icon: "laptop",
-        name: "Your app",
+        name: "Your receiver",
         state: "Comes next",
         is_connected: false,
     };

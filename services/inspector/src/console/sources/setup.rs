@@ -257,7 +257,7 @@ impl<'a> SetupPage<'a> {
         let has_receiver = source.push_subscriptions > 0 || source.listeners > 0;
         let receiver = FlowEnd {
             icon: "laptop",
-            name: "Your app",
+            name: "Your receiver",
             state: if has_receiver {
                 "Connected"
             } else {
@@ -423,7 +423,7 @@ impl<'a> SetupPage<'a> {
             content: html! {
                 p {
                     "Trigger an event at " (self.provider()) ", and this page shows the result."
-                    @if can_send { " To try your app before that, send a signed sample:" }
+                    @if can_send { " To try your handler before that, send a signed sample:" }
                 }
                 @if can_send { (task::command("send", &test_command(self.context, &self.source.name))) }
             },

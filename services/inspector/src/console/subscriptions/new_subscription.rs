@@ -55,7 +55,7 @@ pub async fn page(
     let page = TaskPage {
         title,
         work: html! {
-            (heading(title, "Send a source’s events to your service, with retries if it’s down."))
+            (heading(title, "Send a source’s events to your receiver, with retries if it’s down."))
             (form.fields())
         },
         effect_label: "Preview",

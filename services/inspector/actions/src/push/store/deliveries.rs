@@ -6,6 +6,8 @@ use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::query;
 use hooks_inspector_api::push::{Attempt, Delivery, MAX_COUNTED, Subscription};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use time::OffsetDateTime;
 
 hooks_core::statements! {
@@ -280,6 +282,22 @@ pub struct FailureRow {
     pub cause: Option<Cause>,
     /// The key of the handler's error, if the cause is a status and the response was recorded.
     pub error_key: Option<i64>,
+}
+
+/// Groups failures by their cause, the most frequent first. Replays from other sources have none.
+pub fn group_by_cause<'a>(
+    rows: impl IntoIterator<Item = &'a FailureRow>,
+) -> Vec<(Cause, Vec<&'a FailureRow>)> {
+    let mut by_cause: BTreeMap<Cause, Vec<&FailureRow>> = BTreeMap::new();
+    for row in rows {
+        if let Some(cause) = row.cause {
+            by_cause.entry(cause).or_default().push(row);
+        }
+    }
+
+    let mut causes = Vec::from_iter(by_cause);
+    causes.sort_by_key(|(_, rows)| Reverse(rows.len()));
+    causes
 }
 
 /// The failed and open deliveries of a subscription, as far as they were read.

@@ -218,8 +218,8 @@ impl<'a> Options<'a> {
 
         html! {
             (Field::new("max_in_flight", "Concurrent requests")
-                .hint("The most that your service gets at the same time, 1 to 1,000. The relay \
-                       starts with 10, and sends more only if your service keeps up.")
+                .hint("The most that your receiver gets at the same time, 1 to 1,000. The relay \
+                       starts with 10, and sends more only if your receiver keeps up.")
                 .value(&entered.typed_or("max_in_flight", settings.max_in_flight.to_string()))
                 .input_mode("numeric")
                 .short()
@@ -369,7 +369,7 @@ impl<'a> Options<'a> {
             schemes.push((chosen, chosen));
         }
         Field::new("signing", "Signature")
-            .hint("How your service checks that a request comes from this relay.")
+            .hint("How your handler checks that a request comes from this relay.")
             .value(chosen)
             .select(&schemes, self.errors)
     }
