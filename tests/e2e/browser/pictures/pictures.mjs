@@ -81,7 +81,7 @@ async function outage(page, relay, accounting) {
     givenUp += amounts.length;
     await reloadUntil(page, subscription, page.locator(`.stat.bad > b:text-is("${givenUp}")`));
   }
-  await saveForGuide(page, "failures-by-cause", 636);
+  await saveForGuide(page, "failures-by-cause", 496);
 
   await page.goto("/");
   await saveForGuide(page, "problems", 346);
