@@ -56,6 +56,60 @@ pub struct AuditEvent {
 }
 
 text_enum! {
+    /// Every action that the audit log records, named after its object and its verb.
+    ///
+    /// [`AuditEvent::action`] stays text, because the log can have entries of other versions.
+    #[expect(missing_docs, reason = "the console's audit page describes each action")]
+    AuditAction {
+        SessionCreate = "session.create",
+        SessionDelete = "session.delete",
+        UserCreate = "user.create",
+        UserUpdate = "user.update",
+        UserDeactivate = "user.deactivate",
+        UserReactivate = "user.reactivate",
+        UserConnect = "user.connect",
+        UserPasswordReset = "user.password_reset",
+        UserPasswordChange = "user.password_change",
+        DevicePairingApprove = "device_pairing.approve",
+        DevicePairingStart = "device_pairing.start",
+        DevicePairingDeny = "device_pairing.deny",
+        InviteCreate = "invite.create",
+        InviteRevoke = "invite.revoke",
+        InviteConsume = "invite.consume",
+        TokenCreate = "token.create",
+        TokenRevoke = "token.revoke",
+        TokenUse = "token.use",
+        SourceCreate = "source.create",
+        SourceRestore = "source.restore",
+        SourceUpdate = "source.update",
+        SourceDelete = "source.delete",
+        SourceSetSecret = "source.set_secret",
+        SourceRecover = "source.recover",
+        SourceRenewSecret = "source.renew_secret",
+        SourceShowSecret = "source.show_secret",
+        ProblemDismiss = "problem.dismiss",
+        PushCreate = "push.create",
+        PushUpdate = "push.update",
+        PushDelete = "push.delete",
+        PushPause = "push.paused",
+        PushResume = "push.active",
+        PushRotateSecret = "push.rotate_secret",
+        PushTest = "push.test",
+        DeliveryRetry = "delivery.retry",
+        DeliveryCancel = "delivery.cancel",
+        DeliveryRetryMany = "delivery.retry_many",
+        DeliveryCancelMany = "delivery.cancel_many",
+        EventReplay = "event.replay",
+        EventReplayMany = "event.replay_many",
+        EventReplayToListeners = "event.replay_to_listeners",
+        EventSendToForward = "event.send_to_forward",
+        EventErase = "event.erase",
+        EventExport = "event.export",
+        EventRedeliver = "event.redeliver",
+    }
+}
+
+text_enum! {
     /// Whether an action took place.
     AuditOutcome {
         /// It took place.

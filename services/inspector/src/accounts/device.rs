@@ -14,6 +14,7 @@ use hooks_core::ExposeSecret as _;
 use hooks_core::db::{Connection, transaction};
 use hooks_core::secrets::token::{self, ACCOUNT_SCOPE, ADMIN_SCOPE};
 use hooks_inspector_api::accounts::{PairingState, User, clean_scopes};
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, TokenKind};
 use rand::Rng;
@@ -90,8 +91,11 @@ pub async fn start(
     };
     store::pairings::create(&db, &new).await?;
 
-    let entry = AuditEntry::new("device_pairing.start", format!("device_pairing:{id}"))
-        .details(serde_json::json!({ "scopes": scopes }));
+    let entry = AuditEntry::new(
+        AuditAction::DevicePairingStart,
+        format!("device_pairing:{id}"),
+    )
+    .details(serde_json::json!({ "scopes": scopes }));
     record(&db, &Caller::default().actor(&incoming.origin), entry).await?;
     Ok(codes)
 }
@@ -182,7 +186,7 @@ async fn issue_token(
     let row = store::tokens::create(db, &new).await?;
 
     let caller = Caller::for_user(owner);
-    let entry = AuditEntry::new("token.create", format!("token:{}", row.id))
+    let entry = AuditEntry::new(AuditAction::TokenCreate, format!("token:{}", row.id))
         .details(serde_json::json!({"kind": "pat", "scopes": scopes, "via": "device_pairing"}));
     record(db, &caller.actor(&incoming.origin), entry).await?;
 
@@ -210,8 +214,11 @@ pub async fn approve(
 
     let db = state.connection().await?;
     if !is_confirmed {
-        let entry =
-            AuditEntry::new("device_pairing.approve", "device_pairing:(wrong password)").rejected();
+        let entry = AuditEntry::new(
+            AuditAction::DevicePairingApprove,
+            "device_pairing:(wrong password)",
+        )
+        .rejected();
         record(&db, &caller.actor(&incoming.origin), entry).await?;
         return Err(Error::BadCredentials);
     }
@@ -225,7 +232,7 @@ pub async fn approve(
     }
 
     let subject = format!("device_pairing:{}", pairing.id);
-    let entry = AuditEntry::new("device_pairing.approve", subject)
+    let entry = AuditEntry::new(AuditAction::DevicePairingApprove, subject)
         .details(serde_json::json!({ "scopes": granted_scopes }));
     Ok(record(&db, &caller.actor(&incoming.origin), entry).await?)
 }
@@ -295,7 +302,7 @@ pub async fn deny(
     }
 
     let entry = AuditEntry::new(
-        "device_pairing.deny",
+        AuditAction::DevicePairingDeny,
         format!("device_pairing:{}", pairing.id),
     );
     Ok(record(&db, &caller.actor(&incoming.origin), entry).await?)

@@ -8,6 +8,7 @@ use crate::http::error::Error;
 use hooks_core::ExposeSecret as _;
 use hooks_core::db::transaction;
 use hooks_inspector_api::accounts::{CreatedInvite, NewInvite, clean_scopes};
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, Role, invite};
 use serde_json::json;
@@ -116,7 +117,8 @@ async fn issue(
         }
 
         let validity = store::invites::create(&db, &new).await?;
-        let entry = AuditEntry::new("invite.create", format!("invite:{id}")).details(details);
+        let entry =
+            AuditEntry::new(AuditAction::InviteCreate, format!("invite:{id}")).details(details);
         record(&db, &context.actor(), entry).await?;
         Ok::<_, Error>(validity)
     })
@@ -153,7 +155,7 @@ pub async fn revoke(context: &RequestContext, id_or_code: &str) -> Result<(), Er
         let code_hash = invite::hash(id_or_code);
         match store::invites::revoke(&db, id_or_code.parse().ok(), &code_hash).await? {
             Revocation::Done(id) => {
-                let entry = AuditEntry::new("invite.revoke", format!("invite:{id}"));
+                let entry = AuditEntry::new(AuditAction::InviteRevoke, format!("invite:{id}"));
                 Ok(record(&db, &context.actor(), entry).await?)
             }
             Revocation::Consumed => Err(Error::conflict(

@@ -8,6 +8,7 @@ use crate::http::error::Error;
 use crate::state::State;
 use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::accounts::User;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::dev::SignInLinks;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, Role};
@@ -46,7 +47,7 @@ pub async fn sign_in(
         // Only failures are limited, because unauthenticated clients that come through a tunnel
         // have the developer's address.
         rate_limit::take_for_address(&db, rate_limit::LOGIN_ADDRESS, &incoming.origin).await?;
-        let entry = AuditEntry::new("session.create", "sign-in link").rejected();
+        let entry = AuditEntry::new(AuditAction::SessionCreate, "sign-in link").rejected();
         record(&db, &Caller::default().actor(&incoming.origin), entry).await?;
         return Ok(None);
     }

@@ -8,6 +8,7 @@ use crate::http::caller::{Caller, Origin};
 use crate::http::error::Error;
 use hooks_core::db::Connection;
 use hooks_inspector_api::accounts::Token;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use serde_json::json;
 
@@ -67,7 +68,7 @@ async fn record_rejection(
     subject: String,
     reason: &str,
 ) -> Result<(), Error> {
-    let entry = AuditEntry::new("token.use", subject)
+    let entry = AuditEntry::new(AuditAction::TokenUse, subject)
         .rejected()
         .details(json!({ "reason": reason }));
     Ok(record(db, &caller.actor(origin), entry).await?)

@@ -16,6 +16,7 @@ use crate::http::{Incoming, csrf, set_cookie};
 use crate::state::State;
 use hooks_core::db::Connection;
 use hooks_inspector_api::accounts::User;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
@@ -207,9 +208,12 @@ async fn record_rejection(
     account: &str,
     reason: &str,
 ) -> Result<(), Error> {
-    let entry = AuditEntry::new("session.create", format!("account:{}", loggable(account)))
-        .rejected()
-        .details(serde_json::json!({ "reason": reason }));
+    let entry = AuditEntry::new(
+        AuditAction::SessionCreate,
+        format!("account:{}", loggable(account)),
+    )
+    .rejected()
+    .details(serde_json::json!({ "reason": reason }));
     Ok(record(db, &Caller::default().actor(&incoming.origin), entry).await?)
 }
 
@@ -259,7 +263,7 @@ pub async fn begin(
         csrf: csrf.clone(),
     };
     let caller = Caller::in_browser(user.clone(), browser);
-    let entry = AuditEntry::new("session.create", format!("session:{id}"));
+    let entry = AuditEntry::new(AuditAction::SessionCreate, format!("session:{id}"));
     record(db, &caller.actor(&incoming.origin), entry).await?;
 
     Ok(SignedIn {
@@ -280,7 +284,7 @@ pub async fn sign_out(
         let db = state.connection().await?;
         store::sessions::delete(&db, id, ANY_OWNER).await?;
 
-        let entry = AuditEntry::new("session.delete", format!("session:{id}"));
+        let entry = AuditEntry::new(AuditAction::SessionDelete, format!("session:{id}"));
         record(&db, &caller.actor(&incoming.origin), entry).await?;
     }
 

@@ -9,6 +9,7 @@ use crate::state::State;
 use hooks_core::api::name;
 use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::accounts::User;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, invite};
 
@@ -72,7 +73,8 @@ pub async fn sign_up(
     let invite = match require_usable(store::invites::find(&db, &code_hash).await?) {
         Ok(invite) => invite,
         Err(error) => {
-            let entry = AuditEntry::new("invite.consume", "invite:(unknown or used)").rejected();
+            let entry =
+                AuditEntry::new(AuditAction::InviteConsume, "invite:(unknown or used)").rejected();
             record(&db, &Caller::default().actor(&incoming.origin), entry).await?;
             return Err(error);
         }
@@ -119,7 +121,7 @@ pub(super) async fn join(
     store::invites::consume(db, invite.id, user.id).await?;
 
     let actor = Caller::for_user(user.clone()).actor(&incoming.origin);
-    let invite_entry = AuditEntry::new("invite.consume", format!("invite:{}", invite.id));
+    let invite_entry = AuditEntry::new(AuditAction::InviteConsume, format!("invite:{}", invite.id));
     record(db, &actor, invite_entry).await?;
     record(db, &actor, creation_entry(&user)).await?;
     Ok(Some(user))
@@ -129,7 +131,7 @@ pub(super) async fn join(
 pub(super) fn creation_entry(user: &User) -> AuditEntry {
     let details =
         serde_json::json!({"email": user.email, "role": user.role, "scopes": user.sources});
-    AuditEntry::new("user.create", format!("user:{}", user.id)).details(details)
+    AuditEntry::new(AuditAction::UserCreate, format!("user:{}", user.id)).details(details)
 }
 
 /// Returns the invite if it can be used.

@@ -11,6 +11,7 @@ use hooks_core::secrets::token::{
     self, ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, OPERATOR_SCOPE, is_special,
 };
 use hooks_inspector_api::accounts::{CreatedToken, NewToken, User};
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{Role, TokenKind};
 use serde_json::json;
@@ -117,7 +118,8 @@ async fn create(
         let details = json!({
             "name": row.name, "kind": row.kind, "scopes": row.scopes, "owner_user_id": owner_id,
         });
-        let entry = AuditEntry::new("token.create", format!("token:{}", row.id)).details(details);
+        let entry =
+            AuditEntry::new(AuditAction::TokenCreate, format!("token:{}", row.id)).details(details);
         record(&db, &context.actor(), entry).await?;
         Ok::<_, Error>(row)
     })
@@ -144,7 +146,7 @@ pub async fn revoke(
     let is_revoked = transaction(&db, async {
         let is_revoked = store::tokens::revoke(&db, id, owner).await?;
         if is_revoked {
-            let entry = AuditEntry::new("token.revoke", format!("token:{id}"));
+            let entry = AuditEntry::new(AuditAction::TokenRevoke, format!("token:{id}"));
             record(&db, &context.actor(), entry).await?;
         }
         Ok::<_, Error>(is_revoked)

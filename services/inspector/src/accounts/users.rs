@@ -8,6 +8,7 @@ use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::accounts::{
     DeactivateUserResponse, UpdateUserRequest, UpdatedUser, User, clean_scopes,
 };
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, Role};
 use serde_json::json;
@@ -70,7 +71,7 @@ pub async fn update(
             .await?
             .ok_or(Error::NotFound("user"))?;
         if differs(&before, &user) {
-            let entry = AuditEntry::new("user.update", format!("user:{id}")).details(
+            let entry = AuditEntry::new(AuditAction::UserUpdate, format!("user:{id}")).details(
                 json!({"name": change.name, "role": change.role, "scopes": change.sources}),
             );
             record(&db, &context.actor(), entry).await?;
@@ -123,7 +124,7 @@ pub async fn deactivate(
 
         let tokens = store::tokens::revoke_by_owner(&db, id).await?;
         let sessions = store::sessions::delete_all(&db, id).await?;
-        let entry = AuditEntry::new("user.deactivate", format!("user:{id}")).details(
+        let entry = AuditEntry::new(AuditAction::UserDeactivate, format!("user:{id}")).details(
             json!({"email": user.email, "tokens_revoked": tokens, "sessions_ended": sessions}),
         );
         record(&db, &context.actor(), entry).await?;
@@ -149,7 +150,7 @@ pub async fn reactivate(context: &RequestContext, id: Uuid) -> Result<(), Error>
 
     transaction(&db, async {
         if store::users::reactivate(&db, id).await? {
-            let entry = AuditEntry::new("user.reactivate", format!("user:{id}"));
+            let entry = AuditEntry::new(AuditAction::UserReactivate, format!("user:{id}"));
             record(&db, &context.actor(), entry).await?;
         }
         Ok(())
@@ -180,7 +181,14 @@ pub async fn reset_password(
     if new_password.is_empty() {
         return Err(Error::invalid_field("new_password", "is required"));
     }
-    store_password(context, &user, new_password, None, "user.password_reset").await
+    store_password(
+        context,
+        &user,
+        new_password,
+        None,
+        AuditAction::UserPasswordReset,
+    )
+    .await
 }
 
 /// Changes the caller's password and ends their other sessions. The current password must match,
@@ -190,14 +198,14 @@ pub async fn change_own_password(
     current_password: &str,
     new_password: &str,
 ) -> Result<(), Error> {
-    let user = confirm_password(context, current_password, "user.password_change").await?;
+    let user = confirm_password(context, current_password, AuditAction::UserPasswordChange).await?;
     let current_session = context.caller.session_id();
     store_password(
         context,
         &user,
         new_password,
         current_session,
-        "user.password_change",
+        AuditAction::UserPasswordChange,
     )
     .await
 }
@@ -209,7 +217,7 @@ pub async fn change_own_password(
 pub async fn confirm_password(
     context: &RequestContext,
     current_password: &str,
-    action: &'static str,
+    action: AuditAction,
 ) -> Result<User, Error> {
     password::expect_enabled(&context.state.config)?;
     let user = context.user()?.clone();
@@ -249,7 +257,7 @@ async fn store_password(
     user: &User,
     new_password: &str,
     kept_session: Option<Uuid>,
-    action: &'static str,
+    action: AuditAction,
 ) -> Result<(), Error> {
     password::check_policy(new_password, &user.email)?;
     let hash = context.state.hasher.hash(new_password).await?;

@@ -9,7 +9,7 @@ use crate::ui::fields::{choice, paging as paging_links, text, timestamp_field};
 use crate::ui::layout::page_with;
 use crate::ui::phrases::{counted, duration};
 use crate::ui::words::{Tone, date_time, sign};
-use hooks_inspector_api::audit::{AuditEvent, AuditOutcome};
+use hooks_inspector_api::audit::{AuditAction, AuditEvent, AuditOutcome};
 use maud::{Markup, html};
 use serde_json::Value;
 use std::collections::HashMap;
@@ -134,8 +134,10 @@ fn row(event: &AuditEvent, names: &HashMap<String, String>) -> Markup {
                 strong { (actor) }
             }
             " " (phrase(event)) " " (target(event, target_name.as_deref()))
-            @if event.action == "event.replay_to_listeners" { " to its listeners" }
-            @if event.action == "event.send_to_forward" { " to their own laptop" }
+            @if action(event) == Some(AuditAction::EventReplayToListeners) {
+                " to its listeners"
+            }
+            @if action(event) == Some(AuditAction::EventSendToForward) { " to their own laptop" }
         }
         td { (event.address.as_deref().unwrap_or("–")) }
         td.wrap { @for (name, value) in details(event, target_name.as_deref()) {
@@ -148,69 +150,81 @@ fn row(event: &AuditEvent, names: &HashMap<String, String>) -> Markup {
     } }
 }
 
+/// The action of an entry, or `None` if this version doesn't know it.
+fn action(event: &AuditEvent) -> Option<AuditAction> {
+    event.action.parse().ok()
+}
+
 /// What somebody did, as the middle of a sentence between their name and the target.
 fn phrase(event: &AuditEvent) -> String {
     let rejected = event.outcome == AuditOutcome::Rejected;
 
-    let text = match event.action.as_str() {
-        "session.create" if rejected => "failed to sign in as",
-        "session.create" => "signed in",
-        "session.delete" => "signed out",
-        "user.create" => "created an account",
-        "user.update" => "changed the account of",
-        "user.deactivate" => "deactivated",
-        "user.reactivate" => "reactivated",
-        "user.connect" => "connected single sign-on for",
-        "user.password_reset" => "set a new password for",
-        "user.password_change" | "device_pairing.approve" if rejected => "entered a wrong password",
-        "user.password_change" => "changed their password",
-        "invite.create" => "created an invite",
-        "invite.revoke" => "revoked an invite",
-        "invite.consume" if rejected => "used an invalid invite",
-        "invite.consume" => "accepted an invite",
-        "token.create" => "created the token",
-        "token.revoke" => "revoked the token",
-        "token.transfer_owner" => "changed the owner of the token",
-        "token.use" => "used an invalid token",
-        "device_pairing.start" => "asked to sign in to the command line",
-        "device_pairing.approve" => "signed in to the command line",
-        "device_pairing.deny" => "denied a sign-in to the command line",
-        "source.create" => "created",
-        "source.restore" => "restored",
-        "source.update" => "changed",
-        "source.delete" => "deleted",
-        "source.set_secret" => "set the secret of",
-        "source.recover" => "asked for the missed events of",
-        "problem.dismiss" if detail(event, "service").is_string() => {
+    let Some(action) = action(event) else {
+        return event.action.clone();
+    };
+
+    let text = match action {
+        AuditAction::SessionCreate if rejected => "failed to sign in as",
+        AuditAction::SessionCreate => "signed in",
+        AuditAction::SessionDelete => "signed out",
+        AuditAction::UserCreate => "created an account",
+        AuditAction::UserUpdate => "changed the account of",
+        AuditAction::UserDeactivate => "deactivated",
+        AuditAction::UserReactivate => "reactivated",
+        AuditAction::UserConnect => "connected single sign-on for",
+        AuditAction::UserPasswordReset => "set a new password for",
+        AuditAction::UserPasswordChange | AuditAction::DevicePairingApprove if rejected => {
+            "entered a wrong password"
+        }
+        AuditAction::UserPasswordChange => "changed their password",
+        AuditAction::InviteCreate => "created an invite",
+        AuditAction::InviteRevoke => "revoked an invite",
+        AuditAction::InviteConsume if rejected => "used an invalid invite",
+        AuditAction::InviteConsume => "accepted an invite",
+        AuditAction::TokenCreate => "created the token",
+        AuditAction::TokenRevoke => "revoked the token",
+        AuditAction::TokenUse => "used an invalid token",
+        AuditAction::DevicePairingStart => "asked to sign in to the command line",
+        AuditAction::DevicePairingApprove => "signed in to the command line",
+        AuditAction::DevicePairingDeny => "denied a sign-in to the command line",
+        AuditAction::SourceCreate => "created",
+        AuditAction::SourceRestore => "restored",
+        AuditAction::SourceUpdate => "changed",
+        AuditAction::SourceDelete => "deleted",
+        AuditAction::SourceSetSecret => "set the secret of",
+        AuditAction::SourceRecover => "asked for the missed events of",
+        AuditAction::ProblemDismiss if detail(event, "service").is_string() => {
             "dismissed the warning about a stopped service"
         }
-        "problem.dismiss" => "dismissed the warning about missing webhooks",
-        "source.renew_secret" => "allowed a new secret for",
-        "source.show_secret" => "showed the secret of",
-        "push.create" => "created the subscription",
-        "push.update" => "changed the settings of",
-        "push.delete" => "deleted the subscription",
-        "push.paused" => "paused",
-        "push.active" => "resumed",
-        "push.disabled" => "disabled",
-        "push.rotate_secret" => "rotated the secret of",
-        "push.test" => "sent a test to",
-        "delivery.retry" => "retried the delivery of",
-        "delivery.cancel" => "cancelled the delivery of",
-        "delivery.retry_many" => return format!("retried {}", counted(event.affected, "delivery")),
-        "delivery.cancel_many" => {
+        AuditAction::ProblemDismiss => "dismissed the warning about missing webhooks",
+        AuditAction::SourceRenewSecret => "allowed a new secret for",
+        AuditAction::SourceShowSecret => "showed the secret of",
+        AuditAction::PushCreate => "created the subscription",
+        AuditAction::PushUpdate => "changed the settings of",
+        AuditAction::PushDelete => "deleted the subscription",
+        AuditAction::PushPause => "paused",
+        AuditAction::PushResume => "resumed",
+        AuditAction::PushRotateSecret => "rotated the secret of",
+        AuditAction::PushTest => "sent a test to",
+        AuditAction::DeliveryRetry => "retried the delivery of",
+        AuditAction::DeliveryCancel => "cancelled the delivery of",
+        AuditAction::DeliveryRetryMany => {
+            return format!("retried {}", counted(event.affected, "delivery"));
+        }
+        AuditAction::DeliveryCancelMany => {
             return format!("cancelled {} to", counted(event.affected, "delivery"));
         }
-        "event.replay" => return replay_phrase(event),
-        "event.replay_many" => return format!("replayed {} to", counted(event.affected, "event")),
-        "event.replay_to_listeners" => "replayed",
-        "event.send_to_forward" => "sent",
+        AuditAction::EventReplay => return replay_phrase(event),
+        AuditAction::EventReplayMany => {
+            return format!("replayed {} to", counted(event.affected, "event"));
+        }
+        AuditAction::EventReplayToListeners => "replayed",
+        AuditAction::EventSendToForward => "sent",
         // The id of a single event has a slash, as in `orders/17`.
-        "event.erase" if event.target_id.contains('/') => "erased",
-        "event.erase" => return erasure_phrase(event),
-        "event.export" => "exported events",
-        "event.redeliver" => "sent again",
-        other => other,
+        AuditAction::EventErase if event.target_id.contains('/') => "erased",
+        AuditAction::EventErase => return erasure_phrase(event),
+        AuditAction::EventExport => "exported events",
+        AuditAction::EventRedeliver => "sent again",
     };
     text.to_owned()
 }
@@ -242,11 +256,14 @@ fn target(event: &AuditEvent, name: Option<&str>) -> Markup {
         "push_subscription" => format!("/push/{id}"),
         "delivery" => format!("/deliveries/{id}"),
         "source" => format!("/sources/{}", encode(id)),
-        "user" if event.action == "user.create" || event.action == "user.password_change" => {
+        "user"
+            if action(event) == Some(AuditAction::UserCreate)
+                || action(event) == Some(AuditAction::UserPasswordChange) =>
+        {
             return html! {};
         }
         "user" => "/users".to_owned(),
-        "token" if event.action == "token.use" => return html! {},
+        "token" if action(event) == Some(AuditAction::TokenUse) => return html! {},
         "token" => "/tokens".to_owned(),
         "account" => return html! { (id) },
         "" if id.contains('/') => format!("/events/{id}"),
@@ -262,7 +279,7 @@ fn details(event: &AuditEvent, target_name: Option<&str>) -> Vec<(String, String
     let Some(Value::Object(members)) = &event.metadata else {
         return Vec::new();
     };
-    if event.action == "event.replay" {
+    if action(event) == Some(AuditAction::EventReplay) {
         return Vec::new();
     }
 

@@ -9,6 +9,7 @@ pub mod store;
 
 use crate::http::error::Error;
 use hooks_core::db::{Connection, transaction};
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::erasure::{ErasureResult, EventKey, MAX_EVENTS, NewErasure};
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use serde_json::json;
@@ -68,7 +69,7 @@ fn audit_entry(events: &[EventKey], result: ErasureResult) -> AuditEntry {
         "deleted_rejected_requests": result.deleted_rejected_requests,
     });
 
-    AuditEntry::new("event.erase", subject)
+    AuditEntry::new(AuditAction::EventErase, subject)
         .affected(result.erased)
         .details(details)
 }

@@ -8,6 +8,7 @@ use crate::state::State;
 use crate::ui::phrases::counted;
 use hooks_core::db::{Connection, FromRow, StoreError, transaction};
 use hooks_core::{Timestamp, query};
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject};
 use hooks_inspector_api::store::audit::{self, AuditEntry};
 use serde_json::json;
@@ -225,11 +226,12 @@ pub async fn dismiss(context: &RequestContext) -> Result<(), Error> {
         }
         let period = dismissed.first().ok_or(Error::NotFound("problem"))?;
 
-        let entry = AuditEntry::new("problem.dismiss", format!("problem:{id}")).details(json!({
-            "cause": period.cause,
-            "since": Timestamp(period.since),
-            "until": period.until.map(Timestamp),
-        }));
+        let entry =
+            AuditEntry::new(AuditAction::ProblemDismiss, format!("problem:{id}")).details(json!({
+                "cause": period.cause,
+                "since": Timestamp(period.since),
+                "until": period.until.map(Timestamp),
+            }));
         audit::record(&db, &context.actor(), entry).await?;
         Ok(())
     })

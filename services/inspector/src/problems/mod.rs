@@ -20,6 +20,7 @@ use hooks_actions::push::ordering::key_of_delivery;
 use hooks_core::db::{Connection, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_ingest_api::store_problems::store_problems;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::problems::{Problem, ProblemQuery, SubjectKind};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_inspector_api::store::audit::{self, AuditEntry};
@@ -191,7 +192,7 @@ async fn dismiss_service(context: &RequestContext) -> Result<bool, Error> {
             return Ok(false);
         };
 
-        let entry = AuditEntry::new("problem.dismiss", format!("problem:{id}"))
+        let entry = AuditEntry::new(AuditAction::ProblemDismiss, format!("problem:{id}"))
             .details(json!({"service": service}));
         audit::record(&db, &context.actor(), entry).await?;
         Ok(true)

@@ -10,6 +10,7 @@ use anyhow::Result;
 use hooks_core::ExposeSecret as _;
 use hooks_core::db::{ConnectionOptions, transaction};
 use hooks_core::query;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{self, Actor, AuditEntry};
 use hooks_inspector_api::{Role, invite};
 use serde::Serialize;
@@ -71,7 +72,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
             }))
             .await?;
         if row.is_some() {
-            let entry = AuditEntry::new("invite.create", format!("invite:{id}"))
+            let entry = AuditEntry::new(AuditAction::InviteCreate, format!("invite:{id}"))
                 .details(json!({"role": Role::Admin}));
             audit::record(&connection, &Actor::named("hooksctl admin init"), entry).await?;
         }

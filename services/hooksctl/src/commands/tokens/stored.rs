@@ -10,6 +10,7 @@ use hooks_core::query;
 use hooks_core::secrets::token;
 use hooks_inspector_api::TokenKind;
 use hooks_inspector_api::accounts::{CreatedToken, NewToken, Token};
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{self, Actor, AuditEntry};
 use hooks_verify::Locations;
 use serde_json::json;
@@ -67,7 +68,8 @@ pub async fn create(request: &NewToken) -> Result<CreatedToken> {
             .await?;
 
         let details = json!({"name": name, "kind": kind, "scopes": scopes, "owner_user_id": null});
-        let entry = AuditEntry::new("token.create", format!("token:{id}")).details(details);
+        let entry =
+            AuditEntry::new(AuditAction::TokenCreate, format!("token:{id}")).details(details);
         record(&connection, entry).await?;
         Ok::<_, tokio_postgres::Error>(tokens)
     });
@@ -127,7 +129,7 @@ pub async fn revoke(id: Uuid) -> Result<String> {
     let revocation = transaction(&connection, async {
         let row = connection.row(query!(store::REVOKE_TOKEN { id })).await?;
         if row.as_ref().is_some_and(|row| row.get("is_changed")) {
-            let entry = AuditEntry::new("token.revoke", format!("token:{id}"));
+            let entry = AuditEntry::new(AuditAction::TokenRevoke, format!("token:{id}"));
             record(&connection, entry).await?;
         }
         Ok::<_, tokio_postgres::Error>(row)

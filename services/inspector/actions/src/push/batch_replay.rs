@@ -10,6 +10,7 @@ use super::store::statements::{
 use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
 use hooks_core::query;
 use hooks_core::timing::day::Day;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::bulk_replay::{
     BatchResults, BulkReplay, BusySubscription, ReplayedEvents, SubscriptionBatch,
 };
@@ -108,7 +109,7 @@ fn audit_entry(source: &str, result: &SubscriptionBatch) -> AuditEntry {
         details["excluded_events"] = json!(result.ignored_filter);
     }
 
-    AuditEntry::new("event.replay_many", &result.id)
+    AuditEntry::new(AuditAction::EventReplayMany, &result.id)
         .affected(result.queued.len() as i64)
         .details(details)
 }

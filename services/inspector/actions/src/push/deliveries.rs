@@ -13,6 +13,7 @@ use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::timing::day::Day;
 use hooks_core::{FieldError, query};
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, ReplayedEvents};
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_push_api::{LatestOnly, SubscriptionState};
@@ -203,7 +204,7 @@ pub async fn retry(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<()
                 .await?;
         }
         if changed > 0 {
-            record(db, actor, AuditEntry::new("delivery.retry", id)).await?;
+            record(db, actor, AuditEntry::new(AuditAction::DeliveryRetry, id)).await?;
             return Ok(());
         }
 
@@ -520,7 +521,7 @@ impl SubscriptionRetry<'_> {
 
             let replaced = batch.newest.replace_older(db, subscription_id).await?;
             if replaced > 0 {
-                let entry = AuditEntry::new("delivery.cancel_many", subscription_id)
+                let entry = AuditEntry::new(AuditAction::DeliveryCancelMany, subscription_id)
                     .affected(replaced)
                     .details(json!({"replaced": true}));
                 record(db, self.actor, entry).await?;
@@ -556,7 +557,7 @@ async fn audit_retries(
         "ids": filter.ids.as_ref().map(Vec::len),
         "cause": filter.cause_text(),
     });
-    let entry = AuditEntry::new("delivery.retry_many", "deliveries")
+    let entry = AuditEntry::new(AuditAction::DeliveryRetryMany, "deliveries")
         .affected(count)
         .details(details);
 
@@ -700,7 +701,7 @@ pub async fn cancel(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<(
             .await?;
         db.run(query!(END_FAILING { subscription_id })).await?;
 
-        record(db, actor, AuditEntry::new("delivery.cancel", id)).await?;
+        record(db, actor, AuditEntry::new(AuditAction::DeliveryCancel, id)).await?;
         Ok(())
     })
     .await
@@ -770,8 +771,8 @@ async fn cancel_in_batches(
 
             // An action that cancels nothing still gets one audit row.
             if count > 0 || cancelled == 0 {
-                let entry =
-                    AuditEntry::new("delivery.cancel_many", subscription_id).affected(count);
+                let entry = AuditEntry::new(AuditAction::DeliveryCancelMany, subscription_id)
+                    .affected(count);
                 record(db, actor, entry).await?;
             }
             Ok::<_, OperatorError>(count)
@@ -858,7 +859,8 @@ pub async fn cancel_backlog(
             db.run(query!(NOTE_CANCELLATION { subscription_id }))
                 .await?;
 
-            let entry = AuditEntry::new("delivery.cancel_many", subscription).affected(count);
+            let entry =
+                AuditEntry::new(AuditAction::DeliveryCancelMany, subscription).affected(count);
             record(db, actor, entry).await?;
         }
         Ok(count)

@@ -9,6 +9,7 @@ use hooks_core::db::{Connection, notify_or_log, transaction};
 use hooks_core::event::delivery::DeliveryId;
 use hooks_core::event::ids;
 use hooks_core::{FieldError, query};
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::events::{PushTargets, ReplayResult, ReplayTargets};
 use hooks_inspector_api::sources::Listener;
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
@@ -163,7 +164,7 @@ async fn queue(
             "delivery": delivery,
             "ignored_filter": !is_match,
         });
-        let entry = AuditEntry::new("event.replay", subscription).details(details);
+        let entry = AuditEntry::new(AuditAction::EventReplay, subscription).details(details);
         record(db, actor, entry).await?;
         Ok(delivery)
     })
@@ -243,7 +244,7 @@ async fn replay_to_listeners(
         record(
             db,
             actor,
-            AuditEntry::new("event.replay_to_listeners", subject),
+            AuditEntry::new(AuditAction::EventReplayToListeners, subject),
         )
         .await?;
         Ok(())
@@ -278,7 +279,12 @@ pub async fn send_to_forward(
         db.run(query).await?;
 
         let subject = format!("{}/{sequence}", event.source);
-        record(db, actor, AuditEntry::new("event.send_to_forward", subject)).await?;
+        record(
+            db,
+            actor,
+            AuditEntry::new(AuditAction::EventSendToForward, subject),
+        )
+        .await?;
         Ok::<_, OperatorError>(())
     })
     .await?;

@@ -10,6 +10,7 @@ use hooks_core::db::{Connection, notify_or_log, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::secrets::sealed::Location;
 use hooks_core::{ExposeSecret as _, FieldError, Secret, query};
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::Subscription;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_push_api::SigningScheme;
@@ -70,7 +71,7 @@ pub async fn rotate_secret(
         .await?;
 
         let details = json!({"overlap_seconds": overlap.as_secs()});
-        let entry = AuditEntry::new("push.rotate_secret", id).details(details);
+        let entry = AuditEntry::new(AuditAction::PushRotateSecret, id).details(details);
         record(db, &context.actor, entry).await?;
         Ok::<_, OperatorError>(secret)
     })

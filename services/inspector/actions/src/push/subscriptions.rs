@@ -16,6 +16,7 @@ use hooks_core::event::ids;
 use hooks_core::{ExposeSecret as _, FieldError, Secret, query};
 use hooks_http1::destination::origin;
 use hooks_inspector_api::Role;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::{SettingsChange, Subscription, UpdatedSubscription};
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_push_api::encrypted::{EncryptedSetting, EncryptedSettings, MASK};
@@ -72,7 +73,7 @@ pub async fn create(
         for setting in new.settings.encrypted().without_empty().names() {
             details[setting.as_str()] = MASK.into();
         }
-        let entry = AuditEntry::new("push.create", &id).details(details);
+        let entry = AuditEntry::new(AuditAction::PushCreate, &id).details(details);
         record(db, &context.actor, entry).await?;
         Ok::<_, OperatorError>(())
     })
@@ -419,7 +420,7 @@ pub async fn update(
         keys.assign(db).await?;
 
         let details = without_credentials(changes, &edit.changed);
-        let entry = AuditEntry::new("push.update", id).details(details);
+        let entry = AuditEntry::new(AuditAction::PushUpdate, id).details(details);
         record(db, &context.actor, entry).await?;
 
         if edit.changes_url() {
@@ -503,7 +504,8 @@ pub async fn pause(
     id: &SubscriptionId,
     reason: Option<&str>,
 ) -> Result<(), OperatorError> {
-    set_state(db, actor, id, SubscriptionState::Paused, reason).await
+    let state = SubscriptionState::Paused;
+    set_state(db, actor, id, state, AuditAction::PushPause, reason).await
 }
 
 /// Resumes a paused or disabled subscription. Earlier failures no longer delay its requests.
@@ -515,7 +517,8 @@ pub async fn resume(
     actor: &Actor,
     id: &SubscriptionId,
 ) -> Result<(), OperatorError> {
-    set_state(db, actor, id, SubscriptionState::Active, None).await?;
+    let state = SubscriptionState::Active;
+    set_state(db, actor, id, state, AuditAction::PushResume, None).await?;
 
     backlog::restart(db, id).await?;
     notify_or_log(db, "!push").await;
@@ -527,6 +530,7 @@ async fn set_state(
     actor: &Actor,
     id: &SubscriptionId,
     state: SubscriptionState,
+    action: AuditAction,
     reason: Option<&str>,
 ) -> Result<(), OperatorError> {
     transaction(db, async {
@@ -545,7 +549,7 @@ async fn set_state(
         }
 
         let details = reason.map(|reason| json!({"reason": reason}));
-        let entry = AuditEntry::new(format!("push.{state}"), id).details(details);
+        let entry = AuditEntry::new(action, id).details(details);
         record(db, actor, entry).await?;
         Ok(())
     })
@@ -576,7 +580,7 @@ pub async fn delete(
         record(
             db,
             actor,
-            AuditEntry::new("push.delete", id).affected(cancelled),
+            AuditEntry::new(AuditAction::PushDelete, id).affected(cancelled),
         )
         .await?;
         Ok::<_, OperatorError>(cancelled)

@@ -10,6 +10,7 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
 use hooks_core::query;
 use hooks_inspector_api::Role;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::SubscriptionTest;
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use time::OffsetDateTime;
@@ -36,7 +37,12 @@ pub async fn request(
         });
         db.run(query).await?;
 
-        record(db, actor, AuditEntry::new("push.test", subscription)).await?;
+        record(
+            db,
+            actor,
+            AuditEntry::new(AuditAction::PushTest, subscription),
+        )
+        .await?;
         Ok::<_, OperatorError>(())
     })
     .await?;

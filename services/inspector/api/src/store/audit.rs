@@ -1,6 +1,6 @@
 //! Writes the audit log. Call [`record`] in the transaction of the action, if there is one.
 
-use crate::audit::AuditOutcome;
+use crate::audit::{AuditAction, AuditOutcome};
 use hooks_core::db::Connection;
 use hooks_core::query;
 use serde_json::Value;
@@ -48,7 +48,7 @@ impl Actor {
 /// An entry of the audit log. Details contain names and numbers, never secrets.
 #[derive(Debug)]
 pub struct AuditEntry {
-    action: String,
+    action: AuditAction,
     subject: String,
     outcome: AuditOutcome,
     affected: i64,
@@ -57,9 +57,9 @@ pub struct AuditEntry {
 
 impl AuditEntry {
     /// An action that was done to one object.
-    pub fn new(action: impl ToString, subject: impl ToString) -> Self {
+    pub fn new(action: AuditAction, subject: impl ToString) -> Self {
         Self {
-            action: action.to_string(),
+            action,
             subject: subject.to_string(),
             outcome: AuditOutcome::Done,
             affected: 1,

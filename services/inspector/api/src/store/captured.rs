@@ -1,6 +1,7 @@
 //! Some providers send their signing secret in a handshake. This module lets operators accept
 //! another one, with `hooksctl sources set-secret --from-provider` or in the inspector.
 
+use crate::audit::AuditAction;
 use crate::store::audit::{Actor, AuditEntry, record};
 use hooks_core::db::{Connection, transaction};
 use hooks_core::{Timestamp, query};
@@ -33,7 +34,7 @@ pub async fn renew(
         };
         let until = row.try_get("renewable_until")?;
 
-        let entry = AuditEntry::new("source.renew_secret", format!("source:{source}"))
+        let entry = AuditEntry::new(AuditAction::SourceRenewSecret, format!("source:{source}"))
             .details(json!({"until": Timestamp(until)}));
         record(connection, actor, entry).await?;
         Ok(Some(until))

@@ -1,6 +1,7 @@
 //! Asks ingest to recover a source's missed events, and reads the result. Only ingest has the
 //! provider's key, so both pass through the table `recoveries`.
 
+use crate::audit::AuditAction;
 use crate::store::audit::{self, Actor, AuditEntry};
 use hooks_core::db::{Connection, transaction};
 use hooks_core::query;
@@ -54,8 +55,8 @@ pub async fn request(
             return Ok(None);
         }
 
-        let entry =
-            AuditEntry::new("source.recover", format!("source:{source}")).details(json!(request));
+        let entry = AuditEntry::new(AuditAction::SourceRecover, format!("source:{source}"))
+            .details(json!(request));
         audit::record(db, actor, entry).await?;
         Ok(Some(RequestedRecovery { request_id }))
     })

@@ -13,6 +13,7 @@ use hooks_inspector_api::accounts::{
     ChangePasswordRequest, CreatedToken, Me, NewToken, OwnTokenQuery, Session, Token, TokenOwner,
     TokenQuery, UpdateMeRequest, User,
 };
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 
 fn view(user: &User) -> Me {
@@ -146,7 +147,7 @@ pub async fn end_session(context: RequestContext) -> Result<NoContent, Error> {
         return Err(Error::NotFound("session"));
     }
 
-    let entry = AuditEntry::new("session.delete", format!("session:{id}"));
+    let entry = AuditEntry::new(AuditAction::SessionDelete, format!("session:{id}"));
     record(&db, &context.actor(), entry).await?;
     Ok(NoContent)
 }

@@ -13,6 +13,7 @@ use crate::http::{RequestContext, set_cookie};
 use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::accounts::User;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::config::OidcSettings;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use serde_json::json;
@@ -230,7 +231,7 @@ async fn record_failure(
 ) -> Result<(), Error> {
     let reason: String = reason.chars().take(MAX_REASON_CHARS).collect();
     let reason = reason.replace(char::is_control, " ");
-    let entry = AuditEntry::new("session.create", subject)
+    let entry = AuditEntry::new(AuditAction::SessionCreate, subject)
         .rejected()
         .details(json!({ "reason": reason }));
 
@@ -444,13 +445,14 @@ async fn end_other_access(
     }
 
     let issuer = &settings(context)?.issuer;
-    let entry = AuditEntry::new("user.connect", format!("user:{}", user.id)).details(json!({
-        "issuer": issuer,
-        "subject": identity.subject,
-        "invite": request.invite_id,
-        "sessions_ended": sessions,
-        "tokens_revoked": tokens_revoked,
-    }));
+    let entry =
+        AuditEntry::new(AuditAction::UserConnect, format!("user:{}", user.id)).details(json!({
+            "issuer": issuer,
+            "subject": identity.subject,
+            "invite": request.invite_id,
+            "sessions_ended": sessions,
+            "tokens_revoked": tokens_revoked,
+        }));
     let caller = Caller::for_user(user.clone());
     Ok(record(db, &caller.actor(&context.incoming.origin), entry).await?)
 }

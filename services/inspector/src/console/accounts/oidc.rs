@@ -9,6 +9,7 @@ use crate::http::{RequestContext, Response};
 use crate::ui::fields::Field;
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::anonymous_page;
+use hooks_inspector_api::audit::AuditAction;
 use maud::html;
 
 pub async fn start(context: RequestContext) -> Result<Response, Error> {
@@ -41,7 +42,7 @@ pub async fn connect(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let password = form.get("password").unwrap_or_default();
 
-    match users::confirm_password(&context, password, "user.connect").await {
+    match users::confirm_password(&context, password, AuditAction::UserConnect).await {
         Ok(_) => to_provider(&context, Purpose::Connect { session_id }).await,
         Err(error) if error.is_client_error() => {
             let page = account::view(&context, None, Some(&error)).await?;

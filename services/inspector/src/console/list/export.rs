@@ -13,6 +13,7 @@ use futures_util::{TryStreamExt as _, stream};
 use hooks_core::Timestamp;
 use hooks_core::event::body_memory;
 use hooks_core::timing::day::Day;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{self, AuditEntry};
 use hooks_subscribe_api::export::{Endings, MEDIA_TYPE, OpenLine, open_line};
 use serde_json::json;
@@ -84,7 +85,7 @@ async fn record(context: &RequestContext, filter: &EventFilter) -> Result<(), Er
         "until": filter.until.map(Timestamp),
         "filtered": filter.has_conditions(),
     });
-    let entry = AuditEntry::new("event.export", "events").details(details);
+    let entry = AuditEntry::new(AuditAction::EventExport, "events").details(details);
 
     let db = context.connection().await?;
     Ok(audit::record(&db, &context.actor(), entry).await?)

@@ -21,6 +21,7 @@ use hooks_core::secrets::sealed::Keyring;
 use hooks_core::sources::{Binding, SecretField};
 use hooks_core::{ExposeSecret as _, FieldError, Secret};
 use hooks_inspector_api::ErrorCode;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::sources::{
     ChangedSource, DEFAULT_OVERLAP_SECONDS, NewSource, NewSourceSecret, Source, SourceChange,
     SourceSettings, SourceStatus,
@@ -38,16 +39,27 @@ const MAX_OVERLAP_SECONDS: u32 = 30 * 86_400;
 const NO_OVERLAP: u32 = 0;
 
 /// What a transaction did.
-#[derive(Default)]
 struct ChangeSummary {
-    /// The action in the audit log, such as `source.create`.
-    action: &'static str,
+    action: AuditAction,
     /// The details in the audit log.
     details: Option<Value>,
     /// Whether the source is as it was, so that the audit log has nothing to record.
     is_unchanged: bool,
     generated_secret: Option<Secret>,
     warnings: Vec<String>,
+}
+
+impl ChangeSummary {
+    /// A change without details, a new secret or warnings.
+    fn of(action: AuditAction) -> Self {
+        Self {
+            action,
+            details: None,
+            is_unchanged: false,
+            generated_secret: None,
+            warnings: Vec::new(),
+        }
+    }
 }
 
 /// Creates a source, or restores a deleted one with new settings. That one keeps its retention,
@@ -93,9 +105,9 @@ pub async fn create(context: &RequestContext, mut new: NewSource) -> Result<Chan
         }
         Ok(ChangeSummary {
             action: if is_restored {
-                "source.restore"
+                AuditAction::SourceRestore
             } else {
-                "source.create"
+                AuditAction::SourceCreate
             },
             details: Some(details),
             generated_secret: if new.generate_secret { secret } else { None },
@@ -137,9 +149,8 @@ pub async fn update(
             details["secret_set"] = json!(secret.is_some());
         }
         let mut summary = ChangeSummary {
-            action: "source.update",
             details: Some(details),
-            ..ChangeSummary::default()
+            ..ChangeSummary::of(AuditAction::SourceUpdate)
         };
 
         let Some(stored) = find(db, name).await? else {
@@ -267,7 +278,7 @@ pub async fn set_secret(
         add_secret(context, db, &draft, &secret, overlap_seconds).await?;
 
         Ok(ChangeSummary {
-            action: "source.set_secret",
+            action: AuditAction::SourceSetSecret,
             details: Some(
                 json!({"generated": new.generate_secret, "overlap_seconds": overlap_seconds}),
             ),
@@ -286,10 +297,7 @@ pub async fn set_secret(
 /// [`Error::Conflict`] if the source is only in hooks.yaml, or already deleted.
 pub async fn delete(context: &RequestContext, name: &str) -> Result<ChangedSource, Error> {
     commit(context, name, async |db| {
-        let summary = ChangeSummary {
-            action: "source.delete",
-            ..ChangeSummary::default()
-        };
+        let summary = ChangeSummary::of(AuditAction::SourceDelete);
 
         if context.state.config.file_sources().contains_key(name)
             && store::find(db, name).await?.is_some()
