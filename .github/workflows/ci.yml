@@ -91,7 +91,7 @@ jobs:
       - uses: ./.github/actions/rust
       - run: .ci/run advisories
 
-  # The README's test command, every night. It has never run, so a release does not depend on it. Once it has passed,
+  # The README's test commands, every night. It has never run, so a release does not depend on it. Once it has passed,
   # begin its condition with `inputs.release ||`, and update shared/docs/guides/install.md and the README.
   macos:
     if: github.event.schedule == '17 2 * * *'
@@ -102,7 +102,7 @@ jobs:
       - uses: ./.github/actions/rust
       - uses: Swatinem/rust-cache@v2
       - run: brew install postgresql@17
-      - run: cargo test --locked --workspace --no-fail-fast
+      - run: cargo --locked test-all --no-fail-fast
 
   fuzz:
     if: github.event.schedule == '17 5 * * 1'

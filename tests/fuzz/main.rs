@@ -3,8 +3,8 @@
 //! JSON bodies, random filters, and error pages.
 //! Nothing must panic, and the results of verification must agree with independent parsers.
 //!
-//! Run it with `cargo run --release -p hooks-fuzz -- --seconds 300`. A finding prints its seed and
-//! case. Run that case again with `--seed S --case N`.
+//! Run it with `cargo run --release -p hooks-fuzz -- --seconds 300`, or with `--cases N` instead
+//! of a time. A finding prints its seed and case. Run that case again with `--seed S --case N`.
 
 mod app_store;
 mod bodies;
@@ -89,28 +89,21 @@ fn main() {
         return Corpus::load().run(seed, case);
     }
 
-    let seconds = number_option("--seconds").unwrap_or(60);
-    println!("seed {seed}, {seconds} s");
+    let result = if let Some(cases) = number_option("--cases") {
+        fuzz(seed, |case| case < cases)
+    } else {
+        let seconds = number_option("--seconds").unwrap_or(60);
+        println!("seed {seed}, {seconds} s");
 
-    let start = Instant::now();
-    match fuzz(seed, |_| start.elapsed() < Duration::from_secs(seconds)) {
+        let start = Instant::now();
+        fuzz(seed, |_| start.elapsed() < Duration::from_secs(seconds))
+    };
+
+    match result {
         Ok(cases) => println!("{cases} cases, no finding"),
         Err((case, message)) => {
             println!("finding: --seed {seed} --case {case}: {message}");
             std::process::exit(1);
         }
-    }
-}
-
-/// Every machine runs the same cases, so this fails only after a change. `.ci/run fuzz` tries new
-/// ones.
-#[test]
-fn fixed_cases_have_no_finding() {
-    /// About ten seconds in a debug build on a slow machine.
-    const CASES: u64 = 10_000;
-
-    let seed = 523_533_744_629_618_623;
-    if let Err((case, message)) = fuzz(seed, |case| case < CASES) {
-        panic!("fuzz --seed {seed} --case {case}: {message}");
     }
 }

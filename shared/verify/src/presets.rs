@@ -246,15 +246,19 @@ pub struct ExtraKey {
     pub name: String,
     /// What to set it to.
     pub text: String,
-    pub(crate) level: Level,
-    pub(crate) example: Value,
+    /// Where it belongs.
+    pub level: KeyLevel,
+    /// A value that the provider's page shows.
+    pub example: Value,
 }
 
 /// The mapping that contains a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Level {
+pub enum KeyLevel {
+    /// The source itself.
     Source,
+    /// The source's `verifier`.
     Verifier,
 }
 

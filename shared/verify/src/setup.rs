@@ -6,7 +6,7 @@
 use crate::config::fields::ValidationReport;
 use crate::config::plan;
 use crate::handler::{HANDSHAKE_NOTE, SignatureObstacle, has_handshakes};
-use crate::presets::{ExtraKey, Level, Setup};
+use crate::presets::{ExtraKey, KeyLevel, Setup};
 use crate::{ExposeSecret as _, Preset, Secret, SettingsError, VerifierSettings, preset, schemes};
 use serde_json::Value;
 
@@ -61,8 +61,8 @@ impl Preset {
             };
 
             match key.level {
-                Level::Source => settings.insert(key.name.clone(), value),
-                Level::Verifier => {
+                KeyLevel::Source => settings.insert(key.name.clone(), value),
+                KeyLevel::Verifier => {
                     verifier[&key.name] = value;
                     settings.insert("verifier".to_owned(), verifier.clone())
                 }
@@ -89,7 +89,7 @@ impl Setup {
 
         // One secret cannot stand for several keys.
         match self.keys.as_slice() {
-            [key] if key.level == Level::Verifier => Some(key),
+            [key] if key.level == KeyLevel::Verifier => Some(key),
             _ => None,
         }
     }

@@ -1,4 +1,4 @@
-//! Push workers are scaled with Compose. `services/push-worker/tests/it/ledger.rs` kills them under
+//! Push workers are scaled with Compose. The worker's `tests/slow/ledger.rs` kills them under
 //! a larger load.
 
 use crate::ledger;

@@ -3,20 +3,20 @@
 use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
 
-/// Panics if `file` does not contain `text`. Under `cargo generate`, writes `text` to the file
-/// instead.
-pub fn assert_current(file: impl AsRef<Path>, text: &str) {
-    let file = file.as_ref();
+/// Checks that `file` contains `text`. Under `cargo generate`, writes `text` to the file instead.
+///
+/// # Errors
+/// A message for the developer, if the file is out of date or cannot be written.
+pub fn check_file(file: &Path, text: &str) -> Result<(), String> {
     if std::fs::read_to_string(file).is_ok_and(|current| current == text) {
-        return;
+        return Ok(());
     }
 
-    assert!(
-        is_generating(),
-        "{} is out of date: run `cargo generate`",
-        file.display()
-    );
-    std::fs::write(file, text).unwrap_or_else(|error| panic!("write {}: {error}", file.display()));
+    let name = file.display();
+    if !is_generating() {
+        return Err(format!("{name} is out of date: run `cargo generate`"));
+    }
+    std::fs::write(file, text).map_err(|error| format!("cannot write {name}: {error}"))
 }
 
 /// Whether this process runs under `cargo generate`.
@@ -31,9 +31,12 @@ pub fn reference_page(name: &str) -> PathBuf {
         .join(name)
 }
 
-/// Like [`assert_current`], for one section of a reference page: the lines between
+/// Like [`check_file`], for one section of a reference page: the lines between
 /// `<!-- cargo generate: SECTION -->` and `<!-- end -->`. The rest of the page is written by hand.
-pub fn assert_section_current(page: &str, section: &str, text: &str) {
+///
+/// # Errors
+/// Also if the page lacks those two lines.
+pub fn check_section(page: &str, section: &str, text: &str) -> Result<(), String> {
     // Tests of one process can write different sections of the same page.
     static WRITING: Mutex<()> = Mutex::new(());
     let _writing = WRITING.lock();
@@ -47,16 +50,24 @@ pub fn assert_section_current(page: &str, section: &str, text: &str) {
         .split_once(&start)
         .and_then(|(before, rest)| Some((before, rest.split_once(end)?.1)));
     let Some((before, after)) = around else {
-        panic!(
+        return Err(format!(
             "{}: add the lines `{start}` and `{end}`, then run `cargo generate`",
             file.display()
-        );
+        ));
     };
 
-    assert_current(
-        &file,
-        &format!("{before}{start}\n\n{}\n\n{end}{after}", text.trim()),
-    );
+    let expected = format!("{before}{start}\n\n{}\n\n{end}{after}", text.trim());
+    check_file(&file, &expected)
+}
+
+/// [`check_file`] for a test. Panics instead of returning the error.
+pub fn assert_current(file: impl AsRef<Path>, text: &str) {
+    check_file(file.as_ref(), text).unwrap_or_else(|message| panic!("{message}"));
+}
+
+/// [`check_section`] for a test. Panics instead of returning the error.
+pub fn assert_section_current(page: &str, section: &str, text: &str) {
+    check_section(page, section, text).unwrap_or_else(|message| panic!("{message}"));
 }
 
 /// Formats a Markdown table.

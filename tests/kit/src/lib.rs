@@ -45,8 +45,8 @@ pub fn size<T: std::str::FromStr>(name: &str, default: T) -> T {
         .unwrap_or_else(|_| panic!("{name} must be a number"))
 }
 
-/// `small` in the README's command, and `full` in `.ci/run full_size`. The small case must still
-/// fail on the fault that its test guards against.
+/// `small` in the quick and the slow run, and `full` in `.ci/run full_size`. The small case must
+/// still fail on the fault that its test guards against.
 pub fn small_or_full<T>(small: T, full: T) -> T {
     if std::env::var_os("HOOKS_TEST_FULL_SIZE").is_some() {
         return full;

@@ -1,6 +1,6 @@
 //! A dump that is made after an erasure does not have the erased data.
 
-use crate::erasure_scenario::{ADDRESS, Scenario, has_address};
+use crate::support::erasure_scenario::{ADDRESS, Scenario, has_address};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::bindir;
 use hooks_testkit::process::run;

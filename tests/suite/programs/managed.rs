@@ -1,6 +1,8 @@
 //! The scripts of `deploy/backup`, run by a user who is no superuser.
 
-use crate::managed_server::{expect_working_and_stop, migrate, owned_database, start_installation};
+use crate::support::managed_server::{
+    expect_working_and_stop, migrate, owned_database, start_installation,
+};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, ClusterOptions, bindir};
 use hooks_testkit::process::run;

@@ -45,16 +45,12 @@ fn advice<'a>(message: &'a str, label: &str) -> &'a str {
 }
 
 #[tokio::test]
-async fn dev_stops_before_the_build_and_its_advice_works() {
+async fn dev_writes_nothing_to_the_drive_and_its_advice_works() {
     let [storage, drive, home] = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
     let bindfs = mount(storage.path(), drive.path()).await;
     let on_drive = |program: &str| Launch::binary(program).dir(drive.path()).home(home.path());
 
-    // A build would fail, with another message.
-    let cargo_dev = on_drive("hooksctl")
-        .args(["dev", "--build"])
-        .env("CARGO", "false")
-        .env("CARGO_MANIFEST_DIR", env!("CARGO_MANIFEST_DIR"));
+    let cargo_dev = on_drive("hooksctl").args(["dev", "--from-cargo"]);
     let message = rejection(cargo_dev).await;
     assert!(message.contains("cargo dev --config"), "{message}");
     assert_eq!(drive.path().read_dir().expect("entries").count(), 0);

@@ -87,6 +87,8 @@ fn text_files(path: &Path) -> Vec<(PathBuf, String)> {
     let excluded = [
         "args/suggestions.rs",
         "tests/it",
+        "tests/slow",
+        "tests/support",
         "node_modules",
         "target",
         ".venv",

@@ -1,12 +1,12 @@
 //! `hooksctl dev`: runs the whole relay on this machine, with its own database.
 
 use crate::dev::postgres::{self, Consent};
-use crate::dev::{Console, DEFAULT_BASE_PORT, Dev, create_private_folder};
+use crate::dev::{Console, DEFAULT_BASE_PORT, Dev};
 use crate::error::{CommandError, Exit};
 use crate::interrupt::Interrupts;
 use crate::output::DevLauncher;
 use anyhow::{Context, Result};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Run the relay on this machine
 ///
@@ -47,9 +47,9 @@ pub struct Args {
     /// Show the log of every service
     #[arg(long, short = 'v')]
     verbose: bool,
-    /// Compile the services first, and download PostgreSQL without asking; for `cargo dev`
+    /// Download PostgreSQL without asking, and suggest `cargo dev` in messages
     #[arg(long, hide = true)]
-    build: bool,
+    from_cargo: bool,
     /// Only print the folder of PostgreSQL's programs; for the tests
     #[arg(long, hide = true)]
     find_postgresql: bool,
@@ -59,7 +59,7 @@ impl Args {
     fn download(&self) -> Consent {
         if self.no_download {
             Consent::No
-        } else if self.yes || self.build {
+        } else if self.yes || self.from_cargo {
             Consent::Yes
         } else {
             Consent::Ask
@@ -73,11 +73,8 @@ pub async fn run(args: Args) -> Result<()> {
     }
 
     let config = absolute(args.config.clone())?;
-    if args.build {
+    if args.from_cargo {
         DevLauncher::Cargo.use_in_hints();
-        // The build takes minutes, so find out first whether `dev` can run here.
-        create_private_folder(config.parent().unwrap_or(Path::new("/")))?;
-        build()?;
     } else {
         DevLauncher::Hooksctl.use_in_hints();
     }
@@ -105,34 +102,6 @@ async fn print_postgresql_folder(download: Consent) -> Result<()> {
     // The folder may have only links to some of the programs.
     let server = binaries.dir.join("postgres").canonicalize()?;
     println!("{}", server.parent().unwrap_or(&binaries.dir).display());
-    Ok(())
-}
-
-/// Compiles the services for `cargo dev`.
-///
-/// `cargo run` compiles only one program, and an alias cannot run two commands.
-fn build() -> Result<()> {
-    let package =
-        std::env::var_os("CARGO_MANIFEST_DIR").context("--build works only in `cargo dev`")?;
-    let workspace = PathBuf::from(package).join("../..");
-    let mut cargo =
-        std::process::Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-
-    // Build scripts watch the variables that `cargo run` has set, and would run again.
-    for (name, _) in std::env::vars_os() {
-        let is_from_cargo = ["CARGO_PKG_", "CARGO_MANIFEST_", "OUT_DIR"]
-            .iter()
-            .any(|prefix| name.to_string_lossy().starts_with(prefix));
-        if is_from_cargo {
-            cargo.env_remove(name);
-        }
-    }
-
-    let status = cargo.arg("build").current_dir(workspace).status();
-    anyhow::ensure!(
-        status.context("cargo cannot be started")?.success(),
-        "the services cannot be compiled"
-    );
     Ok(())
 }
 

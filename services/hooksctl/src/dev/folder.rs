@@ -69,7 +69,7 @@ impl Folder {
 }
 
 /// Creates `.hooks` in `parent` if it is missing, and returns its path. Fails unless it is private.
-pub fn create_private_folder(parent: &Path) -> Result<PathBuf> {
+fn create_private_folder(parent: &Path) -> Result<PathBuf> {
     let path = parent.join(NAME);
     durable::create_folder(&path, Access::Private)
         .with_context(|| format!("{} cannot be made", path.display()))?;

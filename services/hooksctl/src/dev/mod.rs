@@ -21,6 +21,5 @@ mod welcome;
 
 pub use console::Console;
 pub use database::{publish_token, update_publish_token};
-pub use folder::create_private_folder;
 pub use ports::DEFAULT_BASE_PORT;
 pub use run::Dev;

@@ -1,12 +1,11 @@
 //! Users: the first administrator, invites, `login`, and the audit log.
 
+use crate::support::relay::{add_subscription, as_admin, assert_says, whole_relay};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::process::{Launch, Output, run};
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use serde_json::{Value, json};
-
-use crate::support::{add_subscription, as_admin, assert_says, whole_relay};
 
 const PASSWORD: &str = "correct horse battery";
 const ADA: &str = "ada@example.com";

@@ -1,12 +1,11 @@
 //! `forward` and `replay` send unusual requests exactly as ingest received them.
 
+use crate::support::relay::{SECRET, as_listener, stream_relay};
 use hooks_testkit::http::RawConnection;
 use hooks_testkit::nasty::Nasty;
 use hooks_testkit::receiver::{Receiver, Request};
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, sign};
-
-use crate::support::{SECRET, as_listener, stream_relay};
 
 #[tokio::test]
 async fn forward_and_replay_change_no_byte() {

@@ -1,6 +1,7 @@
 //! Secrets that providers send: shown once, replaced only if an operator allows it, and encrypted
 //! with new keys.
 
+use crate::support::relay::assert_says;
 use hooks_core::ExposeSecret as _;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::sources::{Binding, SecretField};
@@ -9,8 +10,6 @@ use hooks_testkit::process::{Output, run};
 use hooks_testkit::relay::{KEYS, Program, Relay};
 use hooks_testkit::{TIMEOUT, sign, until};
 use serde_json::{Value, json};
-
-use crate::support::assert_says;
 
 const OLD_KEY: &str = KEYS;
 const NEW_KEY: &str = "k2:ICEiIyQlJicoKSorLC0uLzAxMjM0NTY3ODk6Ozw9Pj8=";

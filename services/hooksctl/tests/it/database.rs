@@ -1,12 +1,11 @@
 //! Commands that use the database.
 
+use crate::support::relay::{as_listener, assert_says, store_demo, stream_relay};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::Cluster;
 use hooks_testkit::port;
 use hooks_testkit::process::run;
 use serde_json::Value;
-
-use crate::support::{as_listener, assert_says, store_demo, stream_relay};
 
 async fn ctl(db: &TestDb, args: &[&str]) -> hooks_testkit::process::Output {
     run("hooksctl", args, &[("HOOKS_DATABASE_URL", &db.url())], b"").await

@@ -1,12 +1,11 @@
 //! `sources explain SOURCE`: explains a rejected request to administrators.
 
+use crate::support::relay::{SECRET, TOKEN, as_admin, assert_says, push_relay, whole_relay};
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::Launch;
 use hooks_testkit::relay::{ADMIN, Program};
 use hooks_testkit::{TIMEOUT, sign, until};
 use serde_json::Value;
-
-use crate::support::{SECRET, TOKEN, as_admin, assert_says, push_relay, whole_relay};
 
 #[tokio::test]
 async fn rejected_request_is_explained() {

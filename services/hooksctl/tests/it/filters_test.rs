@@ -1,9 +1,8 @@
 //! `filters test` reads documents and filters, and needs no relay.
 
+use crate::support::relay::assert_says;
 use hooks_testkit::process::{Output, run};
 use serde_json::Value;
-
-use crate::support::assert_says;
 
 async fn test(input: &[u8], args: &[&str]) -> Output {
     run(

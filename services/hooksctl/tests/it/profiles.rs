@@ -1,11 +1,10 @@
 //! Profiles, and where their tokens go if the inspector is hostile.
 
+use crate::support::relay::assert_says;
 use hooks_testkit::process::{Output, run};
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
 use serde_json::json;
 use tempfile::TempDir;
-
-use crate::support::assert_says;
 
 struct User(TempDir);
 

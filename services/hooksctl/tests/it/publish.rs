@@ -1,6 +1,6 @@
 //! `publish`: publishes events of the user's own application.
 
-use crate::support::{as_listener, assert_says, stream_relay};
+use crate::support::relay::{as_listener, assert_says, stream_relay};
 
 #[tokio::test]
 async fn published_event_is_stored_and_named() {

@@ -1,7 +1,7 @@
 //! `receive`: prints requests and answers them.
 
-use crate::screen;
-use crate::support::assert_says;
+use crate::support::relay::assert_says;
+use crate::support::screen;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::{Launch, Service, Signal, run};

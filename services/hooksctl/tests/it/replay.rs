@@ -1,28 +1,9 @@
 //! `replay`: sends stored events of any age.
 
+use crate::support::relay::{as_listener, assert_says};
+use crate::support::replay::{bodies, with_old_events};
 use hooks_testkit::port;
-use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::relay::Relay;
-
-use crate::support::{age_everything, as_listener, assert_says, store_demo, stream_relay};
-
-async fn with_old_events(count: usize) -> (Relay, Receiver) {
-    let relay = stream_relay("").await;
-    let receiver = Receiver::start().await;
-    for n in 1..=count {
-        store_demo(&relay, &format!("id-{n}"), n.to_string().as_bytes()).await;
-    }
-    age_everything(&relay).await;
-    (relay, receiver)
-}
-
-fn bodies(receiver: &Receiver) -> Vec<String> {
-    receiver
-        .requests()
-        .iter()
-        .map(|request| String::from_utf8_lossy(&request.body).into_owned())
-        .collect()
-}
+use hooks_testkit::receiver::Script;
 
 #[tokio::test]
 async fn events_are_selected_by_number_range_time_and_provider_id() {
@@ -48,29 +29,6 @@ async fn events_are_selected_by_number_range_time_and_provider_id() {
         .await
         .expect_success();
     assert_eq!(bodies(&receiver), ["2", "3"]);
-}
-
-#[tokio::test]
-async fn long_range_is_fetched_page_by_page() {
-    let (relay, receiver) = with_old_events(120).await;
-
-    let output = as_listener(&relay)
-        .run(&[
-            "replay",
-            "-y",
-            "demo",
-            "1..120",
-            "--to",
-            &receiver.url("/hook"),
-            "--json",
-        ])
-        .await;
-
-    let output = output.expect_success();
-    assert_eq!(output.stdout.lines().count(), 120);
-    let expected: Vec<String> = (1..=120).map(|n| n.to_string()).collect();
-    assert_eq!(bodies(&receiver), expected);
-    assert!(output.stderr.contains("120 delivered"), "{}", output.stderr);
 }
 
 #[tokio::test]

@@ -1,12 +1,11 @@
 //! `tail` and `events`: reading events.
 
+use crate::support::relay::{
+    SECRET, age_everything, as_listener, assert_says, store_demo, store_in, stream_relay,
+};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::process::Signal;
 use serde_json::Value;
-
-use crate::support::{
-    SECRET, age_everything, as_listener, assert_says, store_demo, store_in, stream_relay,
-};
 
 #[tokio::test]
 async fn piped_output_is_plain_and_json_has_one_object_per_line() {

@@ -1,11 +1,10 @@
 //! `send --to` and `replay --file`, in an empty folder and without any service.
 
+use crate::support::relay::assert_says;
 use hooks_testkit::process::{Output, run};
 use hooks_testkit::receiver::{Receiver, Request, Script};
 use hooks_testkit::sign;
 use serde_json::{Value, json};
-
-use crate::support::assert_says;
 
 const KEY: &str = "secret-of-the-handler";
 

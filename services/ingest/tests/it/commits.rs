@@ -1,34 +1,20 @@
 //! If the response to a COMMIT is lost, the lane sends the same batch again until the result is
 //! certain.
 
-use crate::support::{
-    FEEDS, SOURCES, event_count, finish_load, hub, ingest_on, post, start_ingest, store_plain,
-    wait_for_metric,
-};
+use crate::support::commits::{CUTS, behind_a_proxy};
+use crate::support::{event_count, hub, post, start_ingest, store_plain};
 use futures_util::future::join_all;
 use hooks_core::db::{ConnectionOptions, Target, connect, pipeline, transaction};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{RawResponse, exchange};
-use hooks_testkit::load::Load;
-use hooks_testkit::proxy::{At, Cut, Proxy, is_commit};
+use hooks_testkit::proxy::At;
 use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, until};
 use std::collections::BTreeSet;
 
 const LANE_WAITS: &str = "select 1 from pg_stat_activity where datname = current_database()
     and application_name = 'hooks-ingest lane' and wait_event_type = 'Lock'";
-const CUTS: [Cut; 3] = [Cut::Before, Cut::AfterForwarding, Cut::AfterResponse];
-
-async fn behind_a_proxy(settings: &str) -> (Relay, Proxy) {
-    let db = TestDb::create().await;
-    let url = db.url_for("ingest");
-    let proxy = Proxy::to_database(&url).await;
-    let through = proxy.url(&url);
-    let relay = ingest_on(db, &through, &format!("{settings}{SOURCES}")).await;
-
-    (relay, proxy)
-}
 
 async fn send_twenty(relay: &Relay, prefix: &str) -> Vec<RawResponse> {
     let requests: Vec<_> = (0..20).map(|n| format!("{prefix}-{n}")).collect();
@@ -164,24 +150,6 @@ async fn burst_interrupted_before_commit_is_retried() {
     }
 }
 
-#[tokio::test]
-async fn acknowledged_events_are_stored_when_commits_fail_under_load() {
-    let (relay, proxy) = behind_a_proxy("ingest: {lanes: 2}").await;
-    let trips = CUTS.map(|cut| {
-        let sometimes = move |sql: &str| is_commit(sql) && rand::random_ratio(1, 30);
-        proxy.cut_when(At::sql(sometimes).always(), cut)
-    });
-
-    let load = Load::start(&[relay.address(Program::Ingest)], 16, &FEEDS);
-    load.wait_accepted(1000).await;
-    for trip in &trips {
-        trip.wait(TIMEOUT).await;
-    }
-    proxy.clear_trips();
-
-    assert!(finish_load(&relay, load).await >= 1000);
-}
-
 /// That statement is also the whole transaction.
 #[tokio::test]
 async fn one_statement_stores_an_ordinary_batch() {
@@ -260,30 +228,6 @@ async fn events_are_stored_if_their_partition_cannot_be_read_by_its_name() {
         .await;
 
     assert_eq!(store_plain(&relay, "b").await, 2);
-}
-
-/// Statements that change the table lock it and then its partitions. Ingest must do so in the same
-/// order.
-#[tokio::test]
-async fn table_can_be_changed_while_events_are_stored() {
-    let relay = start_ingest().await;
-    let load = Load::start(&[relay.address(Program::Ingest)], 16, &FEEDS);
-    load.wait_accepted(100).await;
-
-    for round in 1..=10 {
-        relay
-            .db
-            .execute("alter table events add column extra int", &[])
-            .await;
-        relay
-            .db
-            .execute("alter table events drop column extra", &[])
-            .await;
-        load.wait_accepted(100 + 50 * round).await;
-    }
-
-    assert!(finish_load(&relay, load).await >= 600);
-    wait_for_metric(&relay, "hooks_ingest_batches_retried_total", 0.0).await;
 }
 
 /// Another transaction, which does not hold the head's lock, opens the source's day at the same

@@ -1,6 +1,7 @@
 //! Which requests count as duplicates. The tests simulate time by changing timestamps in the
 //! database.
 
+use crate::support::duplicates::{mail, signature};
 use crate::support::{
     SECRET, SOURCES, bare, create_past_days, event_count, hub, ingest_with, launch, plain, post,
     start_ingest,
@@ -309,7 +310,8 @@ async fn replay_counts(relay: &Relay) -> (i64, i64, i64) {
     let sql = "select (select count(*) from replay_requests where source = 'hub' and sequence = 1),
         (select count(*) from deliveries
             where source = 'hub' and sequence = 1 and state = 'pending' and replayed),
-        (select count(*) from audit where actor = 'provider github' and subject = 'hub/1')";
+        (select count(*) from audit
+            where actor = 'provider github' and action = 'event.redeliver' and subject = 'hub/1')";
     let row = relay.db.query_one(sql, &[]).await;
 
     (row.get(0), row.get(1), row.get(2))
@@ -386,16 +388,6 @@ sources:
       timestamp: {from: 'header:X-Time'}}
     secret: s3cret-of-the-tests
 ";
-
-fn signature(text: &str) -> String {
-    hex::encode(sign::hmac_sha256(SECRET.as_bytes(), text.as_bytes()))
-}
-
-pub fn mail(time: i64, token: &str, event: &str) -> String {
-    let signature = signature(&format!("{time}{token}"));
-    let proof = format!(r#"{{"timestamp":"{time}","token":"{token}","signature":"{signature}"}}"#);
-    format!(r#"{{"signature":{proof},"event-data":{{"event":"{event}"}}}}"#)
-}
 
 #[tokio::test]
 async fn mailgun_token_is_stored_once_whatever_the_window() {

@@ -1,6 +1,9 @@
 //! Tests the ingest service as a process, over real HTTP and with a real PostgreSQL.
 
-mod attacks;
+#[path = "../support/mod.rs"]
+#[allow(dead_code, reason = "the slow tests use the rest")]
+mod support;
+
 mod bytes;
 mod clock;
 mod commits;
@@ -14,16 +17,11 @@ mod key_sets;
 mod lanes;
 mod limits;
 mod managed;
-mod memory;
 mod outages;
 mod outbox;
-mod outbox_failures;
-mod outbox_kills;
 mod panics;
 mod poison;
 mod promotion;
-#[path = "../provider/mod.rs"]
-mod provider;
 mod publish;
 mod recovery;
 mod rejected_requests;
@@ -31,6 +29,4 @@ mod responses;
 mod signals;
 mod startup;
 mod statements;
-mod support;
-mod uncommon_requests;
 mod vectors;

@@ -2,61 +2,16 @@
 //! of a handshake is stored before the response.
 
 use crate::support::SECRET;
+use crate::support::rejected_requests::{SOURCES, row_count, start, wait_for_rows};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawResponse, exchange, request};
-use hooks_testkit::process::Signal;
 use hooks_testkit::relay::{KEYS, Program, Relay};
 use hooks_testkit::{TIMEOUT, sign, until};
-use hooks_verify::presets;
-use serde_json::Value;
-
-const SOURCES: &str = "
-sources:
-  hub: {verifier: github, secret: s3cret-of-the-tests}
-  other: {verifier: github, secret: another-s3cret-entirely}
-  quiet: {verifier: github, secret: s3cret-of-the-tests, record_rejected: false}
-  key: {verifier: {type: token, from: 'header:X-Key'}, secret: s3cret-of-the-tests}
-  task: {verifier: asana}
-";
-
-async fn start(sources: &str, keys: &str) -> Relay {
-    Relay::builder(sources)
-        .keys(keys)
-        .start(&[Program::Ingest])
-        .await
-}
 
 /// Posts a request with a GitHub signature made with `secret`.
 async fn post_github(relay: &Relay, source: &str, secret: &str, body: &[u8]) -> RawResponse {
     let headers = sign::github(secret, "d", "push", body);
     relay.post(source, &sign::borrowed(&headers), body).await
-}
-
-async fn row_count(relay: &Relay, table: &str, source: &str) -> i64 {
-    relay
-        .db
-        .query_one(
-            &format!("select count(*) from {table} where source = $1"),
-            &[&source],
-        )
-        .await
-        .get(0)
-}
-
-async fn wait_for_rows(relay: &Relay, table: &str, source: &str, expected: i64) {
-    until(
-        TIMEOUT,
-        &format!("{expected} rows of {source} in {table}"),
-        async || {
-            let count = row_count(relay, table, source).await;
-            if count == expected {
-                Ok(())
-            } else {
-                Err(count)
-            }
-        },
-    )
-    .await;
 }
 
 #[tokio::test]
@@ -128,192 +83,6 @@ async fn credentials_are_masked_and_long_bodies_truncated() {
     assert_eq!(row.get::<_, i64>("body_bytes"), 100_000);
 }
 
-/// A request that contains a credential, and the body that must be stored.
-struct Carrier {
-    source: &'static str,
-    verifier: &'static str,
-    extra_settings: &'static str,
-    query: &'static str,
-    headers: &'static [(&'static str, &'static str)],
-    body: &'static [u8],
-    stored: &'static [u8],
-}
-
-/// The credential in all [`CARRIERS`]. It is not in the configuration.
-const OFFERED: &str = "0ffered-by-someone";
-const FORM: (&str, &str) = ("Content-Type", "application/x-www-form-urlencoded");
-
-const CARRIERS: &[Carrier] = &[
-    carrier("gitlab", "gitlab", &[("X-Gitlab-Token", OFFERED)]),
-    carrier(
-        "telegram",
-        "telegram",
-        &[("X-Telegram-Bot-Api-Secret-Token", OFFERED)],
-    ),
-    carrier(
-        "generic_api_key",
-        "generic_api_key",
-        &[("X-Api-Key", OFFERED)],
-    ),
-    carrier("okta", "okta", &[("Authorization", OFFERED)]),
-    // user:0ffered-by-someone
-    carrier(
-        "postmark",
-        "postmark",
-        &[("Authorization", "Basic dXNlcjowZmZlcmVkLWJ5LXNvbWVvbmU=")],
-    ),
-    carrier(
-        "chargebee",
-        "chargebee",
-        &[("Authorization", "Basic dXNlcjowZmZlcmVkLWJ5LXNvbWVvbmU=")],
-    ),
-    carrier(
-        "generic_basic",
-        "generic_basic",
-        &[("authorization", "basic dXNlcjowZmZlcmVkLWJ5LXNvbWVvbmU=")],
-    ),
-    carrier(
-        "bearer",
-        "bearer",
-        &[("Authorization", "Bearer 0ffered-by-someone")],
-    ),
-    carrier(
-        "alertmanager",
-        "alertmanager",
-        &[("Authorization", "Bearer 0ffered-by-someone")],
-    ),
-    carrier(
-        "cloudevents",
-        "cloudevents",
-        &[("Authorization", "Bearer 0ffered-by-someone")],
-    ),
-    Carrier {
-        query: "?a=b&access_token=0ffered-by-someone&c=d",
-        ..carrier("cloudquery", "cloudevents", &[])
-    },
-    Carrier {
-        query: "?access%5Ftoken=0ffered-by-someone",
-        ..carrier("cloudescaped", "cloudevents", &[])
-    },
-    Carrier {
-        body: concat!(
-            r#"{ "value": [{"clientState" : "0ffered-by-someone", "id":1},"#,
-            r#"{"clientState":"0ffered-by-someone"}] }"#
-        )
-        .as_bytes(),
-        stored: br#"{ "value": [{"clientState" : "***", "id":1},{"clientState":"***"}] }"#,
-        ..carrier("microsoft_graph", "microsoft_graph", &[])
-    },
-    Carrier {
-        body: b"a=b&token=0ffered-by-someone&c=%20d",
-        stored: b"a=b&token=***&c=%20d",
-        ..carrier("form", "{type: token, from: 'form:token'}", &[FORM])
-    },
-    // This token does not cover the body, so anybody who has it could reuse it with another body.
-    carrier(
-        "jwt",
-        "{type: jws, algorithm: HS256, signature: 'header:X-Token'}",
-        &[("X-Token", "e30.0ffered-by-someone.e30")],
-    ),
-    carrier(
-        "google_pubsub",
-        "{preset: google_pubsub, audience: a, service_account: b}",
-        &[("Authorization", "Bearer e30.0ffered-by-someone.e30")],
-    ),
-    // Secrets in handshakes that are no longer accepted.
-    Carrier {
-        body: br#"{"verification_token":"0ffered-by-someone","x":1}"#,
-        stored: br#"{"verification_token":"***","x":1}"#,
-        ..carrier("notion", "notion", &[])
-    },
-    carrier("asana", "asana", &[("X-Hook-Secret", OFFERED)]),
-    Carrier {
-        extra_settings: ", verify_token: the-token-of-meta",
-        query: "?hub.challenge=1&hub.verify_token=0ffered-by-someone",
-        ..carrier("meta", "meta", &[])
-    },
-];
-
-const fn carrier(
-    source: &'static str,
-    verifier: &'static str,
-    headers: &'static [(&'static str, &'static str)],
-) -> Carrier {
-    Carrier {
-        source,
-        verifier,
-        extra_settings: "",
-        query: "",
-        headers,
-        body: b"{}",
-        stored: b"{}",
-    }
-}
-
-impl Carrier {
-    fn line(&self) -> String {
-        let Self {
-            source,
-            verifier,
-            extra_settings,
-            ..
-        } = self;
-        format!(
-            "  {source}: {{verifier: {verifier}, secret: 'user:another-s3cret'{extra_settings}}}\n"
-        )
-    }
-
-    /// Meta sends its handshake with GET.
-    fn method(&self) -> &'static str {
-        if self.source == "meta" { "GET" } else { "POST" }
-    }
-}
-
-#[tokio::test]
-async fn credentials_of_every_preset_are_masked_and_the_rest_is_stored() {
-    let lines: String = CARRIERS.iter().map(Carrier::line).collect();
-    let relay = start(&format!("sources:\n{lines}"), KEYS).await;
-
-    for carrier in CARRIERS {
-        let target = format!("/ingest/{}{}", carrier.source, carrier.query);
-        let response = exchange(
-            relay.address(Program::Ingest),
-            &request(carrier.method(), &target, carrier.headers, carrier.body),
-        )
-        .await;
-        assert_eq!(
-            response.status,
-            401,
-            "{}: {}",
-            carrier.source,
-            response.text()
-        );
-
-        // Ingest drops rejected requests if too many wait, so send one at a time.
-        wait_for_rows(&relay, "rejected_requests", carrier.source, 1).await;
-        let sql = "select target, headers, body, reasons from rejected_requests where source = $1";
-        let row = relay.db.query_one(sql, &[&carrier.source]).await;
-        let text = |column: &str| String::from_utf8_lossy(row.get::<_, &[u8]>(column)).into_owned();
-        let reasons: Vec<String> = row.get("reasons");
-        let all = format!(
-            "{} {} {} {reasons:?}",
-            text("target"),
-            text("headers"),
-            text("body")
-        );
-
-        for part in [OFFERED, "dXNlcjowZmZlcmVk"] {
-            assert!(!all.contains(part), "{}: {all}", carrier.source);
-        }
-        assert_eq!(
-            row.get::<_, &[u8]>("body"),
-            carrier.stored,
-            "{}",
-            carrier.source
-        );
-    }
-}
-
 #[tokio::test]
 async fn token_of_another_source_is_masked_everywhere() {
     let own = "{type: token, from: 'header:X-Acme', secret: acmes+own/token}";
@@ -345,40 +114,6 @@ async fn token_of_another_source_is_masked_everywhere() {
         "{}",
         text("headers")
     );
-}
-
-/// Whether requests or handshakes for this verifier contain a reusable credential.
-fn sends_credentials(verifier: &Value) -> bool {
-    let has_token = matches!(verifier["type"].as_str(), Some("token" | "basic"));
-    let has_reusable_jws = verifier["type"] == "jws" && verifier.get("body_hash").is_none();
-
-    let handshakes = verifier["challenge"]
-        .as_array()
-        .cloned()
-        .unwrap_or_default();
-    let has_handshake_secret = handshakes.iter().any(|handshake| {
-        handshake.get("store_secret").is_some() || handshake.get("check").is_some()
-    });
-
-    has_token || has_reusable_jws || has_handshake_secret
-}
-
-/// Fails when a new preset is missing in [`CARRIERS`].
-#[test]
-fn carriers_cover_every_preset_that_sends_credentials() {
-    for preset in presets().filter(|preset| preset.alias_of.is_none()) {
-        let tables = match preset.verifier {
-            Value::Array(list) => list.clone(),
-            single => vec![single.clone()],
-        };
-        let carries = tables.iter().any(sends_credentials);
-
-        assert!(
-            !carries || CARRIERS.iter().any(|carrier| carrier.source == preset.name),
-            "{}",
-            preset.name
-        );
-    }
 }
 
 /// The doctor must also find the causes when the requests come over HTTP.
@@ -620,34 +355,6 @@ async fn handshake_secret_is_stored_encrypted_and_used_immediately() {
 
     wait_for_rows(&relay, "handshakes", "task", 1).await;
     assert_eq!(row_count(&relay, "captured_secrets", "task").await, 1);
-}
-
-/// Many sources make a reload slow enough for requests to arrive during it.
-#[tokio::test]
-async fn reload_keeps_captured_secrets() {
-    let line = |n: usize| format!("  s{n}: {{verifier: github, secret: s3cret-of-the-tests}}\n");
-    let many: String = (0..300).map(line).collect();
-    let relay = start(&format!("{SOURCES}{many}"), KEYS).await;
-    let response = relay
-        .post("task", &[("X-Hook-Secret", "captured-in-the-test")], b"{}")
-        .await;
-    assert_eq!(response.status, 204);
-
-    let digest = hex::encode(sign::hmac_sha256(b"captured-in-the-test", b"{}"));
-    for round in 0..20 {
-        relay.ingest().signal(Signal::Hup);
-        for _ in 0..20 {
-            let response = relay
-                .post("task", &[("X-Hook-Signature", &digest)], b"{}")
-                .await;
-            assert_eq!(
-                response.status,
-                200,
-                "in round {round}: {}",
-                response.text()
-            );
-        }
-    }
 }
 
 #[tokio::test]

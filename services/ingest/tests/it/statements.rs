@@ -1,12 +1,11 @@
 //! Runs the SQL statements on the migrated database, as the role that uses them.
 
+use crate::support::statements::append;
 use hooks_core::db::number_parameters;
 use hooks_ingest::store;
 use hooks_testkit::db::TestDb;
-use std::net::IpAddr;
-use time::OffsetDateTime;
+use tokio_postgres::Row;
 use tokio_postgres::error::SqlState;
-use tokio_postgres::{Client, Row};
 
 #[tokio::test]
 async fn every_statement_prepares_as_the_ingest_role() {
@@ -43,48 +42,6 @@ async fn append_once_prepares_for_the_days_that_exist() {
         .expect("prepares");
 }
 
-/// Appends `count` events of `source` with the given window, in a transaction that stays open.
-async fn append(client: &Client, source: &str, window_seconds: i64, count: usize) -> Vec<Row> {
-    client
-        .batch_execute("set plan_cache_mode = force_generic_plan; begin")
-        .await
-        .expect("begin");
-    client
-        .query(&number_parameters(store::LOCK_HEADS.text), &[&vec![source]])
-        .await
-        .expect("lock the heads");
-    let ids: Vec<String> = (0..count).map(|n| format!("evt_{n}")).collect();
-    let keys: Vec<Vec<u8>> = ids.iter().map(|id| id.clone().into_bytes()).collect();
-    let none: Vec<Option<String>> = vec![None; count];
-    let no_time: Vec<Option<OffsetDateTime>> = vec![None; count];
-    let nobody: Vec<Option<IpAddr>> = vec![None; count];
-    let bytes: Vec<&[u8]> = vec![b"x"; count];
-    client
-        .query(
-            &number_parameters(store::APPEND.text),
-            &[
-                &vec![source; count],
-                &ids,
-                &keys,
-                &vec![window_seconds; count],
-                &none,
-                &none,
-                &no_time,
-                &vec!["POST"; count],
-                &bytes,
-                &bytes,
-                &vec![true; count],
-                &nobody,
-                &bytes,
-                &bytes,
-                &vec![None::<i64>; count],
-                &vec![false; count],
-            ],
-        )
-        .await
-        .expect("append")
-}
-
 /// Otherwise the first sequence numbers of a source could be out of commit order.
 #[tokio::test]
 async fn new_source_is_locked_before_it_gets_sequence_numbers() {
@@ -116,66 +73,6 @@ async fn new_source_is_locked_before_it_gets_sequence_numbers() {
     );
     first.batch_execute("rollback").await.expect("rollback");
     assert_eq!(numbers(append(&second, "new", 0, 2).await), [1, 2]);
-}
-
-/// Counts the partitions of `events` that the open transaction of `client` has locked.
-async fn locked_partitions(db: &TestDb, client: &Client) -> i64 {
-    let pid: i32 = client
-        .query_one("select pg_backend_pid()", &[])
-        .await
-        .expect("a pid")
-        .get(0);
-    let sql = "select count(distinct c.oid) from pg_locks l join pg_class c on c.oid = l.relation
-        where l.pid = $1 and c.relkind = 'r' and c.relname like 'events\\_2%'";
-    db.query_one(sql, &[&pid]).await.get(0)
-}
-
-/// The cost of a batch must not depend on the length of the log.
-#[tokio::test]
-async fn append_locks_only_the_partitions_of_its_window() {
-    let db = TestDb::create().await;
-    let client = db.client().await;
-    client
-        .batch_execute(
-            "select create_events_partition((now() at time zone 'UTC')::date - n)
-             from generate_series(2, 400) n;
-             insert into source_heads (source, last_sequence, last_received_at)
-                values ('busy', 7, now()), ('idle', 7, now() - interval '100 days'),
-                    ('new', 0, 'epoch'), ('ahead', 7, now() + interval '3 days')",
-        )
-        .await
-        .expect("four hundred partitions");
-
-    let partitions: i64 = client
-        .query_one(
-            "select count(*) from pg_inherits where inhparent = 'events'::regclass",
-            &[],
-        )
-        .await
-        .expect("count")
-        .get(0);
-    assert!(partitions >= 400, "{partitions}");
-
-    let day = 86_400;
-    for (source, window, max_locked) in [
-        ("busy", 0, 2),
-        ("busy", 300, 2),
-        ("busy", day, 2),
-        ("busy", 3 * day, 4),
-        ("new", day, 2),
-        ("idle", day, 3),
-        ("ahead", day, 6),
-    ] {
-        let ingest = db.client_for("ingest").await;
-        let rows = append(&ingest, source, window, 100).await;
-        assert_eq!(rows.len(), 100);
-        let locked = locked_partitions(&db, &ingest).await;
-        assert!(
-            locked <= max_locked,
-            "{source} with {window} s: {locked} partitions, not {max_locked}"
-        );
-        ingest.batch_execute("rollback").await.expect("rollback");
-    }
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Sends recorded requests of every provider over real HTTP, with the clock set to the time of the
 //! recording. The service must reach the verdicts in `tests/vectors/`, like the verifier alone.
 
-use hooks_core::ExposeSecret as _;
+use crate::support::vectors::{Sample, vectors};
 use hooks_core::config::{Service, parse};
 use hooks_core::service::{Addresses, RunningService as _};
 use hooks_core::timing::clock::Clock;
@@ -9,131 +9,13 @@ use hooks_ingest::app;
 use hooks_ingest::config::IngestConfig;
 use hooks_ingest::dependencies::Dependencies;
 use hooks_testkit::db::TestDb;
-use hooks_testkit::http::{RawResponse, exchange, request};
+use hooks_testkit::http::{exchange, request};
 use hooks_testkit::{TIMEOUT, until};
-use hooks_verify::{Reason, RecordedRequest, Verdict, Verifier};
+use hooks_verify::{RecordedRequest, Verdict, Verifier};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
 use std::path::Path;
 use time::OffsetDateTime;
-
-/// A recorded request and the source to send it to.
-pub struct Sample {
-    pub source: String,
-    pub record: RecordedRequest,
-    vector: Value,
-}
-
-impl Sample {
-    pub fn new(number: usize, vector: Value) -> Self {
-        let record = serde_json::from_value(vector.clone()).expect("a record");
-        Self {
-            source: format!("v{number}"),
-            record,
-            vector,
-        }
-    }
-
-    pub fn config(&self) -> Value {
-        let settings = self.record.settings();
-        let secrets: Vec<&str> = settings
-            .secrets
-            .iter()
-            .map(|secret| secret.expose_secret())
-            .collect();
-
-        let mut source = json!({"verifier": settings.verifier});
-        // A source must allow the method of its events. Handshakes are accepted with any method.
-        if self.record.method != "POST" && self.vector["expect"] != "challenge" {
-            source["methods"] = json!(["POST", self.record.method]);
-        }
-        if !secrets.is_empty() {
-            source["secrets"] = secrets
-                .iter()
-                .map(|secret| secret.replace("${", "$${"))
-                .collect();
-        }
-        if let Some(url) = &settings.public_url {
-            source["public_url"] = json!(url);
-        }
-        if let Some(token) = &settings.verify_token {
-            source["verify_token"] = json!(token.expose_secret());
-        }
-        if !settings.allowed_origins.is_empty() {
-            source["allowed_origins"] = json!(settings.allowed_origins);
-        }
-
-        source
-    }
-
-    async fn send(&self, address: SocketAddr) -> RawResponse {
-        let parts = self.record.request().expect("a request");
-        let query = match parts.target.split_once('?') {
-            Some((_, query)) => format!("?{query}"),
-            None => String::new(),
-        };
-        let headers: Vec<(&str, &str)> = self
-            .record
-            .headers
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.as_str()))
-            .collect();
-
-        let path = format!("/ingest/{}{query}", self.source);
-        exchange(
-            address,
-            &request(&parts.method, &path, &headers, &parts.body),
-        )
-        .await
-    }
-
-    /// Describes the difference if the response is not as expected.
-    fn complaint(&self, actual: &RawResponse) -> Option<String> {
-        let verifier = Verifier::compile(&self.record.settings());
-        let verifier = verifier.expect("it compiles").verifier;
-        let expect = self.vector["expect"].as_str().unwrap_or_default();
-        let (status, body) = match expect {
-            "ok" => (
-                verifier.ack().status,
-                String::from_utf8_lossy(verifier.ack().body.as_deref().unwrap_or_default())
-                    .into_owned(),
-            ),
-            "challenge" => {
-                let response = &self.vector["response"];
-                let status = response["status"]
-                    .as_u64()
-                    .and_then(|status| u16::try_from(status).ok());
-                (
-                    status.unwrap_or_default(),
-                    response["body"].as_str().unwrap_or_default().to_owned(),
-                )
-            }
-            expected => (
-                verifier.reject_status(Reason::BadSignature),
-                verifier
-                    .reject_body()
-                    .map_or_else(|| format!("{expected}\n"), str::to_owned),
-            ),
-        };
-
-        if actual.status == status && actual.text() == body {
-            return None;
-        }
-
-        let name = format!("{} / {}", self.vector["provider"], self.vector["name"]);
-        Some(format!(
-            "{name}: {status} {body:?} expected, got {} {:?}",
-            actual.status,
-            actual.text()
-        ))
-    }
-}
-
-pub fn vectors() -> Vec<Value> {
-    serde_json::from_str(include_str!("../../../../tests/vectors/signatures.json"))
-        .expect("vectors in JSON")
-}
 
 /// For each provider, picks one valid event, one with a bad signature and one handshake.
 fn samples() -> Vec<Sample> {

@@ -75,7 +75,7 @@ const HIGHER_LIMITS: &[(&str, i64)] = &[
 
 /// Statements that no request of this test runs.
 const NOT_WALKED: &[&str] = &[
-    // Used only by live pages and by the indexer. tests/it/plans.rs checks their plans.
+    // Used only by live pages and by the indexer. slow/plans.rs checks their plans.
     "events::AFTER",
     "index::PAGE",
     "index::PIECE_BYTES",
@@ -83,9 +83,9 @@ const NOT_WALKED: &[&str] = &[
     "index::TAKE_PIECES",
     // Used only with ordering keys. It reads one delivery by its id.
     "status::KEYED_DELIVERY",
-    // Used only for erased events. tests/it/plans.rs checks its plan.
+    // Used only for erased events. slow/plans.rs checks its plan.
     "erased::SHOW",
-    // The scan before an erasure reads the whole log on purpose. tests/it/plans.rs checks the plan
+    // The scan before an erasure reads the whole log on purpose. slow/plans.rs checks the plan
     // of each step.
     "store::CONTENTS",
     // An erasure reads and changes the rows of one block at a time, by their primary key.

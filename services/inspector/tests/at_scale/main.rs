@@ -7,7 +7,7 @@ mod bounds;
 mod load;
 mod long_day;
 mod plans;
-#[path = "../it/test_app.rs"]
+#[path = "../support/test_app.rs"]
 #[allow(dead_code, reason = "the other tests use the rest")]
 mod test_app;
 mod walk;

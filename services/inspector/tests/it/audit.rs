@@ -1,7 +1,8 @@
 //! The audit log contains every operator's action and every sign-in, including rejected ones, and
 //! never a secret.
 
-use crate::test_app::{As, Browser, PASSWORD, Stored, TestApp, parse_browser};
+use crate::support::test_app::{As, Browser, PASSWORD, Stored, TestApp, parse_browser};
+use hooks_inspector_api::audit::AuditAction;
 use hooks_testkit::http::RawResponse;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -328,48 +329,110 @@ impl Scenario {
             json!({"subscription": created["id"]}),
         )
         .await;
+        let replay = json!({"source": "alpha", "push": "all"});
+        self.act("POST", "/api/events/replay", replay).await;
         self.act("DELETE", &path, Value::Null).await;
+    }
+
+    /// Takes a source through every action, from its creation to its restoration.
+    async fn sources(&mut self) {
+        let first_secret = self.secrets.note(&json!("first-secret-of-the-source"));
+        let token = self.secrets.note(&json!("token-for-the-provider"));
+        let new = json!({
+            "name": "repo",
+            "verifier": "github",
+            "secret": first_secret,
+            "recover": {"with": "github", "organization": "acme", "hook": 1, "token": token},
+        });
+        self.act("POST", "/api/sources", new).await;
+
+        let path = "/api/sources/repo";
+        self.act("POST", &format!("{path}/recover"), json!({}))
+            .await;
+        self.act("PATCH", path, json!({"retention": "2d"})).await;
+        let second_secret = self.secrets.note(&json!("second-secret-of-the-source"));
+        let rotation = json!({"secret": second_secret});
+        self.act("POST", &format!("{path}/secret"), rotation).await;
+        self.act("DELETE", path, Value::Null).await;
+
+        let restore = json!({"name": "repo", "verifier": "github", "restore": true});
+        self.act("POST", "/api/sources", restore).await;
+    }
+
+    /// Sends an event to a connected `forward`, exports events, and erases one.
+    async fn events(&self) {
+        let scopes = ["alpha"];
+        self.app
+            .token("listener", &scopes, Some(self.ada.user_id))
+            .await;
+        let connect = "insert into listeners
+                (id, instance, token_id, source, since, cursor, seen_at, forward_target)
+            select gen_random_uuid(), gen_random_uuid(), id, 'alpha', now(), 1,
+                now() + interval '1 hour', $1
+            from tokens where name = 'listener alpha'
+            returning id::text";
+        let target = "http://localhost:3000";
+        let listener: String = self.app.db.query_one(connect, &[&target]).await.get(0);
+
+        let fields = [("listener", listener.as_str()), ("target", target)];
+        let path = "/events/alpha/1/forward";
+        let response = self.app.form(Some(&self.ada), path, &fields).await;
+        assert_eq!(response.status, 303, "{}", response.text());
+
+        let export = self.app.get(As::Browser(&self.ada), "/events/export").await;
+        assert_eq!(export.status, 200, "{}", export.text());
+        let exports = "select count(*) from audit where action = 'event.export'";
+        self.app.db.wait_for(exports, "1").await;
+
+        let erasure = json!({"events": [{"source": "alpha", "sequence": 3}]});
+        self.act("POST", "/api/erasures", erasure).await;
+    }
+
+    /// Dismisses the warning about a service that has stopped.
+    async fn problems(&self) {
+        let stopped = "insert into service_instances
+                (id, service, version, config_hash, started_at, seen_at)
+            values (gen_random_uuid(), 'subscribe', '', '',
+                now() - interval '2 hours', now() - interval '1 hour')
+            returning id::text";
+        let id: String = self.app.db.query_one(stopped, &[]).await.get(0);
+
+        self.act("POST", &format!("/api/problems/{id}/dismiss"), Value::Null)
+            .await;
     }
 }
 
-/// All actions with their outcomes. A new kind of action needs a line here and a step above.
-const EXPECTED: &[&str] = &[
-    "delivery.cancel done",
-    "delivery.cancel_many done",
-    "delivery.retry done",
-    "delivery.retry_many done",
-    "device_pairing.approve done",
-    "device_pairing.approve rejected",
-    "device_pairing.deny done",
-    "device_pairing.start done",
-    "event.replay done",
-    "event.replay_to_listeners done",
-    "invite.consume done",
-    "invite.consume rejected",
-    "invite.create done",
-    "invite.revoke done",
-    "push.active done",
-    "push.create done",
-    "push.delete done",
-    "push.paused done",
-    "push.rotate_secret done",
-    "push.test done",
-    "push.update done",
-    "session.create done",
-    "session.create rejected",
-    "session.delete done",
-    "source.renew_secret done",
-    "token.create done",
-    "token.revoke done",
-    "token.use rejected",
-    "user.create done",
-    "user.deactivate done",
-    "user.password_change done",
-    "user.password_change rejected",
-    "user.password_reset done",
-    "user.reactivate done",
-    "user.update done",
+/// The actions that need another program. The tests of those programs check their entries.
+const TESTED_ELSEWHERE: [AuditAction; 3] = [
+    // Ingest: `github_redelivery_redelivers_the_event`.
+    AuditAction::EventRedeliver,
+    // hooksctl: `captured_secrets.rs`.
+    AuditAction::SourceShowSecret,
+    // The suite, with a provider of single sign-on: `connected_ada`.
+    AuditAction::UserConnect,
 ];
+
+/// The actions that are also recorded when they are rejected.
+const REJECTED: [AuditAction; 5] = [
+    AuditAction::DevicePairingApprove,
+    AuditAction::InviteConsume,
+    AuditAction::SessionCreate,
+    AuditAction::TokenUse,
+    AuditAction::UserPasswordChange,
+];
+
+/// All actions with their outcomes. A new action needs a step in [`Scenario`].
+fn expected_entries() -> BTreeSet<String> {
+    let done = AuditAction::ALL
+        .iter()
+        .filter(|action| !TESTED_ELSEWHERE.contains(action))
+        // Using a valid token is not recorded.
+        .filter(|action| **action != AuditAction::TokenUse)
+        .map(|action| format!("{action} done"));
+    let rejected = REJECTED.map(|action| format!("{action} rejected"));
+
+    done.chain(rejected).collect()
+}
 
 #[tokio::test]
 async fn every_action_and_sign_in_is_audited_without_secrets() {
@@ -378,14 +441,16 @@ async fn every_action_and_sign_in_is_audited_without_secrets() {
     scenario.users().await;
     scenario.tokens().await;
     scenario.push().await;
+    scenario.sources().await;
+    scenario.events().await;
+    scenario.problems().await;
 
     let audited = scenario.app.audited().await;
     let seen: BTreeSet<String> = audited
         .iter()
         .map(|(action, outcome)| format!("{action} {outcome}"))
         .collect();
-    let expected: BTreeSet<String> = EXPECTED.iter().map(|line| (*line).to_owned()).collect();
-    assert_eq!(seen, expected);
+    assert_eq!(seen, expected_entries());
 
     let rows = scenario
         .app

@@ -1,6 +1,6 @@
 //! Tests pairing a command line with an account.
 
-use crate::test_app::{As, Browser, PASSWORD, TestApp};
+use crate::support::test_app::{As, Browser, PASSWORD, TestApp};
 use serde_json::{Value, json};
 
 async fn start(app: &TestApp, body: Value) -> Value {

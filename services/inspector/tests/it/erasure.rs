@@ -1,8 +1,8 @@
 //! Tests what the API and the pages show of an erased event.
 
-use crate::event_pages::{open, page_text, subscribe};
-use crate::live::{listen, message};
-use crate::test_app::{As, Stored, TestApp};
+use crate::support::event_pages::{open, page_text, subscribe};
+use crate::support::live::{listen, message};
+use crate::support::test_app::{As, Stored, TestApp};
 use serde_json::{Value, json};
 use std::time::Duration;
 

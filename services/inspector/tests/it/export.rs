@@ -1,6 +1,6 @@
 //! The download of the list of events.
 
-use crate::test_app::{As, Browser, Stored, TestApp};
+use crate::support::test_app::{As, Browser, Stored, TestApp};
 use serde_json::{Value, json};
 
 /// Exports the events that match a query, and parses each line.

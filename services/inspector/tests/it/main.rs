@@ -1,5 +1,9 @@
 //! Tests the inspector over real HTTP with a real PostgreSQL.
 
+#[path = "../support/mod.rs"]
+#[allow(dead_code, reason = "the slow tests use the rest")]
+mod support;
+
 mod access;
 mod access_table;
 mod audit;
@@ -16,7 +20,6 @@ mod events;
 mod export;
 mod findings;
 mod first_visit;
-mod form_errors;
 mod help;
 mod jump;
 mod laptops;
@@ -29,7 +32,6 @@ mod ordering;
 mod overview;
 mod page_actions;
 mod pages;
-mod plans;
 mod problems;
 mod push;
 mod rejected;
@@ -42,10 +44,8 @@ mod settings;
 mod sign_in;
 mod sign_in_links;
 mod source_pages;
-mod standby;
 mod statements;
 mod subscription_form;
-mod test_app;
 mod tokens;
 mod users;
 mod workspace;

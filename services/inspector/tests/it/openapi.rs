@@ -1,6 +1,6 @@
 //! Tests the API description.
 
-use crate::test_app::{As, TestApp};
+use crate::support::test_app::{As, TestApp};
 use hooks_inspector::http::openapi::{DEFAULT_SERVER, text};
 use hooks_inspector::routes::table;
 use hooks_testkit::generated;

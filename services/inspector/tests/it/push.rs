@@ -1,52 +1,8 @@
 //! Tests the API for subscriptions and deliveries.
 
-use crate::test_app::{As, Stored, TestApp};
+use crate::support::push::{LOOPBACK, deliveries, subscribe};
+use crate::support::test_app::{As, Stored, TestApp};
 use serde_json::{Value, json};
-
-const LOOPBACK: &str = "push: {allow_destinations: [loopback]}";
-
-async fn subscribe(app: &TestApp, token: &str, name: &str) -> Value {
-    let input =
-        json!({"source": "alpha", "url": "http://127.0.0.1:9/hook", "name": name, "start": 0});
-    let created = app
-        .call(As::Token(token), "POST", "/api/push-subscriptions", input)
-        .await;
-    assert_eq!(created.status, 201, "{}", created.text());
-    created.json()
-}
-
-/// Creates deliveries of a subscription in the state in which a push-worker would leave them.
-pub async fn deliveries(app: &TestApp, subscription: &str, state: &str, count: i64) {
-    app.db
-        .execute(
-            "insert into deliveries (id, subscription_id, source, sequence, received_at,
-                 state, next_attempt_at, completed_at, failure, attempts)
-             select 'dlv_' || lpad(e.sequence::text, 26, '0'), $1, 'alpha', e.sequence,
-                 e.received_at, $2, now(),
-                 case when $2 in ('failed', 'delivered') then now() end,
-                 case when $2 = 'failed' then 'exhausted' end, 1
-             from events e where e.source = 'alpha' order by e.sequence limit $3",
-            &[&subscription, &state, &count],
-        )
-        .await;
-
-    let advance_cursor =
-        "update subscription_cursors set cursor = greatest(cursor, $2) where subscription_id = $1";
-    app.db
-        .execute(advance_cursor, &[&subscription, &count])
-        .await;
-
-    app.db
-        .execute(
-            "insert into attempts (delivery_id, number, claim_token, started_at, duration_ms,
-                 outcome, status, url, worker, late)
-             select id, 1, gen_random_uuid(), now(), 5, 'http_error', 500,
-                 'http://127.0.0.1:9/hook', 'w', false
-             from deliveries where subscription_id = $1",
-            &[&subscription],
-        )
-        .await;
-}
 
 /// Asserts that the audit log has each action of a subscription's life, but not its secret.
 async fn assert_life_cycle_is_audited(app: &TestApp, admin: &str, secret: &str) {
@@ -490,54 +446,6 @@ async fn members_can_see_but_not_change_deliveries_of_their_sources() {
         )
         .await;
     assert_eq!(response.status, 403);
-}
-
-#[tokio::test]
-async fn interrupted_bulk_action_is_fully_audited() {
-    let app = TestApp::open_with(LOOPBACK).await;
-    let admin = app.admin_token().await;
-    app.store("alpha", "1 hour", &[Stored::with_body(b"{}"); 1_500])
-        .await;
-    let created = subscribe(&app, &admin, "ci").await;
-    let id = created["id"].as_str().expect("an id").to_owned();
-    deliveries(&app, &id, "failed", 1_500).await;
-
-    for statement in [
-        "create function break_off() returns trigger language plpgsql as $$ begin
-             if (select count(*) from changed) = 500 then raise 'broken'; end if;
-             return null; end $$",
-        "create trigger break_off after update on deliveries referencing new table as changed
-             for each statement execute function break_off()",
-    ] {
-        app.db.execute(statement, &[]).await;
-    }
-
-    for (action, path, state) in [
-        ("delivery.retry_many", "/api/deliveries/retry", "pending"),
-        (
-            "delivery.cancel_many",
-            "/api/deliveries/cancel",
-            "cancelled",
-        ),
-    ] {
-        if state == "cancelled" {
-            let all =
-                "update deliveries set state = 'pending', failure = null, completed_at = null";
-            app.db.execute(all, &[]).await;
-        }
-
-        let response = app
-            .call(As::Token(&admin), "POST", path, json!({"subscription": id}))
-            .await;
-        assert_eq!(response.status, 500, "{path}: {}", response.text());
-
-        let done = "select count(*), (select sum(affected)::bigint from audit
-                where action = $1 and outcome = 'done')
-                    from deliveries where state = $2";
-        let row = app.db.query_one(done, &[&action, &state]).await;
-        assert_eq!(row.get::<_, i64>(0), 1_000, "{action}");
-        assert_eq!(row.get::<_, Option<i64>>(1), Some(1_000), "{action}");
-    }
 }
 
 #[tokio::test]

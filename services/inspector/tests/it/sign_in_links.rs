@@ -1,6 +1,6 @@
 //! Sign-in links of `hooksctl dev`: one test for each condition under which they work.
 
-use crate::test_app::{As, Browser, PASSWORD, TestApp};
+use crate::support::test_app::{As, Browser, PASSWORD, TestApp};
 use hooks_core::ExposeSecret as _;
 use hooks_inspector::app::Dependencies;
 use hooks_inspector_api::dev::{Dev, SignInLinks};

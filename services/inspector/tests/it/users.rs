@@ -1,6 +1,6 @@
 //! Tests invites and the administration of users.
 
-use crate::test_app::{As, PASSWORD, TestApp};
+use crate::support::test_app::{As, PASSWORD, TestApp};
 use serde_json::json;
 
 fn signup_body(code: &str, email: &str, password: &str) -> serde_json::Value {

@@ -1,7 +1,7 @@
 //! Conformance: which destinations the worker connects to (shared/docs/reference/subscriptions.md,
 //! "Destinations").
 
-use crate::rig::*;
+use crate::support::rig::{LONG_WAIT, Rig, SOURCE, settings_context};
 use futures_util::future::BoxFuture;
 use hooks_actions::push::{OperatorError, SettingsContext, subscriptions};
 use hooks_http1::destination::{Policy, Resolver};

@@ -1,9 +1,9 @@
 //! Conformance: erased events (services/push-worker/README.md, invariant
 //! "erased events stay erased").
 
-use crate::credentials::{delivered, oauth2, subscribe};
-use crate::rig::*;
-use crate::scripts::{start, with_script};
+use crate::support::credentials::{delivered, oauth2, subscribe};
+use crate::support::rig::{Rig, SOURCE};
+use crate::support::scripts::{start, with_script};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};

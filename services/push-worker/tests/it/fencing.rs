@@ -1,7 +1,10 @@
 //! Conformance: late attempts and the owner of a claim (services/push-worker/README.md,
 //! "Conformance").
 
-use crate::rig::{tester, *};
+use crate::support::rig::{
+    Delivery, Rig, blocked, claim_one, final_failure, record, record_all, retryable, success,
+    tester,
+};
 use hooks_actions::push::deliveries;
 use hooks_core::db::{Connection, PROTOCOL_VERSION};
 use hooks_push_api::{DueReason, RetrySchedule};

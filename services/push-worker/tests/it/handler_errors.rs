@@ -1,79 +1,7 @@
 //! What is stored of a handler's error.
 
-use crate::credentials::{subscribe, test_request};
-use crate::rig::*;
-use hooks_outgoing::handler_error::MAX_READ_BYTES;
-use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::{TIMEOUT, until};
-use serde_json::{Value, json};
-use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
-
-const ERROR: &str = "KeyError: 'shipping'";
-
-/// A page whose error follows 30 KB of styles, and which goes on to list the environment.
-fn debug_page() -> Script {
-    let styles = "p { margin: 0 }".repeat(2000);
-    Script::status(500).body(format!(
-        "<!doctype html><style>{styles}</style><h1>Internal Server Error</h1><pre>{ERROR}</pre>\
-         <table><tr><td>DATABASE_PASSWORD</td><td>marked-variable</td></tr></table>"
-    ))
-}
-
-fn recording() -> Value {
-    json!({"record_response": 1024})
-}
-
-#[derive(Debug)]
-struct Recorded {
-    status: Option<i32>,
-    error: Option<String>,
-    response: String,
-    key: Option<i64>,
-}
-
-/// Sends one event to a URL, and returns its first attempt.
-async fn attempt_to(url: &str, settings: Value) -> Recorded {
-    let rig = Rig::new().await;
-    subscribe(&rig, "one", url, settings).await;
-    rig.events(1).await;
-
-    let _worker = rig.worker("").await;
-    until(TIMEOUT, "an attempt", async || {
-        let sql = "select exists (select from attempts)";
-        rig.db.query_one(sql, &[]).await.get::<_, bool>(0)
-    })
-    .await;
-
-    let sql = "select status::int, error, coalesce(convert_from(response, 'utf8'), ''), error_key
-        from attempts where number = 1";
-    let row = rig.db.query_one(sql, &[]).await;
-    Recorded {
-        status: row.get(0),
-        error: row.get(1),
-        response: row.get(2),
-        key: row.get(3),
-    }
-}
-
-async fn attempt_with(response: Script, settings: Value) -> Recorded {
-    let receiver = Receiver::start().await;
-    receiver.respond("/", response);
-    attempt_to(&receiver.url("/"), settings).await
-}
-
-/// Responds to one request with an error, and then repeats `chunk` until the client disconnects.
-async fn respond_endlessly(listener: TcpListener, chunk: String, pause: Duration) {
-    let (mut stream, _) = listener.accept().await.expect("a connection");
-    stream.read_u8().await.expect("a request");
-
-    let beginning = format!("HTTP/1.1 500 Error\r\n\r\n{ERROR}\n");
-    stream.write_all(beginning.as_bytes()).await.expect("sent");
-    while stream.write_all(chunk.as_bytes()).await.is_ok() {
-        tokio::time::sleep(pause).await;
-    }
-}
+use crate::support::handler_errors::{ERROR, attempt_with, debug_page, recording};
+use serde_json::json;
 
 #[tokio::test]
 async fn only_the_error_of_a_long_debug_page_is_stored() {
@@ -88,88 +16,10 @@ async fn only_the_error_of_a_long_debug_page_is_stored() {
 }
 
 #[tokio::test]
-async fn test_request_shows_the_error_of_a_long_debug_page() {
-    let rig = Rig::new().await;
-    let receiver = Receiver::start().await;
-    receiver.respond("/", debug_page());
-    let subscription = subscribe(&rig, "one", &receiver.url("/"), json!({})).await;
-
-    let _worker = rig.worker("").await;
-    let test = test_request(&rig, &subscription).await;
-
-    assert_eq!(test.response.expect("a response").0.trim(), ERROR);
-}
-
-#[tokio::test]
 async fn neither_text_nor_key_is_stored_without_recording() {
     let attempt = attempt_with(debug_page(), json!({})).await;
 
     assert_eq!(attempt.status, Some(500));
     assert_eq!(attempt.response, "");
     assert_eq!(attempt.key, None);
-}
-
-#[tokio::test]
-async fn status_that_counts_as_success_has_no_key() {
-    let settings = json!({"record_response": 1024, "success_statuses": [409]});
-
-    let attempt = attempt_with(Script::status(409).body(ERROR), settings).await;
-
-    assert_eq!(attempt.response, ERROR);
-    assert_eq!(attempt.key, None);
-}
-
-#[tokio::test]
-async fn endless_or_slow_error_keeps_its_status_and_its_beginning() {
-    for (lines, pause) in [(1000, Duration::ZERO), (1, Duration::from_millis(100))] {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let url = format!("http://{}/", listener.local_addr().expect("an address"));
-        let chunk = "  at handler\n".repeat(lines);
-        tokio::spawn(respond_endlessly(listener, chunk, pause));
-
-        let attempt = attempt_to(&url, recording()).await;
-
-        assert_eq!(attempt.status, Some(500));
-        assert!(attempt.response.starts_with(ERROR), "{attempt:?}");
-    }
-}
-
-#[tokio::test]
-async fn secret_that_straddles_a_limit_is_not_stored() {
-    let secret = "SEKRET-of-the-billing-service";
-    let settings = json!({"record_response": 1024, "headers": {"X-Api-Key": secret}});
-
-    for (limit, opening, closing) in [
-        (1024, "KeyError: wrong key\n", " "),
-        (
-            MAX_READ_BYTES,
-            "<style>",
-            "</style><pre>KeyError: wrong key ",
-        ),
-    ] {
-        let padding = "x".repeat(limit - opening.len() - closing.len() - "SEKRET".len());
-        let body = format!("{opening}{padding}{closing}{secret} was sent");
-
-        let attempt = attempt_with(Script::status(500).body(body), settings.clone()).await;
-
-        assert!(attempt.response.starts_with("KeyError"), "{attempt:?}");
-        assert!(!attempt.response.contains("SEK"), "{attempt:?}");
-    }
-}
-
-#[tokio::test]
-async fn key_does_not_depend_on_the_path_of_the_url() {
-    let receiver = Receiver::start().await;
-    let mut keys = Vec::new();
-
-    for path in ["/first-secret", "/second-secret"] {
-        let body = format!("Cannot POST {path}");
-        receiver.respond(path, Script::status(404).body(body.clone()));
-
-        let attempt = attempt_to(&receiver.url(path), recording()).await;
-
-        assert_eq!(attempt.response, body);
-        keys.push(attempt.key.expect("a key"));
-    }
-    assert_eq!(keys[0], keys[1]);
 }

@@ -1,5 +1,9 @@
 //! Tests of the push-worker with a real PostgreSQL.
 
+#[path = "../support/mod.rs"]
+#[allow(dead_code, reason = "the slow tests use the rest")]
+mod support;
+
 mod claims;
 mod compaction;
 mod credentials;
@@ -7,27 +11,22 @@ mod destinations;
 mod erasure;
 mod fencing;
 mod filters;
-mod growth;
 mod handler_errors;
-mod key_costs;
-mod keyed;
 mod lag;
 mod latest_only;
 mod ledger;
 mod maintenance;
 mod maintenance_of_push;
-mod model;
 mod ordering_keys;
 mod outages;
 mod outcomes;
-mod period_health;
 mod probes;
 mod processes;
+mod random_stories;
 mod readiness;
 mod receivers;
 mod reload;
 mod replays;
-mod rig;
 mod scripts;
 mod signatures;
 mod stopping;

@@ -1,7 +1,7 @@
 //! Conformance: what responses and failed requests lead to (services/push-worker/README.md,
 //! "Conformance").
 
-use crate::rig::{tester, *};
+use crate::support::rig::{Delivery, LONG_WAIT, Rig, tester};
 use futures_util::future::BoxFuture;
 use hooks_actions::push::subscriptions;
 use hooks_push_api::{ErrorKind, RetrySchedule, SubscriptionState};
@@ -319,11 +319,11 @@ async fn success_statuses_neither_disable_nor_pause_the_subscription() {
         "ordered": true,
         "record_response": 99,
     });
-    crate::credentials::subscribe(&rig, "one", &receiver.url("/"), settings).await;
+    crate::support::credentials::subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.events(3).await;
 
     let _worker = rig.worker(LONG_WAIT).await;
-    crate::credentials::delivered(&rig, 3).await;
+    crate::support::credentials::delivered(&rig, 3).await;
 
     let clean = "select from attempts where status > 299 and error is null and response is null";
     assert_eq!(rig.db.query(clean, &[]).await.len(), 3);

@@ -1,6 +1,9 @@
 //! Failing receivers, rate limits, system events and metrics.
 
-use crate::rig::{tester, *};
+use crate::support::rig::{
+    ALERT_TEXTS, Rig, SOURCE, claim_one, claim_up_to, final_failure, give_back, record, retryable,
+    tester,
+};
 use hooks_actions::push::{deliveries, subscriptions};
 use hooks_push_api::RetrySchedule;
 use hooks_push_api::settings::NewSubscription;

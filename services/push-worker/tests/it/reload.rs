@@ -1,6 +1,6 @@
 //! A worker applies changes of `hooks.yaml` and of managed sources while it runs.
 
-use crate::rig::*;
+use crate::support::rig::{LONG_WAIT, Rig, SOURCE};
 use hooks_push_api::settings::NewSubscription;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::gate::Gate;

@@ -1,7 +1,10 @@
 //! Conformance: replays and other actions of operators (services/push-worker/README.md,
 //! "Conformance").
 
-use crate::rig::{tester, *};
+use crate::support::rig::{
+    Rig, SOURCE, claim_one, claim_up_to, final_failure, record, result, retryable,
+    settings_context, success, tester,
+};
 use hooks_actions::push::deliveries::{self, BulkFilter};
 use hooks_actions::push::error::OperatorError;
 use hooks_actions::push::event_replay::replay_event;

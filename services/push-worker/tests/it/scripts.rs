@@ -1,60 +1,15 @@
 //! Conformance: transformation scripts in a worker process (services/push-worker/README.md,
 //! "Scripts").
 
-use crate::rig::*;
+use crate::support::rig::{LONG_WAIT, Rig, claim_up_to, settings_context};
+use crate::support::scripts::{WRAP, handler, start, unsent_reason, wait_for, with_script};
 use hooks_actions::push::subscriptions;
 use hooks_core::Secret;
-use hooks_core::event::delivery::SubscriptionId;
 use hooks_outgoing::hooks_signature;
-use hooks_push_api::settings::NewSubscription;
 use hooks_push_worker::store;
-use hooks_testkit::config::ConfigFile;
-use hooks_testkit::process::{Service, binary};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::relay::Program;
-use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
-
-const ENDLESS: &str = "for (;;) {}";
-const WRAP: &str = "webhook.payload = {wrapped: webhook.payload};";
-
-fn handler(statements: &str) -> String {
-    format!("function handler(webhook) {{\n{statements}\nreturn webhook; }}")
-}
-
-pub fn with_script(receiver: &Receiver, name: &str, statements: &str) -> NewSubscription {
-    // Saving a subscription checks its script in a child.
-    hooks_outgoing::script::use_executable(binary("hooks-push-worker"));
-    let mut new = NewSubscription::new(name, SOURCE, &receiver.url(&format!("/{name}")));
-    new.settings.transform = Some(handler(statements));
-    new
-}
-
-pub async fn start(rig: &Rig, push: &str) -> (Service, ConfigFile) {
-    let file = ConfigFile::write(&rig.yaml(push));
-    let launch = Program::PushWorker.launch(&file);
-    (launch.start_ready(TIMEOUT).await, file)
-}
-
-/// Waits until at least `count` deliveries meet an SQL condition.
-async fn wait_for(rig: &Rig, count: i64, condition: &str) {
-    let sql = format!("select count(*) from deliveries where {condition}");
-    until(TIMEOUT, &sql, async || {
-        rig.db.query_one(&sql, &[]).await.get::<_, i64>(0) >= count
-    })
-    .await;
-}
-
-async fn unsent_reason(rig: &Rig, subscription: &SubscriptionId) -> String {
-    wait_for(
-        rig,
-        1,
-        &format!("subscription_id = '{subscription}' and unsent > 0"),
-    )
-    .await;
-    let sql = "select max(unsent_reason) from deliveries where subscription_id = $1";
-    rig.db.query_one(sql, &[subscription]).await.get(0)
-}
 
 #[tokio::test]
 async fn output_is_signed_by_the_relay_and_the_script_sees_no_credentials() {
@@ -244,104 +199,4 @@ async fn superseded_worker_cannot_cancel() {
         assert_eq!(cancelled.expect("a count"), count);
         assert_eq!(rig.delivery(&claim.id).await.state.as_str(), state);
     }
-}
-
-#[tokio::test]
-async fn loops_memory_exhaustion_and_killed_children_stop_no_other_subscription() {
-    const EVENTS: i32 = 200;
-    let rig = Rig::new().await;
-    let receiver = Receiver::start().await;
-    let hungry = "const all = []; for (;;) all.push(new ArrayBuffer(1 << 24));";
-    let mut bad = Vec::new();
-    for (name, script) in [
-        ("loop", ENDLESS),
-        ("native", "Array(2**32-1).join('');"),
-        ("heap", hungry),
-    ] {
-        bad.push(
-            rig.subscribe_with(with_script(&receiver, name, script))
-                .await,
-        );
-    }
-    let plain = rig.subscribe("plain", &receiver.url("/plain")).await;
-    rig.many_events(EVENTS).await;
-
-    // The bad scripts have 600 deliveries, which would fill these slots for minutes.
-    let (worker, _file) = start(&rig, &format!("concurrency: 16, {LONG_WAIT}")).await;
-
-    wait_for(
-        &rig,
-        EVENTS.into(),
-        &format!("subscription_id = '{plain}' and state = 'delivered'"),
-    )
-    .await;
-    for (subscription, word) in bad.iter().zip(["second", "", "memory"]) {
-        let reason = unsent_reason(&rig, subscription).await;
-        assert!(reason.contains(word), "{reason}");
-    }
-
-    let crashed = "select exists (select from deliveries where unsent_reason like '%process%')";
-    until(
-        TIMEOUT,
-        "a child to be killed during a script",
-        async || {
-            worker.kill_children();
-            rig.db.query_one(crashed, &[]).await.get::<_, bool>(0)
-        },
-    )
-    .await;
-
-    let good = rig
-        .subscribe_with(with_script(&receiver, "good", WRAP))
-        .await;
-    wait_for(
-        &rig,
-        5,
-        &format!("subscription_id = '{good}' and state = 'delivered'"),
-    )
-    .await;
-
-    let paths: Vec<_> = receiver
-        .requests()
-        .iter()
-        .map(|request| request.path().to_owned())
-        .collect();
-    assert!(
-        paths.iter().all(|path| path == "/plain" || path == "/good"),
-        "{paths:?}"
-    );
-    let held =
-        "select count(*) from deliveries where state = 'processing' and subscription_id = $1";
-    assert!(
-        rig.db.query_one(held, &[&bad[0]]).await.get::<_, i64>(0) <= 2,
-        "one waits, one is recorded"
-    );
-}
-
-#[tokio::test]
-async fn delivery_without_a_turn_returns_to_the_queue_and_spends_nothing() {
-    let rig = Rig::new().await;
-    let receiver = Receiver::start().await;
-    for n in 0..6 {
-        rig.subscribe_with(with_script(&receiver, &format!("loop-{n}"), ENDLESS))
-            .await;
-    }
-    rig.events(1).await;
-
-    // Two children need three seconds for these scripts, but the lease allows a wait of one.
-    let _worker = start(&rig, &format!("lease: 41s, {LONG_WAIT}")).await;
-
-    wait_for(
-        &rig,
-        1,
-        "due_reason = 'given_back' and attempts + unsent = 0",
-    )
-    .await;
-    wait_for(
-        &rig,
-        6,
-        "state = 'pending' and attempts = 0 and unsent = 1 and unsent_reason like '%second%'",
-    )
-    .await;
-    assert!(receiver.requests().is_empty());
 }

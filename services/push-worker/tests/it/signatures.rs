@@ -1,6 +1,6 @@
 //! The content and signatures of requests, and the rotation of signing secrets.
 
-use crate::rig::*;
+use crate::support::rig::{Rig, SOURCE, settings_context};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};

@@ -1,6 +1,6 @@
 //! A subscription is disabled together with the failure that demands it, and never stops others.
 
-use crate::rig::{Rig, claim_up_to, final_failure, record, result};
+use crate::support::rig::{Rig, claim_up_to, final_failure, record, result};
 use hooks_core::event::delivery::FailureReason;
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_api::{OnFailure, Outcome};
@@ -13,7 +13,7 @@ use hooks_testkit::{TIMEOUT, until};
 /// task does either.
 async fn stopping() -> Rig {
     let rig = Rig::new().await;
-    let mut new = NewSubscription::new("one", crate::rig::SOURCE, "http://127.0.0.1:9/");
+    let mut new = NewSubscription::new("one", crate::support::rig::SOURCE, "http://127.0.0.1:9/");
     new.settings.ordered = true;
     new.settings.on_failure = OnFailure::Stop;
     rig.subscribe_with(new).await;

@@ -1,6 +1,7 @@
 //! The ten cases of the catch-up policy (stream.md, "Catch-up"), with the clock fixed at noon.
 
-use crate::support::{Setup, TestApp, lines_about, sequences, sequences_until, signed_event};
+use crate::support::log::lines_about;
+use crate::support::{Setup, TestApp, sequences, sequences_until, signed_event};
 use hooks_core::Clock;
 use hooks_subscribe::app::Dependencies;
 use hooks_testkit::TIMEOUT;

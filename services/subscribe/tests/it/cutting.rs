@@ -1,8 +1,8 @@
 //! Reasons for which the service cuts streams, and how the other streams continue.
 
-use crate::support::{
-    Setup, TestApp, fresh_event, lines_about, listen_with, mint, sequences, signed_event,
-};
+use crate::support::cutting::overfill_buffers;
+use crate::support::log::lines_about;
+use crate::support::{Setup, TestApp, fresh_event, listen_with, mint, sequences, signed_event};
 use hooks_core::secrets::token;
 use hooks_core::service::RunningService as _;
 use hooks_testkit::events::NewEvent;
@@ -111,36 +111,6 @@ async fn revoked_or_expired_token_cuts_its_streams() {
     assert_eq!(sequences(&mut other, 1).await, [1]);
 }
 
-/// Appends 60 events, and reads each from `quick`. They are far more than fits into the buffers of
-/// a stuck reader: its kernel's, the server's, and one message.
-async fn overfill_buffers(relay: &TestApp, quick: &mut Stream) {
-    let event = NewEvent {
-        body: vec![b'x'; 200_000],
-        ..fresh_event()
-    };
-
-    for expected in 1..=60 {
-        relay.writer.append(&event).await;
-        assert_eq!(sequences(quick, 1).await, [expected]);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn stalled_reader_does_not_block_others() {
-    let setup = Setup {
-        settings: "subscribe: {keepalive: 5m, stall_timeout: 10m}\n",
-        ..Setup::default()
-    };
-    let relay = setup.start().await;
-    let mut stuck = relay.listen("/subscribe/render").await;
-    let mut quick = relay.listen("/subscribe/render").await;
-
-    overfill_buffers(&relay, &mut quick).await;
-
-    // The stuck reader is still connected, so the other one did not wait for it to be cut.
-    assert_eq!(sequences(&mut stuck, 60).await, Vec::from_iter(1..=60));
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn stalled_reader_is_cut_and_others_continue() {
     let relay = TestApp::start().await;
@@ -160,37 +130,6 @@ async fn stalled_reader_is_cut_and_others_continue() {
 
     relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut quick, 1).await, [61]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn slow_reader_gets_every_event() {
-    let settings = "subscribe: {keepalive: 300ms, stall_timeout: 60s, ring_bytes: 1MiB}\n";
-    let relay = Setup {
-        settings,
-        ..Setup::default()
-    }
-    .start()
-    .await;
-    let mut slow = relay.listen("/subscribe/render").await;
-    let event = NewEvent {
-        body: vec![b'x'; 100_000],
-        ..fresh_event()
-    };
-
-    for _ in 0..100 {
-        relay.writer.append(&event).await;
-    }
-
-    // The ring holds only the last seven events; the others come from the database.
-    let all: Vec<i64> = (1..=100).collect();
-    assert_eq!(sequences(&mut slow, 100).await, all);
-    assert!(relay.metric("hooks_subscribe_catch_up_reads_total").await > 0.0);
-    assert_eq!(
-        relay
-            .metric("hooks_subscribe_cuts_total{reason=\"stalled\"}")
-            .await,
-        0.0
-    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,28 +1,19 @@
 //! Streams, lists and fetches pass over erased events, also those that are in memory. No test here
 //! has LISTEN.
 
+use crate::support::erasure::erase;
 use crate::support::{Setup, TestApp, fresh_event, now, sequences, sequences_until, signed_event};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::proxy::Proxy;
 use hooks_testkit::sse::{ReadOutcome, SseItem, Stream};
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
 const RING_BYTES: &str = "hooks_subscribe_ring_bytes{source=\"render\"}";
 const POLLING: &str = "listen_database_url: \"off\"\nsubscribe: {keepalive: 300ms}\n";
 const LARGE_RING: &str =
     "listen_database_url: \"off\"\nsubscribe: {ring_bytes: 32MiB, stall_timeout: 5m}\n";
-
-pub async fn erase(relay: &TestApp, sequences: RangeInclusive<i64>) {
-    let sql = "select erase_events(array_agg('render'::text), array_agg(n))
-        from generate_series($1::bigint, $2::bigint) n";
-    relay
-        .db
-        .execute(sql, &[sequences.start(), sequences.end()])
-        .await;
-}
 
 /// A listener that reads nothing while 60 events arrive. Its socket buffers hold far fewer than 30
 /// of them.
@@ -166,7 +157,7 @@ async fn replay_of_an_erased_event_is_not_sent() {
 
     let mut stream = relay.listen("/subscribe/render?since=latest").await;
     for sequence in [1, 2] {
-        crate::replays::request_replay(&relay, "render", sequence).await;
+        crate::support::replays::request_replay(&relay, "render", sequence).await;
     }
 
     assert_eq!(stream.next_message(TIMEOUT).await.json()["sequence"], 2);
@@ -182,7 +173,7 @@ async fn erasure_removes_only_its_own_events_from_the_waiting_replays() {
     .await;
     let mut stream = slow_listener(&relay).await;
     for sequence in [31, 2] {
-        crate::replays::request_replay(&relay, "render", sequence).await;
+        crate::support::replays::request_replay(&relay, "render", sequence).await;
     }
     relay
         .wait_metric(

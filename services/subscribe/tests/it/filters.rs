@@ -1,6 +1,7 @@
 //! Streams and lists of the events that match a filter.
 
-use crate::replays::request_replay;
+use crate::support::filters::with_type;
+use crate::support::replays::request_replay;
 use crate::support::{Setup, TestApp, fresh_event, listen_with, now, sequences, signed_event};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::events::NewEvent;
@@ -10,13 +11,6 @@ use serde_json::json;
 const PAID: &str = "/subscribe/render?where=type=paid";
 const CHECKS: &str = "hooks_subscribe_filter_checks_total{source=\"render\"}";
 const FILTERED: &str = "hooks_subscribe_filtered_total{source=\"render\"}";
-
-fn with_type(event_type: &'static str) -> NewEvent<'static> {
-    NewEvent {
-        event_type: Some(event_type),
-        ..fresh_event()
-    }
-}
 
 fn with_body(body: impl Into<Vec<u8>>) -> NewEvent<'static> {
     NewEvent {
@@ -325,27 +319,4 @@ async fn errors_in_a_filter_are_reported_with_their_path() {
         response.text(),
         "invalid query: where.type.$gt: expected a number or a string\n"
     );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn list_continues_after_the_events_that_one_request_checks() {
-    let relay = TestApp::start().await;
-    relay.writer.append_quietly(&with_type("paid")).await;
-    for _ in 0..1_000 {
-        relay.writer.append_quietly(&with_type("other")).await;
-    }
-
-    let mut page = relay
-        .get("/subscribe/render/events?where=type=paid")
-        .await
-        .json();
-    assert_eq!(page["items"], json!([]));
-
-    while page["items"] == json!([]) {
-        let next = page["next"].as_str().expect("another page");
-        assert!(next.ends_with("&where=type%3Dpaid"), "{next}");
-        page = relay.get(next).await.json();
-    }
-    assert_eq!(page["items"][0]["sequence"], json!(1));
-    assert_eq!(page["next"], json!(null));
 }

@@ -1,5 +1,7 @@
 //! The service over real HTTP on a real PostgreSQL.
 
+#[path = "../support/mod.rs"]
+#[allow(dead_code, reason = "the slow tests use the rest")]
 mod support;
 
 mod access;
@@ -11,7 +13,6 @@ mod erasure;
 mod filters;
 mod listing;
 mod managed;
-mod memory;
 mod merged_streams;
 mod notices;
 mod openapi;

@@ -7,8 +7,7 @@ use hooks_testkit::events::NewEvent;
 use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::proxy::Proxy;
 use hooks_testkit::sse::Stream;
-use hooks_testkit::until;
-use hooks_testkit::{TIMEOUT, http};
+use hooks_testkit::{TIMEOUT, http, until};
 
 const YAML: &str = "sources:\n  render: {verifier: render}\n";
 const CREATE: &str = r#"insert into sources (name, verifier, credentials)

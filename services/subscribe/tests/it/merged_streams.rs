@@ -1,6 +1,6 @@
 //! One stream with the events of several sources.
 
-use crate::replays::request_replay;
+use crate::support::replays::request_replay;
 use crate::support::{Setup, TestApp, fresh_event, listen_with, mint, signed_event};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::events::NewEvent;

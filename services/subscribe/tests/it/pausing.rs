@@ -1,6 +1,6 @@
 //! Paused sources, and configuration changes while streams are open.
 
-use crate::replays::request_replay;
+use crate::support::replays::request_replay;
 use crate::support::{
     QUICK, Setup, TestApp, Writer, configured, fresh_event, now, sequences, signed_event,
 };

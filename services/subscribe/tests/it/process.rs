@@ -5,8 +5,7 @@ use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::process::{self, Launch, Service, Signal};
 use hooks_testkit::sse::{Stream, StreamEnd};
-use hooks_testkit::until;
-use hooks_testkit::{TIMEOUT, http};
+use hooks_testkit::{TIMEOUT, http, until};
 
 const YAML: &str = "sources:\n  render: {verifier: render, secret: \"${NOT_SET_HERE}\"}\n";
 

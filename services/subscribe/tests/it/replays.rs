@@ -1,5 +1,6 @@
 //! Replays: events that are sent again to all current listeners.
 
+use crate::support::replays::{insert_request, request_replay};
 use crate::support::{Setup, TestApp, fresh_event, sequences, signed_event};
 use hooks_core::service::RunningService as _;
 use hooks_testkit::db::TestDb;
@@ -8,28 +9,6 @@ use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::sse::SseItem;
 use hooks_testkit::{TIMEOUT, until};
-
-async fn insert_request(relay: &TestApp, source: &str, sequence: i64) {
-    relay
-        .db
-        .execute(
-            "with head as (
-                 update replay_head set last_number = last_number + 1 returning last_number)
-             insert into replay_requests (number, source, sequence, received_at, requested_by)
-             select last_number, $1, $2,
-                 coalesce((select received_at from events where source = $1 and sequence = $2),
-                     now()),
-                 'test'
-             from head",
-            &[&source, &sequence],
-        )
-        .await;
-}
-
-pub async fn request_replay(relay: &TestApp, source: &str, sequence: i64) {
-    insert_request(relay, source, sequence).await;
-    relay.writer.notify("!replay").await;
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replay_reaches_every_listener_and_moves_no_cursor() {

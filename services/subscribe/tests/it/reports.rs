@@ -1,6 +1,6 @@
 //! The reports of `hooksctl forward`, and replays to a single one.
 
-use crate::replays::request_replay;
+use crate::support::replays::request_replay;
 use crate::support::{Setup, TestApp, fresh_event, listen_with, mint};
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::{Body, RawConnection, RawResponse, exchange, request};

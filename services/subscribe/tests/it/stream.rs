@@ -1,8 +1,7 @@
 //! The content of streams: exact bytes, order, comments, and the transition from log to ring.
 
-use crate::support::{
-    Setup, TestApp, fresh_event, lines_about, now, sequences, sequences_until, signed_event,
-};
+use crate::support::log::lines_about;
+use crate::support::{Setup, TestApp, fresh_event, now, sequences, signed_event};
 use hooks_subscribe::app::Dependencies;
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::{RawConnection, request};
@@ -392,32 +391,6 @@ async fn listen_delivers_events_faster_than_polling() {
     }
 
     assert!(fastest < Duration::from_millis(150), "{fastest:?}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn many_skipped_events_are_reported_in_one_comment() {
-    let relay = TestApp::start().await;
-    let stale = NewEvent {
-        body: vec![b's'; 1_000],
-        ..signed_event(Some(now() - time::Duration::hours(1)))
-    };
-    for _ in 0..1_500 {
-        relay.writer.append_quietly(&stale).await;
-    }
-    relay.writer.append_quietly(&fresh_event()).await;
-
-    let mut stream = relay.listen("/subscribe/render?since=10").await;
-    assert_eq!(
-        sequences_until(&mut stream, "skipped 1490 stale events 11..1500").await,
-        [1501]
-    );
-    until(TIMEOUT, "the skips to be counted", async || {
-        relay
-            .metric("hooks_subscribe_skipped_total{source=\"render\"}")
-            .await
-            == 1490.0
-    })
-    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

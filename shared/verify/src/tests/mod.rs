@@ -3,7 +3,6 @@
 mod app_store;
 mod combine;
 mod doctor;
-mod evidence;
 mod expiry;
 mod handshakes;
 mod key_sets;
@@ -13,7 +12,6 @@ mod mutation;
 mod partial;
 mod presets;
 mod properties;
-mod provider_pages;
 mod renewal;
 mod signing;
 mod signing_again;

@@ -1,5 +1,7 @@
 //! Shows that every key of every preset is tested: if any key changes, a recorded request gets
 //! another verdict, or the preset no longer matches `tests/vectors/preset_expectations.json`.
+//!
+//! This tests the tests, and takes long, so only `.ci/run full_size` tries all presets.
 
 use super::{presets, vectors};
 use serde_json::{Value, json};
@@ -176,13 +178,15 @@ fn vectors_of(preset: &str, vectors: &[vectors::Vector]) -> Vec<vectors::Vector>
 }
 
 #[test]
-fn every_change_to_a_preset_fails_a_test() {
+fn changes_to_presets_fail_a_test() {
+    let step = hooks_testkit::small_or_full(11, 1);
     let vectors = vectors::all();
     let mut survivors = Vec::new();
     let mut tried = 0;
     let mut harmless = 0;
 
-    for preset in crate::presets().filter(|preset| preset.alias_of.is_none()) {
+    let originals = crate::presets().filter(|preset| preset.alias_of.is_none());
+    for preset in originals.step_by(step) {
         let preset_vectors = vectors_of(preset.name, &vectors);
 
         for mutant in mutants(preset.verifier) {
@@ -196,7 +200,7 @@ fn every_change_to_a_preset_fails_a_test() {
         }
     }
 
-    assert!(tried > 1000, "only {tried} changes were tried");
+    assert!(tried > 1000 / step, "only {tried} changes were tried");
     assert!(
         harmless < tried / 20,
         "{harmless} of {tried} changes have no effect"

@@ -16,8 +16,6 @@ pub(super) struct Vector {
     pub(super) recorded: RecordedRequest,
     pub(super) name: String,
     pub(super) expect: String,
-    /// `official` if the provider has published the request, or `computed` if we made it.
-    pub(super) source: Option<String>,
     #[serde(default)]
     pub(super) also_ok: Vec<String>,
     response: Option<Value>,

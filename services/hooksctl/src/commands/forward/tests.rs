@@ -16,7 +16,7 @@ use hooks_testkit::{TIMEOUT, port, until};
 use std::time::Duration;
 use support::{SECRET, TOKEN, store_demo, stream_relay_from};
 
-#[path = "../../../tests/it/support.rs"]
+#[path = "../../../tests/support/relay.rs"]
 #[allow(dead_code, reason = "the other tests use the rest of it")]
 mod support;
 

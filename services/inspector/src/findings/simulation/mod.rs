@@ -485,7 +485,8 @@ impl Score {
 
 #[test]
 fn planted_bugs_are_named_and_fewer_than_one_claim_in_a_hundred_is_false() {
-    let rounds: u64 = hooks_testkit::size("HOOKS_TEST_INCIDENTS", 8);
+    let default_rounds = hooks_testkit::small_or_full(2, 8);
+    let rounds: u64 = hooks_testkit::size("HOOKS_TEST_INCIDENTS", default_rounds);
     let [mut many, mut few, mut two, mut three, mut innocent] = [(); 5].map(|()| Score::default());
 
     for (number, bug) in (0..).zip(&BUGS) {

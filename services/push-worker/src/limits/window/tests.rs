@@ -403,8 +403,10 @@ const CASES: [Case; 11] = [
 
 #[test]
 fn receivers_get_what_they_can_take_and_stay_responsive() {
+    let worker_counts: &[usize] = hooks_testkit::small_or_full(&[4], &[1, 4]);
+
     for case in CASES {
-        for workers in [1, 4] {
+        for &workers in worker_counts {
             let run = Simulation::new(workers, (case.receiver)()).run();
 
             let context = format!("{}, {workers}: {run:?}", case.name);

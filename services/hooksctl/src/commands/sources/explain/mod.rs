@@ -262,10 +262,13 @@ mod tests {
     ];
 
     #[test]
-    fn every_recorded_request_gets_its_verdict() {
+    fn recorded_requests_get_their_verdicts() {
+        // The tests of `hooks-verify` try every request in each run.
+        let step = hooks_testkit::small_or_full(11, 1);
+
         for file in VECTORS {
             let vectors: Vec<Value> = serde_json::from_str(file).unwrap();
-            vectors.iter().for_each(assert_verdict);
+            vectors.iter().step_by(step).for_each(assert_verdict);
         }
     }
 

@@ -1,0 +1,340 @@
+//! `deliveries`, and `replay` by the relay.
+
+use crate::support::relay::{
+    add_subscription, as_admin, as_listener, assert_says, push_relay, show_delivery, store_demo,
+    wait_for_deliveries, whole_relay, yaml,
+};
+use hooks_push_api::LatestOnly;
+use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::relay::{Program, Relay};
+use hooks_testkit::{TIMEOUT, port};
+use serde_json::json;
+
+#[tokio::test]
+async fn quick_start_shows_the_refused_connection_however_late_the_worker_is() {
+    let builder = Relay::builder(&yaml("")).with_admin();
+    let mut relay = builder.start(&[Program::Ingest, Program::Inspector]).await;
+    let list = ["deliveries", "list"];
+    assert_says(&relay.ctl(&list).await, 0, &["no subscription", "push add"]);
+
+    let nobody = format!("http://localhost:{}/webhooks", port::free());
+    add_subscription(&relay, "first-app", &nobody, &[]).await;
+    store_demo(&relay, "first", b"{}").await;
+
+    let early = relay.ctl(&list).await;
+    assert_says(&early, 0, &["events are waiting", "deliveries list --wait"]);
+    assert!(!early.stderr.contains("push add"), "{early:?}");
+    let shown = relay.ctl(&["deliveries", "show", "demo/1"]).await;
+    assert!(shown.stdout.contains("has taken it yet"), "{shown:?}");
+
+    let typo = ["deliveries", "list", "--wait", "--source=dmeo"];
+    assert_says(&as_admin(&relay).run(&typo).await, 3, &["dmeo"]);
+
+    let waiting = as_admin(&relay).launch(&list).arg("--wait").start();
+    waiting.wait_log("Waiting until", TIMEOUT).await;
+    relay.start(&[Program::PushWorker]).await;
+
+    assert!(waiting.wait_exit(TIMEOUT).await.success());
+    let table = waiting.stdout();
+    assert!(
+        table.contains("refused") && table.contains("next "),
+        "{table}"
+    );
+}
+
+#[tokio::test]
+async fn replaced_and_waiting_deliveries_are_explained_and_can_be_sent() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/a", Script::status(200));
+    add_subscription(&relay, "a", &receiver.url("/a"), &["--latest-only", "1h"]).await;
+    store_demo(&relay, "id-1", b"{}").await;
+    wait_for_deliveries(&relay, "a", "pending", 1, 0).await;
+    store_demo(&relay, "id-2", b"{}").await;
+    wait_for_deliveries(&relay, "a", "cancelled", 1, 0).await;
+
+    let run = async |command: &str| {
+        let arguments: Vec<_> = command.split(' ').collect();
+        as_admin(&relay).run(&arguments).await
+    };
+    for (command, says) in [
+        ("deliveries list", "Replaced by demo/2"),
+        ("deliveries list", "Waiting for newer events"),
+        ("deliveries show demo/1", "Replaced by demo/2"),
+        ("deliveries show demo/1", "show demo/2 --subscription a"),
+        ("deliveries show demo/2", "unless a newer event replaces it"),
+        ("events list --subscription a", "Replaced by demo/2"),
+    ] {
+        let text = run(command).await.expect_success().stdout;
+        assert!(text.contains(says), "{command}: {text}");
+    }
+
+    let event = as_listener(&relay).run(&["events", "show", "demo/1"]).await;
+    assert!(
+        event.stdout.contains("Replaced by demo/2 for a"),
+        "{event:?}"
+    );
+
+    let output = run("deliveries retry --all --yes").await;
+    assert_says(&output, 3, &["no matching delivery"]);
+
+    let replay = "replay demo/1 --subscription a";
+    let output = run("deliveries retry demo/1").await;
+    assert_says(&output, 4, &["replaced by demo/2", replay]);
+    assert_says(&output, 4, &[LatestOnly::RESEND_WARNING]);
+
+    run(replay).await.expect_success();
+    wait_for_deliveries(&relay, "a", "delivered", 1, 1).await;
+
+    run("deliveries retry demo/2").await.expect_success();
+    wait_for_deliveries(&relay, "a", "delivered", 2, 1).await;
+}
+
+#[tokio::test]
+async fn sending_a_failed_delivery_again_warns_only_with_latest_only() {
+    let relay = push_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/a", Script::status(500));
+    let url = receiver.url("/a");
+    let options = ["--retry", "none", "--latest-only", "1s"];
+    add_subscription(&relay, "latest", &url, &options).await;
+    add_subscription(&relay, "plain", &url, &["--retry", "none"]).await;
+    store_demo(&relay, "id-1", b"{}").await;
+
+    for (name, warns) in [("latest", true), ("plain", false)] {
+        wait_for_deliveries(&relay, name, "failed", 1, 1).await;
+
+        for (command, warning) in [
+            ("deliveries show demo/1", LatestOnly::RESEND_WARNING),
+            ("deliveries retry --dry-run", LatestOnly::BULK_RETRY_NOTE),
+            ("replay demo/1 --dry-run", LatestOnly::RESEND_WARNING),
+            ("deliveries retry demo/1", LatestOnly::RESEND_WARNING),
+        ] {
+            let mut arguments: Vec<_> = command.split(' ').collect();
+            arguments.extend(["--subscription", name]);
+            let output = as_admin(&relay).run(&arguments).await.expect_success();
+
+            let text = format!("{}{}", output.stdout, output.stderr);
+            let has_warning = text.contains(warning);
+            assert_eq!(has_warning, warns, "{command}: {text}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn redirect_names_its_target_and_can_count_as_success() {
+    let relay = push_relay("  retry: {schedule: [1h]}\n").await;
+    let receiver = Receiver::start().await;
+    receiver.respond(
+        "/exec",
+        Script::redirect(receiver.url("/echo?user_content_key=s3cret")),
+    );
+    add_subscription(&relay, "a", &receiver.url("/exec"), &[]).await;
+
+    store_demo(&relay, "id-1", b"{}").await;
+    let pending = wait_for_deliveries(&relay, "a", "pending", 1, 1).await;
+    let explanation = show_delivery(&relay, &pending[0]).await;
+    assert!(
+        explanation.contains(&format!("redirects to {} ", receiver.url("")))
+            && !explanation.contains("/echo"),
+        "{explanation}"
+    );
+
+    let test = as_admin(&relay).run(&["push", "test", "a"]).await.stdout;
+    assert!(
+        test.contains(&receiver.url("/echo")) && test.contains("exempt the webhook's path"),
+        "{test}"
+    );
+    assert!(!test.contains("s3cret"), "{test}");
+
+    as_admin(&relay)
+        .run(&["push", "update", "a", "--success-statuses", "302,409"])
+        .await
+        .expect_success();
+    assert!(
+        as_admin(&relay)
+            .run(&["push", "show", "a"])
+            .await
+            .stdout
+            .contains("2xx, 302, 409")
+    );
+
+    as_admin(&relay)
+        .run(&["push", "test", "a"])
+        .await
+        .expect_success();
+
+    as_admin(&relay)
+        .run(&["deliveries", "retry", "demo/1"])
+        .await
+        .expect_success();
+    wait_for_deliveries(&relay, "a", "delivered", 1, 2).await;
+    assert!(receiver.requests_to("/echo").is_empty());
+
+    as_admin(&relay)
+        .run(&["push", "update", "a", "--no-success-statuses"])
+        .await
+        .expect_success();
+    assert_eq!(
+        as_admin(&relay).json(&["push", "show", "a"]).await[0]["success_statuses"],
+        json!([])
+    );
+}
+
+#[tokio::test]
+async fn events_are_listed_by_subscription_and_state_in_both_orders() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/a", Script::status(500));
+    add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "none"]).await;
+    for n in 1..=2 {
+        store_demo(&relay, &format!("id-{n}"), b"{}").await;
+    }
+    wait_for_deliveries(&relay, "a", "failed", 2, 1).await;
+
+    for (command, code, parts) in [
+        ("events list demo --asc -n 1", 0, ["demo/1", "Given up: a"]),
+        (
+            "events list -s a --state undelivered -n 1",
+            0,
+            ["demo/2", "Given up: a"],
+        ),
+        ("events list -s a --asc -n 1", 0, ["demo/1", "Given up: a"]),
+        (
+            "events list demo --state cancelled",
+            0,
+            ["No events", "these options"],
+        ),
+        ("push test a", 1, ["500", "The body of a test"]),
+    ] {
+        let args: Vec<&str> = command.split(' ').collect();
+        let output = relay.try_ctl_with(&args, &[]).await;
+
+        assert_eq!(output.code(), code, "{output:?}");
+        let text = output.stdout + &output.stderr;
+        assert!(
+            parts.iter().all(|part| text.contains(part)),
+            "{command}: {text}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn change_of_the_order_warns_first_and_does_not_stop_a_script() {
+    let relay = push_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/a", Script::status(500));
+    add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "1h"]).await;
+    store_demo(&relay, "id-1", br#"{"customer": 1}"#).await;
+    wait_for_deliveries(&relay, "a", "pending", 1, 1).await;
+
+    let update = [
+        "push",
+        "update",
+        "a",
+        "--ordering-key",
+        "customer",
+        "--name",
+        "b",
+    ];
+    let output = as_admin(&relay).run(&update).await;
+
+    // The old name shows that the warning precedes the change.
+    assert_says(&output, 0, &["warning: a: newer events can overtake"]);
+    assert_eq!(output.stderr.matches("overtake").count(), 1);
+    let has_key = "select ordering_key is not null from push_subscriptions where name = 'b'";
+    relay.db.wait_for(has_key, "true").await;
+}
+
+#[tokio::test]
+async fn bulk_retry_with_latest_only_ends_the_problem_and_sends_nothing_old() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    let options = ["--retry", "none", "--latest-only", "1s"];
+    for name in ["text", "json"] {
+        add_subscription(&relay, name, &receiver.url("/a"), &options).await;
+    }
+    for (status, state) in [(500, "failed"), (200, "delivered")] {
+        receiver.respond("/a", Script::status(status));
+        store_demo(&relay, &format!("id-{status}"), b"{}").await;
+        for name in ["text", "json"] {
+            wait_for_deliveries(&relay, name, state, 1, 1).await;
+        }
+    }
+    let has_problem = async || {
+        let report = as_admin(&relay).run(&["doctor", "--json"]).await;
+        report.stdout.contains("1 delivery was given up.")
+    };
+    assert!(has_problem().await);
+    receiver.clear();
+
+    let retry = |name: &'static str| ["deliveries", "retry", "--subscription", name, "--yes"];
+    let output = as_admin(&relay).run(&retry("text")).await;
+    assert_says(&output, 0, &["queued 0", "marked 1 as replaced"]);
+    let result = as_admin(&relay).json(&retry("json")).await;
+    assert_eq!(result[0], json!({"replayed": 0, "replaced": 1}));
+
+    assert!(!has_problem().await);
+    let replaced = wait_for_deliveries(&relay, "text", "cancelled", 1, 1).await;
+    let explanation = show_delivery(&relay, &replaced[0]).await;
+    assert!(explanation.contains("Replaced by demo/2"), "{explanation}");
+    assert!(receiver.requests().is_empty());
+}
+
+#[tokio::test]
+async fn named_deliveries_are_retried_oldest_first_and_cancelled_newest_first() {
+    let relay = push_relay("").await;
+    let receiver = Receiver::start().await;
+    add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "1h"]).await;
+    receiver.respond("/a", Script::status(400));
+    for n in 1..=3 {
+        store_demo(&relay, &format!("id-{n}"), b"{}").await;
+    }
+
+    for (action, attempts, order) in [("retry", 1, "1 2 3"), ("cancel", 2, "3 2 1")] {
+        wait_for_deliveries(&relay, "a", "pending", 3, attempts).await;
+        let command = ["deliveries", action, "demo/2", "demo/3", "demo/1"];
+        as_admin(&relay).run(&command).await.expect_success();
+
+        let audited = format!(
+            "select string_agg(sequence::text, ' ' order by audit.id)
+             from audit join deliveries on deliveries.id = audit.subject
+             where action = 'delivery.{action}'"
+        );
+        relay.db.wait_for(&audited, order).await;
+    }
+}
+
+#[tokio::test]
+async fn status_fails_until_the_failed_deliveries_are_cancelled() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/a", Script::status(500));
+    add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "none"]).await;
+    for n in 1..=3 {
+        store_demo(&relay, &format!("id-{n}"), b"{}").await;
+    }
+    wait_for_deliveries(&relay, "a", "failed", 3, 1).await;
+
+    let output = as_admin(&relay).run(&["status"]).await;
+    assert_says(&output, 1, &[]);
+    assert!(output.stdout.contains("hooksctl push show a"), "{output:?}");
+    let output = as_admin(&relay).run(&["push", "show", "a"]).await;
+    assert!(output.stdout.contains("Next step"), "{}", output.stdout);
+
+    as_admin(&relay)
+        .run(&["deliveries", "cancel", "demo/1"])
+        .await
+        .expect_success();
+    let output = as_admin(&relay)
+        .run(&["deliveries", "cancel", "-s", "a", "--state", "failed", "-y"])
+        .await;
+    assert_says(&output, 0, &["cancelled 2"]);
+
+    let output = as_admin(&relay).run(&["status"]).await.expect_success();
+    assert!(
+        output.stdout.contains("Nothing needs attention."),
+        "{}",
+        output.stdout
+    );
+}

@@ -1,0 +1,342 @@
+//! `events export`, and searches with a listener's token.
+
+use crate::support::export::{lines, sequences};
+use crate::support::relay::{
+    TOKEN, as_listener, assert_says, store_demo, stream_relay, whole_relay,
+};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use hooks_testkit::TIMEOUT;
+use hooks_testkit::events::NewEvent;
+use hooks_testkit::gate::Gate;
+use hooks_testkit::process::Signal;
+use hooks_testkit::proxy::{At, Proxy};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+use time::OffsetDateTime;
+
+/// More than three pages of an export.
+const EVENTS: i64 = 3_500;
+
+/// Stores the events 1 to `count`. Every seventh body is not UTF-8, and the others have their
+/// number in `n`.
+async fn fill(relay: &Relay, count: i64) {
+    store_demo(relay, "first", b"{\"n\": 1}").await;
+
+    let stale = NewEvent {
+        signed_at: Some(OffsetDateTime::now_utc() - time::Duration::DAY),
+        ..NewEvent::of("demo")
+    };
+    let bodies: Vec<Vec<u8>> = (2..=count).map(numbered_body).collect();
+    relay.db.append_bodies(&stale, &bodies).await;
+    relay.db.execute("analyze events", &[]).await;
+}
+
+fn numbered_body(n: i64) -> Vec<u8> {
+    if n % 7 == 0 {
+        return [&b"\xff\0"[..], &n.to_be_bytes()].concat();
+    }
+    let padding = format!("{n:032x}").repeat(20);
+    format!("{{\"n\": {n},\r\n \"é\": \"{padding}\"}}\n").into_bytes()
+}
+
+#[tokio::test]
+async fn export_has_the_stored_hashes_across_an_interruption() {
+    let count = hooks_testkit::size("HOOKS_TEST_EXPORTED", EVENTS);
+    let relay = stream_relay("").await;
+    fill(&relay, count).await;
+    relay
+        .db
+        .execute(
+            "select erase_events(array['demo', 'demo'], array[5, $1]::bigint[])",
+            &[&count],
+        )
+        .await;
+    let file = relay.config.dir().join("demo.jsonl");
+    let export = [
+        "events",
+        "export",
+        "demo",
+        "--since",
+        "1h",
+        "--output",
+        "demo.jsonl",
+    ];
+
+    let proxy = Proxy::to(relay.address(Program::Subscribe)).await;
+    let is_page = |bytes: &[u8]| bytes.starts_with(b"GET /subscribe/demo/export");
+    let third_page = proxy.pause_when(At::bytes(is_page).nth(3), Gate::closed());
+    let running = as_listener(&relay)
+        .launch(&export)
+        .args(["--server", &format!("http://{}", proxy.addr())])
+        .start();
+    third_page.wait(4 * TIMEOUT).await;
+
+    let second = [
+        "events",
+        "export",
+        "demo",
+        "--continue",
+        "-o",
+        file.to_str().expect("UTF-8"),
+    ];
+    let output = as_listener(&relay).run(&second).await;
+    assert_says(&output, 2, &["in use by another export"]);
+
+    running.signal(Signal::Kill);
+    running.wait_exit(TIMEOUT).await;
+    let written = std::fs::read_to_string(&file).expect("a part");
+    assert!(
+        written.lines().count() > 1
+            && !written.ends_with('\n')
+            && !written.contains("\"last\":true")
+    );
+    std::fs::write(&file, &written.as_bytes()[..written.len() - 200]).expect("half a line");
+
+    let continued = as_listener(&relay)
+        .launch(&export)
+        .arg("--continue")
+        .start();
+    assert!(
+        continued.wait_exit(20 * TIMEOUT).await.success(),
+        "{}",
+        continued.logs()
+    );
+
+    let query = "select sequence, encode(body_sha256, 'hex') from events
+        where erased_at is null order by 1";
+    let stored = relay.db.query(query, &[]).await;
+    let mut lines = lines(&file);
+    assert_eq!(stored.len() as i64, count - 2);
+
+    for row in stored {
+        let sequence: i64 = row.get(0);
+        let hash: String = row.get(1);
+        let line = lines.next().expect("a line");
+        let body = match (line["body"].as_str(), line["body_base64"].as_str()) {
+            (Some(text), Some("")) => text.as_bytes().to_vec(),
+            (None, Some(encoded)) if sequence % 7 == 0 => STANDARD.decode(encoded).expect("Base64"),
+            _ => panic!("{line}"),
+        };
+        assert_eq!(
+            json!([
+                line["sequence"],
+                line["body_sha256"],
+                hex::encode(Sha256::digest(body)),
+                line["last"]
+            ]),
+            json!([sequence, hash, hash, sequence == count - 1])
+        );
+    }
+    assert_eq!(lines.next(), None);
+}
+
+#[tokio::test]
+async fn search_with_a_listeners_token_scans_and_says_how_far_it_got() {
+    let relay = whole_relay("").await;
+    fill(&relay, 2_010).await;
+    let as_listener = async |more: &[&str]| {
+        let running = relay.hooksctl(ADMIN).launch(
+            &[
+                &["events", "list", "demo", "--json", "--token", TOKEN],
+                more,
+            ]
+            .concat(),
+        );
+        let running = running.start();
+        assert!(
+            running.wait_exit(10 * TIMEOUT).await.success(),
+            "{}",
+            running.logs()
+        );
+        (sequences(&running.stdout()), running.logs())
+    };
+
+    // The command stops after 20 pages, which have at most 100 events that match.
+    let (found, logs) = as_listener(&["method=POST", "--limit", "5000"]).await;
+    let end = found.last().expect("an event");
+    assert!(
+        logs.contains(&format!(
+            "Searched up to demo/{end}. Continue there with --before {end}."
+        )),
+        "{logs}"
+    );
+    assert_eq!(
+        as_listener(&["3", "--before", &end.to_string()]).await.0,
+        [3]
+    );
+}
+
+#[tokio::test]
+async fn token_for_another_source_finds_and_exports_nothing() {
+    const OTHER: &str = "hk_listener_of_another_source_000000000000000";
+    let relay = whole_relay("").await;
+    store_demo(&relay, "one", b"{\"to\": \"ada\"}").await;
+    relay.db.add_token(OTHER, "listener", &["other"]).await;
+
+    for command in [
+        &["list"][..],
+        &["export"],
+        &["export", "--output", "demo.jsonl"],
+    ] {
+        let running = relay
+            .hooksctl(ADMIN)
+            .launch(&[&["events"], command, &["demo", "ada", "--token", OTHER]].concat())
+            .start();
+        assert_eq!(
+            running.wait_exit(TIMEOUT).await.code(),
+            Some(4),
+            "{}",
+            running.logs()
+        );
+        assert_eq!(running.stdout(), "");
+    }
+
+    assert!(
+        !relay.config.dir().join("demo.jsonl").exists(),
+        "an empty file means that nothing matches"
+    );
+}
+
+#[tokio::test]
+async fn export_refuses_a_file_that_would_be_deleted_with_its_container() {
+    let relay = stream_relay("").await;
+    let export = ["events", "export", "demo", "--output", "/demo.jsonl"];
+
+    let output = as_listener(&relay)
+        .run_with(&export, &[("HOOKS_COMPOSE_BIND", "127.0.0.1")])
+        .await;
+
+    assert_says(
+        &output,
+        2,
+        &["--output", "deleted with this container", "> FILE"],
+    );
+}
+
+#[tokio::test]
+async fn distinct_events_of_all_pages_have_the_lines_of_an_ordinary_export() {
+    let relay = stream_relay("").await;
+    fill(&relay, EVENTS).await;
+    store_demo(&relay, "rare", b"{\"n\": null}").await;
+    let listener = as_listener(&relay);
+
+    let all = listener.run(&["events", "export", "demo"]).await;
+    let distinct = listener
+        .run(&["events", "export", "demo", "--distinct"])
+        .await;
+
+    let expected = [1, 2, 7, 3_501].map(|n| all.stdout.lines().nth(n - 1).expect("a line"));
+    assert_eq!(distinct.stdout, expected.join("\n") + "\n");
+    assert_says(
+        &distinct,
+        0,
+        &[
+            "Kept 4 of 3,501 events (",
+            "500 events of demo could not be read",
+        ],
+    );
+
+    let searched = ["events", "export", "demo", "body.n>3000", "--distinct"];
+    assert_eq!(sequences(&listener.run(&searched).await.stdout), [3_001]);
+}
+
+#[tokio::test]
+async fn distinct_export_names_a_limit_and_a_chosen_event_that_has_gone() {
+    let relay = stream_relay("").await;
+    let long_name = json!({"a".repeat(400): 1}).to_string();
+    store_demo(&relay, "long", long_name.as_bytes()).await;
+    store_demo(&relay, "erased", b"[]").await;
+
+    let proxy = Proxy::to(relay.address(Program::Subscribe)).await;
+    let gate = Gate::closed();
+    let is_page = |bytes: &[u8]| bytes.starts_with(b"GET /subscribe/demo/export");
+    let first_chosen = proxy.pause_when(At::bytes(is_page).nth(2), gate.clone());
+    let erase = async {
+        first_chosen.wait(TIMEOUT).await;
+        let erasure = "select erase_events(array['demo'], array[2]::bigint[])";
+        relay.db.execute(erasure, &[]).await;
+        gate.open();
+    };
+
+    let server = format!("http://{}", proxy.addr());
+    let export = [
+        "events",
+        "export",
+        "demo",
+        "--distinct",
+        "--server",
+        &server,
+    ];
+    let listener = as_listener(&relay);
+    let (output, ()) = tokio::join!(listener.run(&export), erase);
+
+    assert_eq!(sequences(&output.stdout), [1]);
+    assert_says(
+        &output,
+        0,
+        &[
+            "such a field is demo/1",
+            "lacks 1 chosen event",
+            "starting with demo/2",
+            "Kept 1 of 2 events (1 type, ",
+        ],
+    );
+}
+
+#[tokio::test]
+async fn distinct_export_neither_accepts_nor_suggests_options_that_cannot_work() {
+    let relay = stream_relay("").await;
+    let file = relay.config.dir().join("cases.jsonl");
+    std::fs::write(&file, "earlier cases").expect("a file");
+    let export = [
+        "events",
+        "export",
+        "demo",
+        "--distinct",
+        "-o",
+        file.to_str().expect("UTF-8"),
+    ];
+
+    for (option, expected) in [
+        ("--continue", "cannot be used with"),
+        ("--containing=ada", "cannot be used with"),
+        ("--since=1h", "already exists; delete it"),
+    ] {
+        let output = as_listener(&relay)
+            .run(&[&export[..], &[option]].concat())
+            .await;
+        assert_says(&output, 2, &[expected]);
+    }
+}
+
+#[tokio::test]
+async fn interrupted_distinct_export_leaves_no_file() {
+    let relay = stream_relay("").await;
+    store_demo(&relay, "object", b"{}").await;
+    store_demo(&relay, "list", b"[]").await;
+    let file = relay.config.dir().join("cases.jsonl");
+
+    let proxy = Proxy::to(relay.address(Program::Subscribe)).await;
+    let is_page = |bytes: &[u8]| bytes.starts_with(b"GET /subscribe/demo/export");
+    let second_chosen = proxy.pause_when(At::bytes(is_page).nth(3), Gate::closed());
+    let running = as_listener(&relay)
+        .launch(&[
+            "events",
+            "export",
+            "demo",
+            "--distinct",
+            "-o",
+            "cases.jsonl",
+        ])
+        .args(["--server", &format!("http://{}", proxy.addr())])
+        .start();
+    second_chosen.wait(TIMEOUT).await;
+    assert!(file.metadata().expect("a file").len() > 0);
+
+    running.signal(Signal::Int);
+
+    assert!(!running.wait_exit(TIMEOUT).await.success());
+    assert!(!file.exists());
+}

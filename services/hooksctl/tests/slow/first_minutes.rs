@@ -1,0 +1,391 @@
+//! What a new user sees: the output of `dev`, the link that signs in, and the address that takes
+//! any request.
+
+use crate::support::dev::{Project, START, stop};
+use crate::support::relay::assert_says;
+use crate::support::screen::{self, COLUMNS};
+use hooks_inspector_api::shell::quoted;
+use hooks_testkit::http::{RawResponse, exchange, request};
+use hooks_testkit::process::Service;
+use hooks_testkit::{TIMEOUT, until};
+use std::net::SocketAddr;
+
+fn socket_address(url: &str) -> SocketAddr {
+    let port = url
+        .rsplit(':')
+        .next()
+        .and_then(|rest| rest.split('/').next())
+        .expect("a port");
+    ([127, 0, 0, 1], port.parse().expect("a number")).into()
+}
+
+/// Waits for the line in which a URL follows `label`, and returns that URL.
+async fn url_after(dev: &Service, label: &str) -> String {
+    until(TIMEOUT, label, async || {
+        dev.logs()
+            .lines()
+            .filter_map(|line| line.trim_start().strip_prefix(label))
+            .filter_map(|rest| rest.split_whitespace().next())
+            .find(|word| word.starts_with("http"))
+            .map(str::to_owned)
+            .ok_or("no such line")
+    })
+    .await
+}
+
+async fn send(url: &str, method: &str, headers: &[(&str, &str)], body: &[u8]) -> RawResponse {
+    let address = socket_address(url);
+    let path = url.splitn(4, '/').nth(3).unwrap_or_default();
+    let host = format!("localhost:{}", address.port());
+    let headers = [&[("Host", host.as_str()), ("Connection", "close")], headers].concat();
+    exchange(
+        address,
+        &request(method, &format!("/{path}"), &headers, body),
+    )
+    .await
+}
+
+/// Opens a sign-in link and presses the button.
+async fn enter(link: &str) -> RawResponse {
+    assert_eq!(send(link, "GET", &[], b"").await.status, 200);
+
+    let (page, code) = link.split_once("?code=").expect("a code");
+    let form = [("Content-Type", "application/x-www-form-urlencoded")];
+    send(page, "POST", &form, format!("code={code}").as_bytes()).await
+}
+
+/// Replaces the path of hooksctl, which is in quotes if it has a space.
+fn without_program_path(text: &str) -> String {
+    let path = hooks_testkit::process::binary("hooksctl");
+    text.replace(&quoted(&path.to_string_lossy()), "hooksctl")
+}
+
+/// Replaces numbers, codes and keys, which differ each time.
+fn masked(text: &str) -> String {
+    let mut out = String::new();
+    for word in text.split_inclusive([' ', '\n', '\'', '?']) {
+        let word = match word {
+            word if word.starts_with("code=") => "code=CODE ",
+            word if word.starts_with("key=") => &format!("key=KEY{}", &word[word.len() - 1..]),
+            word => word,
+        };
+        out.push_str(&word.replace(|c: char| c.is_ascii_digit(), "0"));
+    }
+    out
+}
+
+#[tokio::test]
+async fn dev_says_how_to_begin_and_shows_what_happens() {
+    let project = Project::new();
+    let dev = project.start(&[]).await;
+
+    let logs = dev.logs();
+    let ports: Vec<&str> = logs
+        .split("localhost:")
+        .skip(1)
+        .map(|rest| &rest[..5])
+        .collect();
+    assert!(
+        ports.iter().all(|port| port.parse::<u16>().is_ok()),
+        "five digits: {logs}"
+    );
+
+    let text = masked(&without_program_path(&logs));
+    let expected = "
+  Open       http://localhost:00000/enter?code=CODE         signs you in (works once)
+  Send to    http://localhost:00000/ingest/try?key=KEY
+  Config     hooks.yaml (created)                                              changes apply at once
+
+Try it in another terminal:
+  curl -i 'http://localhost:00000/ingest/try?key=KEY' -d '{\"test\":true}'
+  hooksctl forward try --to 0000
+
+Ctrl-C stops everything. Your data stays in .hooks/.";
+    let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
+    let versions = masked(concat!(
+        "hooks ",
+        env!("CARGO_PKG_VERSION"),
+        ", PostgreSQL 15"
+    ));
+    assert!(
+        lines[0].starts_with("✓ Ready in ") && lines[0].ends_with(&versions),
+        "{text}"
+    );
+    assert!(lines.join("\n").contains(expected), "{text}");
+
+    // Any request is accepted, also twice.
+    let to = url_after(&dev, "Send to").await;
+    for (method, body) in [("POST", &b"{}"[..]), ("POST", b"{}"), ("GET", b"")] {
+        assert_eq!(send(&to, method, &[], body).await.status, 202, "{method}");
+    }
+    dev.wait_log("try/3", TIMEOUT).await;
+
+    project
+        .run(&[
+            "push",
+            "add",
+            "demo",
+            "http://127.0.0.1:9/",
+            "--name",
+            "shop",
+        ])
+        .await
+        .expect_success();
+    project.run(&["send", "demo"]).await.expect_success();
+    dev.wait_log("demo.greeting", TIMEOUT).await;
+    dev.wait_log("connection refused, next attempt in", TIMEOUT)
+        .await;
+
+    let demo = to.replace("/try?", "/demo?");
+    for _ in 0..3 {
+        assert_eq!(send(&demo, "POST", &[], b"{}").await.status, 401);
+    }
+
+    dev.wait_log("rejected   header webhook-signature is missing", TIMEOUT)
+        .await;
+    let hint = without_program_path(&dev.wait_log("sources explain", TIMEOUT).await);
+    assert_eq!(hint.trim(), "hooksctl sources explain demo");
+    dev.wait_log("2 more, for the same reason", START).await;
+
+    // A saved file and a normal end are no reason for warnings.
+    let config = project.read("hooks.yaml").expect("created");
+    std::fs::write(project.path("hooks.yaml"), format!("{config}\n# saved\n")).expect("save");
+    dev.wait_log("the configuration has changed", TIMEOUT).await;
+
+    until(TIMEOUT, "events after the change", async || {
+        let sent = project.run(&["send", "demo"]).await;
+        if sent.status.success() {
+            Ok(())
+        } else {
+            Err(sent.stderr)
+        }
+    })
+    .await;
+    let before = dev.logs();
+    dev.wait_log("demo/2", TIMEOUT).await;
+    assert!(!before.contains("  ! "), "{before}");
+
+    let logs = stop(dev).await;
+    assert!(!logs.contains("  ! ") && !logs.contains("WARN"), "{logs}");
+}
+
+#[tokio::test]
+async fn first_commands_fit_into_80_columns() {
+    let project = Project::new();
+    let dev = project
+        .launch(&["dev", "--ports", "0"])
+        .terminal(COLUMNS)
+        .start();
+    dev.wait_log("Your data stays in .hooks/.", START).await;
+
+    // Text on the right stays in its column, however long the version is.
+    let version = env!("CARGO_PKG_VERSION");
+    let first = without_program_path(&screen::shown(&dev)).replace(
+        &format!("hooks {version}"),
+        &format!("{:>1$}", "hooks X.Y.Z", "hooks ".len() + version.len()),
+    );
+    let expected = "
+✓ Ready in N s                                      hooks X.Y.Z, PostgreSQL VERSION
+
+  Open       http://localhost:PORT/enter?code=CODE
+             signs you in (works once)
+  Send to    http://localhost:PORT/ingest/try?key=KEY
+  Config     hooks.yaml (created)                          changes apply at once
+
+Try it in another terminal:
+  curl -i 'http://localhost:PORT/ingest/try?key=KEY' -d '{\"test\":true}'
+  hooksctl forward try --to 3000
+
+Ctrl-C stops everything. Your data stays in .hooks/.";
+    assert_eq!(first, expected.trim_start(), "\n{first}\n");
+
+    let (code, help) = screen::run(project.launch(&["--help"])).await;
+    assert_eq!(code, 0, "\n{help}\n");
+    assert_eq!(
+        help.as_str(),
+        include_str!("first_minutes_help.txt").trim_end(),
+        "\n{help}\n"
+    );
+
+    until(TIMEOUT, "the first run of maintenance", async || {
+        !project
+            .run(&["doctor"])
+            .await
+            .stdout
+            .contains("Maintenance")
+    })
+    .await;
+
+    let (code, summary) = screen::run(project.launch(&["doctor"])).await;
+    let summary = summary.replace(version, "X.Y.Z");
+    let expected = "
+✓ Configuration   hooks.yaml, 2 sources
+✓ Database        PostgreSQL VERSION, clock in step, schema current
+✓ Services        ingest, subscribe, push-worker, inspector (X.Y.Z)
+✓ Stream          demo responds in N ms
+✓ Deliveries      no subscriptions
+✓ Requests        none rejected in the last hour
+No problems found.";
+    assert_eq!(code, 0, "\n{summary}\n");
+    assert_eq!(summary.as_str(), expected.trim_start(), "\n{summary}\n");
+
+    stop(dev).await;
+
+    let (code, refusal) = screen::run(project.launch(&["send", "demo"])).await;
+    let expected = "
+error: the relay is not running
+  start it:          hooksctl dev
+  or use another:    hooksctl send demo --ingest https://…";
+    assert_eq!(code, 5, "\n{refusal}\n");
+    assert_eq!(refusal.as_str(), expected.trim_start(), "\n{refusal}\n");
+
+    let (code, summary) = screen::run(project.launch(&["doctor"])).await;
+    let expected = "
+✓ Configuration   hooks.yaml, 2 sources
+✕ Services        not running
+                    hooksctl dev
+1 problem";
+    assert_eq!(code, 5, "\n{summary}\n");
+    assert_eq!(summary.as_str(), expected.trim_start(), "\n{summary}\n");
+}
+
+#[tokio::test]
+async fn command_of_the_first_page_sends_the_first_event() {
+    let project = Project::new();
+    let dev = project.start(&[]).await;
+
+    let link = url_after(&dev, "Open").await;
+    let signed_in = enter(&link).await;
+    let cookie = signed_in
+        .header("set-cookie")
+        .and_then(|cookie| cookie.split(';').next())
+        .expect("a cookie");
+
+    let home = link.split("enter?").next().expect("an address");
+    let page = send(home, "GET", &[("Cookie", cookie)], b"").await.text();
+    let (_, rest) = page
+        .split_once("<pre id=\"send\">")
+        .unwrap_or_else(|| panic!("{page}"));
+    let command = rest
+        .split("</pre>")
+        .next()
+        .expect("an end")
+        .replace("&quot;", "\"")
+        .replace("&amp;", "&");
+    assert!(command.starts_with("curl "), "{command}");
+
+    let script = format!("{command} --silent --show-error --fail");
+    hooks_testkit::process::run("/bin/sh", &["-c", &script], &[], b"")
+        .await
+        .expect_success();
+
+    dev.wait_log("try/1", TIMEOUT).await;
+    stop(dev).await;
+}
+
+#[tokio::test]
+async fn link_of_dev_signs_in_once_and_is_in_no_log() {
+    let project = Project::new();
+    let dev = project.start(&["--verbose"]).await;
+    let first = url_after(&dev, "inspector  ").await;
+
+    let response = enter(&first).await;
+    assert_eq!(response.status, 303, "{}", response.text());
+    assert_eq!(
+        response.header("location"),
+        Some("/"),
+        "{}",
+        response.text()
+    );
+    assert_eq!(send(&first, "GET", &[], b"").await.status, 410);
+
+    let open = project.run(&["open"]).await.expect_success();
+    let second = open.stdout.trim().to_owned();
+    assert_ne!(first, second);
+    assert_eq!(enter(&second).await.status, 303);
+
+    let logs = stop(dev).await;
+    let code = |link: &str| link.split_once("code=").expect("a code").1.to_owned();
+    assert_eq!(
+        logs.matches(&code(&first)).count(),
+        1,
+        "only the greeting has it: {logs}"
+    );
+    assert!(!logs.contains(&code(&second)), "{logs}");
+
+    let output = project.run(&["open"]).await;
+    assert_says(&output, 5, &["the relay is not running", "hooksctl dev"]);
+}
+
+#[tokio::test]
+async fn key_of_try_is_masked_wherever_events_are_shown() {
+    let project = Project::new();
+    let dev = project.start(&[]).await;
+    let to = url_after(&dev, "Send to").await;
+    let key = to.split_once("key=").expect("a key").1;
+
+    assert_eq!(send(&to, "POST", &[], b"{}").await.status, 202);
+
+    for command in [
+        &["events", "show", "try", "1"][..],
+        &["events", "show", "try", "1", "--json"],
+        &["events", "list", "try", "--json"],
+        &["tail", "try", "-n", "1"],
+        &["tail", "try", "-n", "1", "--json"],
+    ] {
+        let output = project.run(command).await.expect_success();
+        assert!(
+            !output.stdout.contains(key),
+            "{command:?}: {}",
+            output.stdout
+        );
+    }
+    assert_eq!(
+        send(&to, "POST", &[("X-Original-Uri", to.as_str())], b"[]")
+            .await
+            .status,
+        202
+    );
+
+    let shown = project
+        .run(&["events", "show", "try/2"])
+        .await
+        .expect_success()
+        .stdout;
+    assert!(
+        !shown.contains(key) && shown.matches("key=***").count() == 2,
+        "{shown}"
+    );
+
+    let logs = stop(dev).await;
+    assert_eq!(
+        logs.matches(key).count(),
+        2,
+        "the address and the curl command: {logs}"
+    );
+}
+
+#[tokio::test]
+async fn existing_configuration_is_kept_and_its_first_source_is_shown() {
+    let project = Project::new();
+    let yaml = "sources:\n  github: {verifier: github, secret: a-secret-of-the-tests}\n";
+    std::fs::write(project.path("hooks.yaml"), yaml).expect("write");
+
+    let dev = project.start(&[]).await;
+
+    let logs = dev.logs();
+    assert!(
+        url_after(&dev, "Send to").await.ends_with("/ingest/github"),
+        "{logs}"
+    );
+    assert!(
+        logs.contains("send github") && logs.contains("forward github --to 3000"),
+        "{logs}"
+    );
+    assert!(
+        !logs.contains("(created)") && !logs.contains("curl"),
+        "{logs}"
+    );
+    assert_eq!(project.read("hooks.yaml").as_deref(), Some(yaml));
+    stop(dev).await;
+}

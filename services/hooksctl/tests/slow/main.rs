@@ -1,0 +1,31 @@
+//! The exhaustive and the long tests of hooksctl. `cargo test-all` runs them.
+
+#[path = "../support/mod.rs"]
+#[allow(dead_code, reason = "the quick tests use the rest")]
+mod support;
+
+mod debounce_example;
+mod deliveries;
+mod destinations;
+mod dev;
+mod doctor;
+mod export;
+mod first_minutes;
+mod forward;
+mod forward_reports;
+mod grammar;
+mod managed_sources;
+mod mcp;
+mod migrate;
+mod misuse;
+mod personal_data;
+mod push;
+mod renewal;
+mod replay;
+mod responses;
+mod send;
+mod silent_connections;
+mod summaries;
+mod terminal_output;
+mod time_ranges;
+mod where_option;

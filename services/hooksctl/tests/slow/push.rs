@@ -1,0 +1,380 @@
+//! `push`: how operators manage subscriptions.
+
+use crate::support::relay::{
+    add_subscription, as_admin, assert_says, push_relay, show_delivery, store_demo,
+    wait_for_deliveries, wait_for_hand_over, whole_relay, yaml,
+};
+use hooks_testkit::process::run;
+use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::relay::KEYS;
+use hooks_testkit::{TIMEOUT, port, until};
+
+/// The receiver is down, the user finds out why nothing arrives, the receiver starts, and the event
+/// arrives.
+#[tokio::test]
+async fn receiver_gets_its_events_after_an_outage() {
+    let relay = push_relay(&format!(
+        "  retry: {{schedule: [{}]}}\n",
+        ["500ms"; 99].join(", ")
+    ))
+    .await;
+    let address = format!("127.0.0.1:{}", port::free());
+    let secret = add_subscription(&relay, "shop", &format!("http://{address}/hook"), &[]).await;
+    assert!(secret.starts_with("whsec_"), "{secret}");
+
+    store_demo(&relay, "one", b"{\"n\":1}").await;
+    let id = wait_for_deliveries(&relay, "shop", "pending", 1, 1)
+        .await
+        .remove(0);
+
+    // Wait for the pause between two attempts.
+    let waiting = async || {
+        let explanation = show_delivery(&relay, &id).await;
+        if explanation.contains("Next attempt in") {
+            Ok(explanation)
+        } else {
+            Err(explanation)
+        }
+    };
+    let explanation = until(TIMEOUT, "the next attempt to be awaited", waiting).await;
+    let refused = format!("Connection refused by {address}.");
+    for part in [
+        &id,
+        "demo/1 → shop",
+        "Retrying",
+        &refused,
+        "hooksctl deliveries retry",
+    ] {
+        assert!(explanation.contains(part), "no {part:?} in: {explanation}");
+    }
+    assert!(!explanation.contains('\u{1b}'), "{explanation:?}");
+
+    let receiver = Receiver::start_on(address.parse().expect("an address")).await;
+    let arrived = receiver.wait_for(1, TIMEOUT).await;
+    assert_eq!(arrived[0].body, b"{\"n\":1}");
+
+    wait_for_deliveries(&relay, "shop", "delivered", 1, 2).await;
+    let explanation = show_delivery(&relay, &id).await;
+    assert!(
+        explanation.contains("Delivered") && explanation.contains("200 OK"),
+        "{explanation}"
+    );
+}
+
+#[tokio::test]
+async fn errors_name_the_cause_and_have_their_own_exit_codes() {
+    let relay = whole_relay("").await;
+    let url = "http://127.0.0.1:9/hook";
+    add_subscription(&relay, "a", url, &[]).await;
+
+    let output = as_admin(&relay)
+        .run(&["push", "add", "demo", url, "--name", "a"])
+        .await;
+    assert_says(&output, 4, &["already has this name"]);
+
+    let output = as_admin(&relay).run(&["push", "add", "nosuch", url]).await;
+    assert_says(&output, 2, &["nosuch"]);
+
+    let output = as_admin(&relay)
+        .run(&["push", "add", "demo", "http://10.0.0.1/"])
+        .await;
+    assert_says(&output, 2, &["url", "private"]);
+
+    let output = as_admin(&relay)
+        .run(&["push", "add", "demo", "http://169.254.169.254/"])
+        .await;
+    assert_says(&output, 2, &["url"]);
+
+    let output = as_admin(&relay)
+        .run(&["push", "add", "demo", url, "--signing", "morse"])
+        .await;
+    assert_says(&output, 2, &["signing", "morse"]);
+
+    let output = as_admin(&relay)
+        .run(&["push", "add", "demo", url, "--retry", "soon"])
+        .await;
+    assert_says(&output, 2, &["--retry", "not a duration"]);
+
+    let output = as_admin(&relay).run(&["push", "update", "a"]).await;
+    assert_says(&output, 2, &["nothing to change"]);
+
+    let output = as_admin(&relay).run(&["push", "show", "nosuch"]).await;
+    assert_says(&output, 3, &["nosuch", "push list"]);
+
+    let output = as_admin(&relay)
+        .run(&["push", "pause", "sub_00000000000000000000000000"])
+        .await;
+    assert_says(&output, 3, &["sub_0000"]);
+
+    let output = as_admin(&relay)
+        .run(&["deliveries", "show", "dlv_nosuch"])
+        .await;
+    assert_says(&output, 3, &["dlv_nosuch"]);
+
+    let nobody = as_admin(&relay)
+        .run_with(&["push", "list"], &[("HOOKS_TOKEN", "hk_wrong")])
+        .await;
+    assert_says(&nobody, 4, &["401", "scope admin"]);
+
+    let away = format!("http://127.0.0.1:{}", port::free());
+    let away = as_admin(&relay)
+        .run_with(&["push", "list"], &[("HOOKS_INSPECTOR", &away)])
+        .await;
+    assert_says(&away, 5, &["inspector", "push list --inspector"]);
+}
+
+#[tokio::test]
+async fn signing_secrets_are_encrypted_with_a_new_key() {
+    let relay = push_relay("").await;
+    let receiver = Receiver::start().await;
+    add_subscription(&relay, "a", &receiver.url("/a"), &[]).await;
+    wait_for_hand_over(&relay).await;
+    let both = format!("k2:ICEiIyQlJicoKSorLC0uLzAxMjM0NTY3ODk6Ozw9Pj8=,{KEYS}");
+    let url = relay.db.url();
+    let reencrypt = async |keys: &str| {
+        let env = [
+            ("HOOKS_DATABASE_URL", url.as_str()),
+            ("HOOKS_SECRET_KEYS", keys),
+        ];
+        run("hooksctl", &["admin", "reencrypt"], &env, b"").await
+    };
+
+    assert_says(&reencrypt("").await, 2, &["HOOKS_SECRET_KEYS"]);
+
+    let other = reencrypt(both.split_once(',').expect("two").0).await;
+    assert_says(&other, 1, &["cannot be read", "HOOKS_SECRET_KEYS"]);
+    assert_says(&reencrypt(&both).await, 0, &["2 encrypted again"]);
+    assert_says(&reencrypt(&both).await, 0, &["0 encrypted again"]);
+    let new = both.split_once(',').expect("two").0;
+    assert_says(&reencrypt(new).await, 0, &["0 encrypted again"]);
+    assert_says(&reencrypt(KEYS).await, 1, &["cannot be read"]);
+}
+
+#[tokio::test]
+async fn stored_filter_keeps_every_digit() {
+    let relay = push_relay("").await;
+    let receiver = Receiver::start().await;
+    let filter = r#"{"body": {"id": {"$in": [100000000000000000000001, 1e999]}}}"#;
+    add_subscription(
+        &relay,
+        "one",
+        &receiver.url("/"),
+        &["--where", filter, "--ordered"],
+    )
+    .await;
+
+    let exact_body = br#"{"id":100000000000000000000001}"#;
+    store_demo(&relay, "rounded", br#"{"id":100000000000000000000000}"#).await;
+    store_demo(&relay, "exact", exact_body).await;
+
+    assert_eq!(
+        receiver.wait_for(1, TIMEOUT).await[0].body[..],
+        exact_body[..]
+    );
+}
+
+#[tokio::test]
+async fn disabled_subscription_shows_how_to_resume_it() {
+    let relay = push_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/", Script::status(410));
+    add_subscription(&relay, "shop", &receiver.url("/"), &[]).await;
+
+    store_demo(&relay, "one", b"{}").await;
+    let disabled = async || {
+        let shown = as_admin(&relay)
+            .run(&["push", "show", "shop"])
+            .await
+            .expect_success()
+            .stdout;
+
+        // The heading has the state. The note below it can be a moment ahead.
+        let heading = shown.lines().next().unwrap_or_default();
+        if heading.contains("Disabled") {
+            Ok(shown)
+        } else {
+            Err(shown)
+        }
+    };
+    let shown = until(TIMEOUT, "the subscription to be disabled", disabled).await;
+    assert!(shown.contains("hooksctl push resume shop"), "{shown}");
+}
+
+#[tokio::test]
+async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/", Script::status(400));
+    add_subscription(
+        &relay,
+        "shop",
+        &receiver.url("/"),
+        &["--ordering-key", "customer", "--retry", "1h"],
+    )
+    .await;
+
+    store_demo(&relay, "one", br#"{"customer": "cus_1"}"#).await;
+    store_demo(&relay, "two", br#"{"customer": "cus_1"}"#).await;
+    let blocked = async || {
+        let shown = as_admin(&relay)
+            .run(&["push", "show", "shop"])
+            .await
+            .expect_success()
+            .stdout;
+        if shown.contains("blocks 1 event with the key “cus_1”") {
+            Ok(())
+        } else {
+            Err(shown)
+        }
+    };
+    until(TIMEOUT, "a blocked key", blocked).await;
+
+    let doctor = as_admin(&relay).run(&["doctor"]).await.stdout;
+    assert!(doctor.contains("concerns cus_1. Later"), "{doctor}");
+
+    for command in [
+        &["deliveries", "retry", "demo/2"][..],
+        &["replay", "demo/2", "--subscription", "shop"],
+    ] {
+        let message = as_admin(&relay).run(command).await.expect_success().stderr;
+        assert!(
+            message.contains("is not sent yet. Waiting for demo/1"),
+            "{message}"
+        );
+        assert!(
+            !message.contains("retried") && !message.contains("being delivered"),
+            "{message}"
+        );
+    }
+    let update = [
+        "push",
+        "update",
+        "shop",
+        "--ordering-key",
+        "customer",
+        "--ordering-key",
+        "typo",
+    ];
+    let message = as_admin(&relay).run(&update).await.expect_success().stderr;
+    assert!(
+        message.contains("2 of the last 2 events have a key") && message.contains("`typo`"),
+        "{message}"
+    );
+
+    as_admin(&relay)
+        .run(&["push", "update", "shop", "--no-ordering-key"])
+        .await
+        .expect_success();
+    receiver.wait_for(2, TIMEOUT).await;
+}
+
+#[tokio::test]
+async fn advice_for_a_stopped_subscription_keeps_the_order() {
+    let relay = whole_relay("").await;
+    store_demo(&relay, "one", br#"{"a": 1, "n": 1}"#).await;
+    store_demo(&relay, "two", br#"{"a": 1, "n": 2}"#).await;
+
+    for (name, order) in [("keyed", "--ordering-key=a"), ("ordered", "--ordered")] {
+        let receiver = Receiver::start().await;
+        receiver.respond_in_turn("/", [400, 400, 204].map(Script::status));
+        add_subscription(
+            &relay,
+            name,
+            &receiver.url("/"),
+            &[order, "--on-failure=stop", "--retry", "100ms"],
+        )
+        .await;
+        let id = wait_for_deliveries(&relay, name, "failed", 1, 2)
+            .await
+            .remove(0);
+
+        let advice = format!(
+            "hooksctl deliveries retry -s {name} --state failed && hooksctl push resume {name}"
+        );
+        for command in [
+            &["doctor"][..],
+            &["push", "show", name],
+            &["deliveries", "show", &id],
+            &["deliveries", "retry", &id],
+        ] {
+            let output = as_admin(&relay).run(command).await;
+            let message = format!("{}{}", output.stdout, output.stderr);
+            assert!(message.contains(&advice), "{message}");
+        }
+
+        as_admin(&relay)
+            .run(&[
+                "deliveries",
+                "retry",
+                "-s",
+                name,
+                "--state",
+                "failed",
+                "--yes",
+            ])
+            .await
+            .expect_success();
+        as_admin(&relay)
+            .run(&["push", "resume", name])
+            .await
+            .expect_success();
+        let requests = receiver.wait_for(4, TIMEOUT).await;
+        assert_eq!(
+            requests
+                .iter()
+                .map(|request| request.json()["n"].clone())
+                .collect::<Vec<_>>(),
+            [1, 1, 1, 2]
+        );
+    }
+}
+
+#[tokio::test]
+async fn apply_replaces_only_its_own_subscriptions_and_loses_none() {
+    let relay = push_relay("").await;
+    let url = "http://127.0.0.1:9/";
+    let apply = async |name: &str, source: &str, url: &str| {
+        let entry = format!("  subscriptions:\n    {name}: {{source: {source}, url: '{url}'}}\n");
+        relay.config.rewrite(&yaml(&entry));
+        as_admin(&relay)
+            .run(&["push", "apply", "--yes", "--prune"])
+            .await
+    };
+    let listed = async |field: &str| -> Vec<_> {
+        as_admin(&relay)
+            .json(&["push", "list"])
+            .await
+            .iter()
+            .map(|push| push[field].clone())
+            .collect()
+    };
+
+    add_subscription(&relay, "manual", url, &[]).await;
+    apply("a", "demo", url).await.expect_success();
+    let before = listed("id").await;
+
+    for name in ["a", "b"] {
+        let rejected = apply(name, "hooks.system", "https://169.254.169.254/").await;
+        assert!(
+            rejected.code() != 0 && rejected.stdout.contains("hooks.system to"),
+            "{rejected:?}"
+        );
+    }
+
+    let output = apply("manual", "hooks.system", url).await;
+    assert_says(&output, 1, &["hooksctl push rm"]);
+    assert_eq!(listed("id").await, before);
+
+    apply("a", "hooks.system", url).await.expect_success();
+    assert_eq!(listed("id").await.len(), 2);
+
+    let shown = as_admin(&relay)
+        .run(&["push", "show", "a"])
+        .await
+        .expect_success()
+        .stdout;
+    assert!(
+        shown.contains("hooks.system") && shown.contains("by the API token “test”"),
+        "{shown}"
+    );
+}

@@ -1,0 +1,201 @@
+//! What `status`, `push list`, `push show` and a bulk retry print. Where a screen needs exact ages
+//! or large numbers, a receiver plays the inspector.
+
+use crate::support::relay::{
+    add_subscription, as_admin, push_relay, store_demo, wait_for_deliveries,
+};
+use crate::support::screen;
+use crate::support::summaries::{assert_screen, minutes_ago, play, played, problem};
+use hooks_testkit::TIMEOUT;
+use hooks_testkit::process::Signal;
+use hooks_testkit::receiver::Script;
+use hooks_testkit::relay::{ADMIN, Relay};
+use serde_json::json;
+
+const RETRY: [&str; 5] = ["deliveries", "retry", "--source", "demo", "--yes"];
+
+async fn play_four_subscriptions(relay: &Relay) {
+    add_subscription(relay, "model", &relay.receiver.url("/"), &[]).await;
+    let list = relay.get(ADMIN, "/api/push-subscriptions").await.json();
+
+    let mut items = Vec::new();
+    for (name, source, backlog, url) in [
+        (
+            "billing",
+            "stripe",
+            44,
+            "billing.example.com/webhooks/stripe",
+        ),
+        ("ledger", "stripe", 0, "ledger.example.com/in"),
+        ("previews", "github", 96, "ci.example.com/hook"),
+        ("warehouse", "orders", 1212, "wms.example.com/orders"),
+    ] {
+        let mut item = list["items"][0].clone();
+        item["id"] = json!(format!("sub_{name}"));
+        item["name"] = json!(name);
+        item["source"] = json!(source);
+        item["lag"]["events"] = json!(backlog);
+        item["url"] = json!(format!("https://{url}"));
+        items.push(item);
+    }
+    items[0]["failed"] = json!(5);
+    items[2]["state"] = json!("paused");
+    play(relay, "/api/push-subscriptions", &json!({"items": items}));
+
+    let mut problems = Vec::new();
+    for (name, label) in [("billing", "Failures"), ("warehouse", "Lagging")] {
+        let mut item = problem(name, "error", 0, "It fails.");
+        item["subject"]["subscription_id"] = json!(format!("sub_{name}"));
+        item["label"] = json!(label);
+        problems.push(item);
+    }
+    play(relay, "/api/problems", &json!({"items": problems}));
+}
+
+#[tokio::test]
+async fn push_list_shrinks_its_urls_first() {
+    let relay = push_relay("").await;
+    play_four_subscriptions(&relay).await;
+    let list = || played(&relay, &["push", "list"]);
+
+    let wide = "
+Name       Source  Status        Backlog  Given up  URL
+billing    stripe  ✕ Failures         44         5  https://billing.example.com/webhooks/stripe
+ledger     stripe  ✓ Up to date        0         0  https://ledger.example.com/in
+previews   github  - Paused           96         0  https://ci.example.com/hook
+warehouse  orders  ✕ Lagging       1,212         0  https://wms.example.com/orders";
+    assert_screen(list(), 100, 0, wide).await;
+
+    let narrow = "
+Name       Source  Status        Backlog  Given up  URL
+billing    stripe  ✕ Failures         44         5  billing.example.com/webhook…
+ledger     stripe  ✓ Up to date        0         0  ledger.example.com/in
+previews   github  - Paused           96         0  ci.example.com/hook
+warehouse  orders  ✕ Lagging       1,212         0  wms.example.com/orders";
+    assert_screen(list(), 80, 0, narrow).await;
+
+    let ascii = "
+Name       Source  Status           Backlog  Given up  URL
+billing    stripe  FAIL Failures         44         5  billing.example.com/we...
+ledger     stripe  ok   Up to date        0         0  ledger.example.com/in
+previews   github  -    Paused           96         0  ci.example.com/hook
+warehouse  orders  FAIL Lagging       1,212         0  wms.example.com/orders";
+    assert_screen(list().env("LANG", "C"), 80, 0, ascii).await;
+}
+
+/// A relay whose subscription `billing` has one delivery that was given up, and two that retry.
+async fn relay_with_failures() -> Relay {
+    let relay = push_relay("").await;
+    relay.receiver.respond("/", Script::status(500));
+    let url = relay.receiver.url("/");
+    add_subscription(&relay, "billing", &url, &["--retry", "none"]).await;
+    store_demo(&relay, "one", b"{}").await;
+    wait_for_deliveries(&relay, "billing", "failed", 1, 1).await;
+
+    relay
+        .ctl(&["push", "update", "billing", "--retry", "1h"])
+        .await;
+    store_demo(&relay, "two", b"{}").await;
+    store_demo(&relay, "three", b"{}").await;
+    wait_for_deliveries(&relay, "billing", "pending", 2, 1).await;
+    relay
+}
+
+#[tokio::test]
+async fn advice_that_two_problems_share_is_shown_once() {
+    let relay = relay_with_failures().await;
+    let advice = "fails only under load";
+
+    let problems = relay.get(ADMIN, "/api/problems").await.text();
+    assert_eq!(problems.matches(advice).count(), 2, "{problems}");
+
+    let shown = relay.ctl(&["push", "show", "billing"]).await.stdout;
+    assert_eq!(shown.matches(advice).count(), 1, "{shown}");
+}
+
+#[tokio::test]
+async fn bulk_retry_reports_its_results_and_succeeds_despite_failures() {
+    let relay = relay_with_failures().await;
+    let responses = [200, 500, 500].map(Script::status);
+    relay.receiver.respond_in_turn("/", responses);
+
+    let retry = as_admin(&relay).launch(&["deliveries", "retry", "--subscription", "billing"]);
+    let running = retry.terminal(screen::COLUMNS).start();
+    running
+        .wait_log("2 in the backlog and 1 given up, received from", TIMEOUT)
+        .await;
+    running.wait_log("[y/N]", TIMEOUT).await;
+    running.write("y\n");
+    assert!(running.wait_exit(TIMEOUT).await.success());
+
+    let expected = "
+Retry 3 deliveries to billing? [y/N] y
+✓ 1 delivered
+↻ 2 failed again, and are retrying
+See why:  hooksctl push show billing";
+    let shown = screen::shown(&running);
+    assert!(shown.ends_with(expected), "{shown}");
+
+    let printed = as_admin(&relay).json(&RETRY).await;
+    assert_eq!(printed, [json!({"replayed": 2, "replaced": 0})]);
+}
+
+#[tokio::test]
+async fn ctrl_c_only_stops_watching_a_bulk_retry() {
+    let relay = relay_with_failures().await;
+    relay
+        .receiver
+        .respond_in_turn("/", [Script::status(200), Script::hang(), Script::hang()]);
+
+    let retry = as_admin(&relay).launch(&RETRY);
+    let running = retry.terminal(screen::COLUMNS).start();
+    running
+        .wait_log("Sending 3: 1 delivered, 2 waiting", TIMEOUT)
+        .await;
+    running.signal(Signal::Int);
+    assert!(running.wait_exit(TIMEOUT).await.success());
+
+    let expected = "
+✓ 1 delivered
+- 2 have no result yet. The relay keeps sending them.
+See later:  hooksctl push show billing";
+    let shown = screen::shown(&running);
+    assert!(shown.ends_with(expected), "{shown}");
+}
+
+#[tokio::test]
+async fn bulk_retry_claims_only_the_results_that_it_can_read() {
+    let relay = push_relay("").await;
+
+    // This is all that an inspector of 1.1.0 responds.
+    let mut response = json!({
+        "count": 600, "pending": 595, "failed": 5, "excluded": 0, "unchecked": 0, "dry_run": false,
+        "oldest": minutes_ago(48 * 60), "newest": minutes_ago(180),
+    });
+    play(&relay, "/api/deliveries/retry", &response);
+    let expected = "
+595 in the backlog and 5 given up, received from 2 days ago to 3 h ago.
+queued 600";
+    assert_screen(played(&relay, &RETRY), 80, 0, expected).await;
+
+    let events = Vec::from_iter(1..=500);
+    response["queued"] = json!([{"source": "demo", "subscription": "sub_1", "events": events}]);
+    play(&relay, "/api/deliveries/retry", &response);
+    let stalled = json!({
+        "id": "sub_1", "name": "billing", "state": "active",
+        "is_failing": false, "is_backing_off": false, "untried": 31,
+        "counts": {
+            "delivered": 469, "delivered_on_retry": 0, "retrying": 0, "failed": 0, "cancelled": 0,
+            "queued": 31,
+        },
+    });
+    play(&relay, "/api/events/replay-results", &stalled);
+
+    let expected = "
+595 in the backlog and 5 given up, received from 2 days ago to 3 h ago.
+Queued 600. These are the results of the first 500:
+ok 469 delivered
+- 31 have no result yet. The relay keeps sending them.
+See later:  hooksctl push show billing";
+    assert_screen(played(&relay, &RETRY).env("LANG", "C"), 100, 0, expected).await;
+}

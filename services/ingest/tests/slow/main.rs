@@ -1,0 +1,21 @@
+//! The exhaustive and the long tests of ingest. `cargo test-all` runs them.
+
+#[path = "../support/mod.rs"]
+#[allow(dead_code, reason = "the quick tests use the rest")]
+mod support;
+
+mod attacks;
+mod commits;
+mod crashes;
+mod holding;
+mod managed;
+mod memory;
+mod outages;
+mod outbox;
+mod outbox_failures;
+mod outbox_kills;
+mod poison;
+mod recovery;
+mod rejected_requests;
+mod statements;
+mod uncommon_requests;

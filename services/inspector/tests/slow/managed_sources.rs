@@ -1,0 +1,315 @@
+//! Creating and changing sources through the API.
+
+use crate::support::managed_sources::{Admin, SECRET};
+use crate::support::test_app::{As, Stored};
+use serde_json::{Value, json};
+
+#[tokio::test]
+async fn restored_source_of_the_file_keeps_its_retention_unless_the_request_has_one() {
+    let admin = Admin::open("").await;
+    let removed = "insert into sources (name, retention)
+        values ('archive', null), ('short', '90 minutes'), ('usual', '30 days'), ('reset', null)";
+    admin.app.db.execute(removed, &[]).await;
+
+    for (name, retention) in [
+        ("archive", json!("forever")),
+        ("short", json!("5400s")),
+        ("usual", Value::Null),
+    ] {
+        let restore = json!({"name": name, "verifier": "github", "restore": true});
+        assert_eq!(
+            admin.ok("POST", "sources", restore).await["settings"]["retention"],
+            retention,
+            "{name}"
+        );
+    }
+
+    let reset = json!({"name": "reset", "verifier": "github", "restore": true, "retention": null});
+    assert_eq!(
+        admin.ok("POST", "sources", reset).await["settings"],
+        json!({"verifier": "github"})
+    );
+}
+
+#[tokio::test]
+async fn conflicts_and_limits_get_409() {
+    let admin = Admin::open("").await;
+    admin.create("own").await;
+
+    for name in ["own", "alpha"] {
+        let new = json!({"name": name, "verifier": "github", "restore": true});
+        admin
+            .assert_conflict("POST", "sources", new, "name_taken")
+            .await;
+    }
+
+    admin
+        .assert_conflict(
+            "PATCH",
+            "sources/alpha",
+            json!({"paused": true}),
+            "managed_by_file",
+        )
+        .await;
+    admin
+        .assert_conflict(
+            "POST",
+            "sources/alpha/secret",
+            json!({"secret": "x"}),
+            "managed_by_file",
+        )
+        .await;
+    admin
+        .assert_conflict("DELETE", "sources/alpha", Value::Null, "managed_by_file")
+        .await;
+
+    admin
+        .assert_conflict(
+            "PATCH",
+            "sources/own",
+            json!({"verifier": "publish"}),
+            "source_kind_fixed",
+        )
+        .await;
+
+    // A source that was removed from hooks.yaml has left its events.
+    admin
+        .app
+        .store("former", "1 minute", &[Stored::default()])
+        .await;
+    let former = json!({"name": "former", "verifier": "github"});
+    admin
+        .assert_conflict("POST", "sources", former, "source_deleted")
+        .await;
+
+    let generate = json!({"generate_secret": true});
+    for _ in 1..10 {
+        admin
+            .ok("POST", "sources/own/secret", generate.clone())
+            .await;
+    }
+    admin
+        .assert_conflict("POST", "sources/own/secret", generate, "too_many_secrets")
+        .await;
+
+    admin
+        .ok(
+            "POST",
+            "sources/own/secret",
+            json!({"generate_secret": true, "overlap_seconds": 0}),
+        )
+        .await;
+
+    let copies = "insert into sources
+         select (jsonb_populate_record(s, jsonb_build_object('name', 'copy' || n))).*
+        from sources s, generate_series(1, 998) n where s.name = 'own'";
+    admin.app.db.execute(copies, &[]).await;
+    admin.create("last").await;
+
+    let more = json!({"name": "more", "verifier": "github"});
+    admin
+        .assert_conflict("POST", "sources", more.clone(), "too_many_sources")
+        .await;
+
+    admin.ok("DELETE", "sources/last", Value::Null).await;
+    admin.ok("POST", "sources", more.clone()).await;
+
+    let off = Admin::open("managed_sources: false").await;
+    off.assert_conflict("POST", "sources", more, "managed_sources_off")
+        .await;
+}
+
+#[tokio::test]
+async fn secret_that_looks_like_an_api_key_gets_a_warning() {
+    let admin = Admin::open("").await;
+
+    let new =
+        json!({"name": "billing", "verifier": "stripe", "secret": format!("sk_live_{SECRET}")});
+    let warnings = admin.ok("POST", "sources", new).await["warnings"].to_string();
+    assert!(warnings.contains("looks like an API key"), "{warnings}");
+
+    let right = admin
+        .ok(
+            "POST",
+            "sources/billing/secret",
+            json!({"secret": "whsec_long_enough_for_no_warning"}),
+        )
+        .await;
+    assert_eq!(right["warnings"], json!([]));
+}
+
+#[tokio::test]
+async fn tokens_members_and_subscriptions_can_name_a_new_source_at_once() {
+    let admin = Admin::open("push: {allow_destinations: [loopback]}").await;
+    let verifier = json!({"type": "token", "from": "header:X-Pass"});
+    admin
+        .ok(
+            "POST",
+            "sources",
+            json!({"name": "door", "verifier": verifier, "secret": SECRET}),
+        )
+        .await;
+
+    admin
+        .ok(
+            "POST",
+            "push-subscriptions",
+            json!({"source": "door", "url": "http://127.0.0.1:9/"}),
+        )
+        .await;
+    admin
+        .ok(
+            "POST",
+            "tokens",
+            json!({"name": "ci", "kind": "listener", "scopes": ["door"]}),
+        )
+        .await;
+
+    let member = admin.app.user("member", "mem@example.com", &["door"]).await;
+    let seen = admin
+        .app
+        .get(As::Browser(&member), "/api/sources/door")
+        .await
+        .json();
+    assert_eq!(seen["status"], "active");
+    assert!(seen["settings"].is_null());
+
+    // The credential stays masked although the source no longer uses that header.
+    let event = Stored {
+        headers: &[("X-Pass", SECRET)],
+        ..Stored::default()
+    };
+    admin.app.store("door", "1 minute", &[event]).await;
+    admin.ok("GET", "events/door/1", Value::Null).await;
+
+    admin
+        .ok("PATCH", "sources/door", json!({"verifier": "github"}))
+        .await;
+    assert!(
+        admin
+            .ok("GET", "events/door/1", Value::Null)
+            .await
+            .to_string()
+            .contains("X-Pass")
+    );
+}
+
+#[tokio::test]
+async fn change_is_not_applied_until_every_running_service_has_it() {
+    let admin = Admin::open("").await;
+    let stuck = "insert into service_instances (id, service, version, config_hash, started_at,
+             seen_at, revision)
+        values (gen_random_uuid(), 'ingest', 'stuck', '', now(), now() + interval '1 hour', 0)";
+    admin.app.db.execute(stuck, &[]).await;
+
+    assert_eq!(admin.create("first").await["applied"], false);
+
+    let dead = "update service_instances set seen_at = now() - interval '1 minute'
+        where version = 'stuck'";
+    admin.app.db.execute(dead, &[]).await;
+    assert_eq!(admin.create("second").await["applied"], true);
+}
+
+#[tokio::test]
+async fn change_is_not_applied_if_an_ingest_cannot_use_it() {
+    let admin = Admin::open("").await;
+    admin
+        .app
+        .db
+        .execute(
+            "alter table sources alter problem set default 'other keys'",
+            &[],
+        )
+        .await;
+
+    let created = admin
+        .ok(
+            "POST",
+            "sources",
+            json!({"name": "repo", "verifier": "github"}),
+        )
+        .await;
+
+    assert_eq!(created["status"], "invalid");
+    assert_eq!(created["applied"], false);
+}
+
+#[tokio::test]
+async fn recover_needs_the_secret_again_and_its_key_ends_with_it() {
+    let admin = Admin::open("").await;
+    let recover =
+        |hook: u8| json!({"with": "github", "organization": "acme", "hook": hook, "token": SECRET});
+    let recovery_rows =
+        "select count(recover_key) + (select count(*) from recoveries) from source_secrets";
+
+    let new =
+        json!({"name": "repo", "verifier": "github", "secret": SECRET, "recover": recover(1)});
+    let shown = json!({"with": "github", "organization": "acme", "hook": 1});
+    assert_eq!(
+        admin.ok("POST", "sources", new).await["settings"]["recover"],
+        shown
+    );
+
+    let mut other_key = recover(1);
+    other_key["token"] = "other".into();
+    for change in [recover(2), other_key, Value::Null] {
+        admin
+            .assert_invalid(
+                "PATCH",
+                "sources/repo",
+                json!({"recover": change}),
+                "secret",
+                "again",
+            )
+            .await;
+    }
+    admin
+        .assert_invalid(
+            "PATCH",
+            "sources/repo",
+            json!({"secret": SECRET}),
+            "secret",
+            "not a setting",
+        )
+        .await;
+
+    for (method, body) in [
+        ("PATCH", json!({"recover": null, "secret": SECRET})),
+        ("PATCH", json!({"verifier": {"preset": "github"}})),
+        ("DELETE", Value::Null),
+    ] {
+        admin
+            .ok(
+                "PATCH",
+                "sources/repo",
+                json!({"recover": recover(2), "secret": SECRET}),
+            )
+            .await;
+
+        let id = admin.ok("POST", "sources/repo/recover", json!({})).await["request_id"].take();
+        assert_eq!(
+            admin.ok("GET", "sources/repo", Value::Null).await["recovery"]["request_id"],
+            id
+        );
+        assert_eq!(admin.text(recovery_rows).await, "2");
+        assert!(
+            !admin
+                .text("select json_agg(sources) from sources")
+                .await
+                .contains(SECRET)
+        );
+
+        assert!(admin.ok(method, "sources/repo", body).await["settings"]["recover"].is_null());
+        assert_eq!(admin.text(recovery_rows).await, "0");
+        admin
+            .assert_conflict("POST", "sources/repo/recover", json!({}), "no_recovery")
+            .await;
+    }
+
+    let audit = admin.text("select json_agg(audit) from audit").await;
+    assert!(
+        audit.contains("source.recover")
+            && audit.contains(r#""recover": false"#)
+            && !audit.contains(SECRET)
+    );
+}

@@ -1,0 +1,35 @@
+//! What the quick and the slow tests share.
+
+pub mod access;
+pub mod credentials;
+pub mod delivery_pages;
+pub mod destination_form;
+pub mod error_groups;
+pub mod event_pages;
+pub mod events;
+pub mod findings;
+pub mod first_visit;
+pub mod help;
+pub mod jump;
+pub mod laptops;
+pub mod latest_only_setting;
+pub mod live;
+pub mod managed_sources;
+pub mod operator_role;
+pub mod ordering;
+pub mod overview;
+pub mod page_actions;
+pub mod problems;
+pub mod push;
+pub mod rejected;
+pub mod replaced;
+pub mod replay_results;
+pub mod retry_outcome;
+pub mod script_preview;
+pub mod search;
+pub mod settings;
+pub mod sign_in;
+pub mod source_pages;
+pub mod subscription_form;
+pub mod test_app;
+pub mod workspace;

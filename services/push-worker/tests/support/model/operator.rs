@@ -1,0 +1,177 @@
+//! Runs the real actions of operators, and stops them before each transaction.
+
+use super::story::{Action, Customer, Order, PERIOD};
+use crate::support::rig::{Rig, SOURCE, settings_context, tester};
+use hooks_actions::push::batch_replay::replay_batch;
+use hooks_actions::push::deliveries::{self, BulkFilter};
+use hooks_actions::push::event_replay::{Candidate, find_recipients, replay_event};
+use hooks_actions::push::store::deliveries::CancelScope;
+use hooks_actions::push::{OperatorError, subscriptions};
+use hooks_core::Secret;
+use hooks_core::db::{Connection, ConnectionOptions, Target, connect, transaction};
+use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
+use hooks_filter::{Document, EventParts};
+use hooks_inspector_api::bulk_replay::BulkReplay;
+use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_testkit::gate::Gate;
+use hooks_testkit::proxy::{At, Proxy, Trip};
+use serde_json::{Value, json};
+use std::cell::Cell;
+use std::time::Duration;
+use time::OffsetDateTime;
+
+/// So that workers can run after each delivery of a bulk action.
+const BATCH_SIZE: i64 = 1;
+
+/// An event that an action names.
+#[derive(Clone)]
+pub struct NamedEvent {
+    pub sequence: i64,
+    pub received_at: OffsetDateTime,
+    pub customer: Customer,
+    pub delivery: Option<DeliveryId>,
+}
+
+pub struct Operator {
+    db: Connection,
+    gate: Gate,
+    transactions: Trip,
+    /// How many of them have passed the gate.
+    allowed: Cell<usize>,
+    _proxy: Proxy,
+}
+
+/// The id is part of each key's hash, so every story uses the same.
+pub fn subscription_id() -> SubscriptionId {
+    SubscriptionId::from("sub_model".to_owned())
+}
+
+pub fn body_of(customer: Customer) -> Vec<u8> {
+    let key = (customer != Customer::Guest).then(|| format!("{customer:?}"));
+    json!({"key": key, "n": 1}).to_string().into_bytes()
+}
+
+pub fn settings_of(order: Order) -> Value {
+    json!({
+        "ordered": order == Order::Ordered,
+        "ordering_key": order.has_ordering_key().then_some("key"),
+        "latest_only": order.is_latest_only().then(|| format!("{PERIOD}m")),
+    })
+}
+
+pub async fn change(db: &Connection, settings: Value) {
+    let changes = serde_json::from_value(settings).expect("settings");
+    subscriptions::update(db, &settings_context(), &subscription_id(), &changes)
+        .await
+        .expect("changed");
+}
+
+impl Operator {
+    pub async fn new(rig: &Rig) -> Self {
+        let url = rig.db.url_for("inspector");
+        let proxy = Proxy::to_database(&url).await;
+        let target = Target::parse(&Secret::from(proxy.url(&url))).expect("a URL");
+        let db = connect(&target, &ConnectionOptions::service("test")).await;
+
+        let gate = Gate::closed();
+        Self {
+            db: db.expect("a connection"),
+            transactions: proxy.pause_when(At::statement("begin").always(), gate.clone()),
+            allowed: Cell::new(0),
+            gate,
+            _proxy: proxy,
+        }
+    }
+
+    /// Waits until the running action wants to begin a transaction.
+    pub async fn wants_to_begin(&self) {
+        while self.transactions.fired() == self.allowed.get() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    }
+
+    pub fn allow_transaction(&self) {
+        self.allowed.set(self.allowed.get() + 1);
+        self.gate.release(1);
+    }
+
+    /// The product may reject the action. The reference knows whether it must have had an effect.
+    pub async fn act(&self, action: Action, events: &[NamedEvent]) {
+        if let Err(OperatorError::Database(error)) = self.try_act(action, events).await {
+            panic!("{action:?}: {error:?}");
+        }
+    }
+
+    async fn try_act(&self, action: Action, events: &[NamedEvent]) -> Result<(), OperatorError> {
+        let db = &self.db;
+        let actor = &tester();
+        let id = &subscription_id();
+        let delivery = || events[0].delivery.as_ref().expect("a delivery");
+
+        match action {
+            Action::Pause => subscriptions::pause(db, actor, id, None).await?,
+            Action::Resume => subscriptions::resume(db, actor, id).await?,
+            Action::Change(order) => change(db, settings_of(order)).await,
+            Action::Retry(_) => deliveries::retry(db, actor, delivery()).await?,
+            Action::Cancel(_) => deliveries::cancel(db, actor, delivery()).await?,
+            Action::RetryAll => {
+                deliveries::retry_where(db, actor, &BulkFilter::default(), BATCH_SIZE).await?;
+            }
+            Action::CancelAll => {
+                let scope = CancelScope {
+                    subscription_id: id,
+                    source: None,
+                    from: None,
+                    until: None,
+                    retrying: None,
+                };
+                deliveries::cancel_backlog(db, actor, id).await?;
+                deliveries::cancel_pending(db, actor, scope, BATCH_SIZE).await?;
+            }
+            Action::Replay(_) => {
+                let targets = ReplayTargets {
+                    push: PushTargets::All,
+                    ..ReplayTargets::default()
+                };
+                replay_event(db, actor, SOURCE, events[0].sequence, &targets).await?;
+            }
+            Action::ReplayAll => self.replay_in_batches(events).await?,
+            Action::Erase(_) | Action::EraseAll(_) => {
+                let sequences: Vec<i64> = events.iter().map(|event| event.sequence).collect();
+                let sources = vec![SOURCE; events.len()];
+                let erase = "select hooks_relay.erase_events($1, $2)";
+                transaction(db, db.execute(erase, &[&sources, &sequences])).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The client of a bulk replay requests one batch after another (ADR 48).
+    async fn replay_in_batches(&self, events: &[NamedEvent]) -> Result<(), OperatorError> {
+        let actor = &tester();
+        let recipients = find_recipients(&self.db, actor, SOURCE, &PushTargets::All).await?;
+        let recipient = &recipients[0];
+        let request = BulkReplay {
+            source: SOURCE.to_owned(),
+            ..BulkReplay::default()
+        };
+
+        for event in events {
+            let document = Document::event(&EventParts {
+                event_type: None,
+                method: "POST",
+                target: b"/",
+                headers: &[],
+                body: body_of(event.customer).into(),
+            });
+            let candidate = Candidate {
+                sequence: event.sequence,
+                received_at: event.received_at,
+                is_match: true,
+                key_hash: recipient.key_hash_of(&document),
+            };
+            replay_batch(&self.db, actor, &request, recipient, &[candidate], None).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,13 @@
+//! The exhaustive and the long tests of subscribe. `cargo test-all` runs them.
+
+#[path = "../support/mod.rs"]
+#[allow(dead_code, reason = "the quick tests use the rest")]
+mod support;
+
+mod cutting;
+mod filters;
+mod memory;
+mod outages;
+mod plans;
+mod standby;
+mod stream;

@@ -1,0 +1,5 @@
+//! When incidents open and end, and how they are announced.
+
+mod chat_services;
+mod heartbeat;
+mod incidents;

@@ -1,0 +1,3 @@
+//! How the services read and reload `hooks.yaml`.
+
+mod reload;

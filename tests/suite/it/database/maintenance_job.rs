@@ -1,0 +1,235 @@
+//! In production, maintenance is a job of its own, and the push-workers never get its role.
+
+use crate::support::maintenance_job::{URL, start_job};
+use crate::support::{SOURCES, store_event, whole_relay};
+use hooks_testkit::config::ConfigFile;
+use hooks_testkit::db::TestDb;
+use hooks_testkit::http::get;
+use hooks_testkit::process::{Service, Signal, run};
+use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
+use serde_json::{Value, json};
+
+const OLD_AUDIT_ROW: &str =
+    "insert into audit (at, actor, action, subject) values ('2000-01-01', 'a', 'b', 'c')";
+const OLD_AUDIT_ROWS: &str = "select count(*) from audit where at < '2001-01-01'";
+
+fn read(path: &str) -> String {
+    std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).expect(path)
+}
+
+fn yaml(path: &str) -> Value {
+    let mut value: serde_yaml::Value = serde_yaml::from_str(&read(path)).expect(path);
+    value.apply_merge().expect(path);
+    serde_json::to_value(value).expect(path)
+}
+
+/// Whether the text names the role of maintenance, its variables, or the owner of the database.
+fn names_privileged_role(text: &str) -> bool {
+    let text = text.to_lowercase();
+    [
+        "maintenance",
+        "administrator",
+        "postgres_password",
+        "hooks_database_url",
+    ]
+    .iter()
+    .any(|word| text.contains(word))
+}
+
+#[test]
+fn production_compose_keeps_the_role_from_the_workers() {
+    let base = yaml("docker-compose.yml");
+    let overlay = yaml("deploy/docker-compose.production.yml");
+
+    let mut variables = serde_json::Map::new();
+    for file in [&base, &overlay] {
+        let mut worker = file["services"]["push-worker"]
+            .as_object()
+            .expect("the service")
+            .clone();
+        let environment = worker.remove("environment").expect("variables");
+        variables.extend(environment.as_object().expect("a mapping").clone());
+
+        for key in [
+            "env_file",
+            "secrets",
+            "volumes_from",
+            "extends",
+            "pid",
+            "user",
+        ] {
+            assert!(!worker.contains_key(key), "{key}");
+        }
+
+        let [volume] = &worker["volumes"].as_array().expect("volumes")[..] else {
+            panic!("{worker:?}")
+        };
+        assert!(
+            volume
+                .as_str()
+                .is_some_and(|volume| volume.ends_with("/hooks.yaml:ro,z")),
+            "{volume}"
+        );
+    }
+
+    for (name, value) in variables {
+        assert!(
+            value == "" || !names_privileged_role(&format!("{name}={value}")),
+            "{name}"
+        );
+    }
+
+    let job = &overlay["services"]["maintenance"];
+    assert_eq!(job["command"], json!(["--maintain"]));
+    assert_eq!(job["user"], json!("10002:10002"));
+    assert!(
+        job["environment"][URL].is_string() && job["environment"]["HOOKS_SECRET_KEYS"].is_null(),
+        "{job}"
+    );
+}
+
+/// The values of the lines in a systemd unit that begin with `key`.
+fn unit_values<'a>(unit: &'a str, key: &str) -> Vec<&'a str> {
+    unit.lines()
+        .filter_map(|line| line.strip_prefix(key))
+        .collect()
+}
+
+#[test]
+fn systemd_keeps_the_role_from_the_workers() {
+    let unit = |name: &str| read(&format!("deploy/systemd/hooks-{name}.service"));
+
+    // The check includes comments, because they say what belongs in the file of variables.
+    assert!(!names_privileged_role(&unit("push-worker")));
+    assert!(unit("maintenance").contains("ExecStart=/usr/bin/hooks-push-worker --maintain\n"));
+
+    for name in ["push-worker", "maintenance"] {
+        let text = unit(name);
+        assert_eq!(
+            unit_values(&text, "EnvironmentFile="),
+            [format!("/etc/hooks/{name}.env")]
+        );
+        // Without `User=`, each unit gets a user of its own.
+        assert_eq!(unit_values(&text, "DynamicUser="), ["yes"], "{name}");
+        assert!(unit_values(&text, "User=").is_empty(), "{name}");
+    }
+}
+
+/// What `doctor` says about maintenance, as `state: detail`.
+async fn doctor(db: &TestDb) -> String {
+    let output = run(
+        "hooksctl",
+        &["doctor", "--json"],
+        &[("HOOKS_DATABASE_URL", &db.url())],
+        b"",
+    )
+    .await;
+
+    let mut results = output
+        .stdout
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).expect(line));
+    let result = results
+        .find(|result| result["check"] == "maintenance")
+        .expect("a result");
+    format!("{}: {}", result["state"], result["detail"]).replace('"', "")
+}
+
+/// The worker's metrics: when maintenance has last completed, and when it is late.
+async fn times(worker: &Service) -> [i64; 2] {
+    until(TIMEOUT, "the first measurement", async || {
+        let text = get(worker.admin().await, "/metrics", &[]).await.text();
+        let [completed, deadline] = ["completed", "deadline"].map(|which| {
+            let name = format!("hooks_push_maintenance_{which}_timestamp_seconds ");
+            text.lines()
+                .find_map(|line| line.strip_prefix(&name)?.parse::<i64>().ok())
+        });
+
+        match (completed, deadline) {
+            (Some(completed), Some(deadline)) => Ok([completed, deadline]),
+            _ => Err("no metric"),
+        }
+    })
+    .await
+}
+
+#[tokio::test]
+async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
+    let relay = whole_relay("  door: {verifier: generic_api_key, secret: KEY}").await;
+    relay.db.execute(OLD_AUDIT_ROW, &[]).await;
+
+    relay
+        .worker()
+        .wait_log("leaves maintenance to", TIMEOUT)
+        .await;
+    let readiness = get(relay.worker().admin().await, "/readyz", &[]).await;
+    assert_eq!(readiness.text(), "ready\n");
+
+    relay.push_add("door", "app", &[]).await;
+    store_event(&relay, "door", &[], b"1").await;
+    relay.receiver.wait_for(1, TIMEOUT).await;
+
+    let result = doctor(&relay.db).await;
+    assert!(result.starts_with("warn: has never completed"), "{result}");
+    assert_eq!(times(relay.worker()).await, [0, 0]);
+
+    let job = start_job(&relay.db, &relay.config);
+    relay
+        .db
+        .wait_for(
+            "select (late_at - completed_at)::text from last_maintenance",
+            "03:00:00",
+        )
+        .await;
+    relay.db.wait_for(OLD_AUDIT_ROWS, "0").await;
+    let result = doctor(&relay.db).await;
+    assert!(result.starts_with("ok: "), "{result}");
+
+    job.signal(Signal::Term);
+    assert!(job.wait_exit(TIMEOUT).await.success(), "{}", job.logs());
+
+    let age = "update last_maintenance
+        set completed_at = to_timestamp(1000), late_at = to_timestamp(2000)";
+    relay.db.execute(age, &[]).await;
+    let result = doctor(&relay.db).await;
+    assert!(result.starts_with("warn: is late"), "{result}");
+
+    // A new worker reads the times at once.
+    let worker = relay.launch(Program::PushWorker).start_ready(TIMEOUT).await;
+    until(TIMEOUT, "the metrics", async || {
+        times(&worker).await == [1000, 2000]
+    })
+    .await;
+}
+
+fn with_audit_retention(retention: &str) -> String {
+    format!(
+        "push: {{maintenance_every: 1s}}\n\
+         inspector: {{audit_retention: {retention}}}\n\
+         {SOURCES}"
+    )
+}
+
+#[tokio::test]
+async fn job_repeats_and_reads_the_file_again_without_a_reload() {
+    let db = TestDb::create().await;
+    let config = ConfigFile::write(&with_audit_retention("forever"));
+    db.execute(OLD_AUDIT_ROW, &[]).await;
+
+    let _job = start_job(&db, &config);
+    let old_rows = async || db.query_one(OLD_AUDIT_ROWS, &[]).await.get::<_, i64>(0);
+    until(TIMEOUT, "the first run", async || {
+        !db.query("select from last_maintenance", &[])
+            .await
+            .is_empty()
+    })
+    .await;
+    assert_eq!(old_rows().await, 1);
+
+    config.rewrite(&with_audit_retention("400d"));
+    until(TIMEOUT, "a run with the new file", async || {
+        old_rows().await == 0
+    })
+    .await;
+}

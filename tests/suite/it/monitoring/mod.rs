@@ -1,0 +1,3 @@
+//! What the services send to monitoring systems.
+
+mod traces;

@@ -1,0 +1,3 @@
+//! Searching and showing the bodies of events.
+
+mod decoded_bodies;

@@ -1,0 +1,9 @@
+//! Who may do and see what, and where credentials must not appear.
+
+mod browser_sandbox;
+mod credential_leaks;
+mod database_roles;
+mod replayed_headers;
+mod reusable_credentials;
+mod secrets_in_logs;
+mod token_rights;

@@ -1,0 +1,4 @@
+//! Following what a message suggests solves the problem.
+
+mod delivers_the_event;
+mod names_the_remedy;

@@ -1,0 +1,9 @@
+//! What the services rely on in PostgreSQL, and how they cope when it changes or fails.
+
+mod aurora_and_neon;
+mod commit_order;
+mod failover;
+mod restore;
+mod retention;
+mod several_hosts;
+mod shared_server;

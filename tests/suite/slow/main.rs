@@ -1,0 +1,19 @@
+//! The exhaustive and the long tests across services. `cargo test-all` runs them.
+
+#[path = "../support/mod.rs"]
+#[allow(dead_code, reason = "the quick tests use the rest")]
+mod support;
+
+mod advice;
+mod alerts;
+mod configuration;
+mod database;
+mod delivery;
+mod erasure;
+mod limits;
+mod problems;
+mod search;
+mod security;
+mod sources;
+mod sso;
+mod testkit;

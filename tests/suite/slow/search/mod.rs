@@ -1,0 +1,4 @@
+//! Searching and showing the bodies of events.
+
+mod decoded_bodies;
+mod filters_and_search_agree;

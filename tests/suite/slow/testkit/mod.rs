@@ -1,0 +1,3 @@
+//! The tests of `tests/kit`.
+
+mod cluster;

@@ -1,0 +1,333 @@
+//! Generates `system-events.md`. The database builds each example with the function that stores
+//! real events.
+
+use crate::Findings;
+use hooks_testkit::db::TestDb;
+use hooks_testkit::generated::check_section;
+use std::collections::BTreeSet;
+
+const SUBSCRIPTION: &str = "sub_01kdy2r8n0f5j3p7s1v6y9a4ce";
+/// Replaces `PAUSED` in the data of an event.
+const PAUSED: &str = "Subscription shop has been paused for 60 minutes. 227 events are in the backlog. \
+    Run `hooksctl push resume shop` to send them.";
+
+struct SystemEvent {
+    kind: &'static str,
+    when: &'static str,
+    /// The id of a subscription, or the name of a source or an outbox.
+    subject: &'static str,
+    count: i32,
+    /// JSON. If its `since` is null, that becomes five minutes before the event.
+    data: &'static str,
+}
+
+const EVENTS: &[SystemEvent] = &[
+    SystemEvent {
+        kind: "subscription.failing",
+        when: "Every try of an active subscription has failed for five minutes, including blocked \
+            and unsendable ones. `status` and `error` describe the last try. `pending` counts the \
+            events that wait; if it `is_upper_bound`, there may be fewer. The incident stays open \
+            while any delivery keeps failing, so a [repeated](#repeated-alerts) event can also \
+            mean that many do while others succeed. Its `error` is then null.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"status": 503, "error": "the receiver responded with status 503",
+            "pending": 42, "is_upper_bound": false, "since": null}"#,
+    },
+    SystemEvent {
+        kind: "subscription.recovered",
+        when: "The incident `subscription.failing` has ended. `data` counts what is still \
+            stuck at that moment: `blocked_keys` up to 20, and the deliveries that are `retrying` \
+            or given up (`failed`) up to 1,000.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"blocked_keys": 0, "retrying": 3, "failed": 1, "reason": "repaired",
+            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
+    },
+    SystemEvent {
+        kind: "subscription.lagging",
+        when: "An event has waited 15 minutes for its first try. [Lag](subscriptions.md#lag) \
+            explains `limited_by`.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"limited_by": "receiver", "pending": 4200, "is_upper_bound": false,
+            "since": null}"#,
+    },
+    SystemEvent {
+        kind: "subscription.caught_up",
+        when: "After `subscription.lagging`, no event has been waiting five minutes for its first \
+            try.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"reason": "repaired",
+            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
+    },
+    SystemEvent {
+        kind: "subscription.blocked",
+        when: "A delivery has been failing for 15 minutes, and events with the same [ordering \
+            key](../concepts/ordering.md) wait for it. `data` names the one that has been failing \
+            longest; `pending` counts up to 1,000, and `blocked_keys` up to 20. The event never \
+            contains a key's value. It is not sent during `subscription.failing`. With \
+            `latest_only`, it is enough that a key keeps failing while its events are replaced. \
+            Then `data.latest_only` is true, and the delivery may already have been replaced.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"delivery_id": "dlv_01kdy3v5g0c8w2m6q9t4x7z1bh", "source": "github",
+            "sequence": 17, "pending": 3, "blocked_keys": 2, "since": null}"#,
+    },
+    SystemEvent {
+        kind: "subscription.unblocked",
+        when: "After `subscription.blocked`, no event waits for a delivery that has been failing \
+            for 15 minutes. `data` counts what is still stuck, as in `subscription.recovered`.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"blocked_keys": 0, "retrying": 0, "failed": 0, "reason": "repaired",
+            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
+    },
+    SystemEvent {
+        kind: "subscription.disabled",
+        when: "The relay has disabled a subscription. `reason` is `gone` if the receiver \
+            responded with 410, and `failing` if no request has succeeded for \
+            `push.disable_after`. It is a sentence if an ordered subscription with `on_failure: \
+            stop` has lost an event.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"source": "github", "reason": "gone"}"#,
+    },
+    SystemEvent {
+        kind: "delivery.failed",
+        when: "Deliveries were given up. `data` describes the last one. `reason` is \
+            `exhausted` (all attempts failed), `gone` (status 410), `expired` (the event is no \
+            longer stored) or `lost_claims` (workers stopped while they sent it). A delivery that \
+            ended without a request, or whose worker stopped before it could report it, has only \
+            `delivery_id`, `source`, `sequence` and `reason`. \
+            `url` is only the origin, because paths can be secret.",
+        subject: SUBSCRIPTION,
+        count: 3,
+        data: r#"{"delivery_id": "dlv_01kdy3v5g0c8w2m6q9t4x7z1bh", "source": "github",
+            "sequence": 17, "reason": "exhausted", "attempts": 8, "outcome": "http_error",
+            "url": "https://shop.example.com", "status": 503,
+            "error": "the receiver responded with status 503"}"#,
+    },
+    SystemEvent {
+        kind: "backlog.expired",
+        when: "Events have reached `push.backlog_limit` before the subscription received them. \
+            `deliveries` counts those that had an open delivery, and `events` those that had \
+            none yet.",
+        subject: SUBSCRIPTION,
+        count: 120,
+        data: r#"{"source": "github", "deliveries": 20, "events": 100}"#,
+    },
+    SystemEvent {
+        kind: "source.rejecting",
+        when: "Over five minutes, a source has rejected at least three requests that \
+                look like its provider's (`from_provider`). If its verifier cannot tell, \
+                any three since its last event count. `status` and `error` describe the \
+                last request.",
+        subject: "github",
+        count: 1,
+        data: r#"{"source": "github", "rejected": 12, "status": 401, "error": "bad_signature",
+            "since": null}"#,
+    },
+    SystemEvent {
+        kind: "source.silent",
+        when: "A source with `expect_every` has had no event for that long.",
+        subject: "github",
+        count: 1,
+        data: r#"{"source": "github", "expect_every_seconds": 300, "since": null}"#,
+    },
+    SystemEvent {
+        kind: "source.recovered",
+        when: "The incident `source.rejecting` or `source.silent` has ended. `after` \
+            says which. If `setting_changed` is true, `expect_every` was raised or removed instead.",
+        subject: "github",
+        count: 1,
+        data: r#"{"source": "github", "after": "source.silent", "reason": "repaired",
+            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
+    },
+    SystemEvent {
+        kind: "outbox.stalled",
+        when: "An outbox has had a problem for five minutes. `error` describes it.",
+        subject: "shop",
+        count: 1,
+        data: concat!(
+            r#"{"outbox": "shop", "since": null, "error": "ingest does not report on it: "#,
+            r#"check that ingest runs with this outbox, and read its log"}"#
+        ),
+    },
+    SystemEvent {
+        kind: "outbox.recovered",
+        when: "An outbox works again after `outbox.stalled`.",
+        subject: "shop",
+        count: 1,
+        data: r#"{"outbox": "shop", "reason": "repaired",
+            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
+    },
+    SystemEvent {
+        kind: "recovery.failed",
+        when: "Ingest cannot ask the provider for missed events, for example because the token \
+            lacks a permission. The event is sent again only if `problem` changes.",
+        subject: "github",
+        count: 1,
+        data: r#"{"source": "github",
+            "problem": "the provider's API cannot be used: it responds with 502 Bad Gateway"}"#,
+    },
+    SystemEvent {
+        kind: "recovery.skipped",
+        when: "Ingest has not recovered some missed events. It had `rejected` them, they are \
+            older than the source's retention (`expired`), or they are still missing after three \
+            requests (`abandoned`).",
+        subject: "github",
+        count: 1,
+        data: r#"{"source": "github", "rejected": 2, "expired": 0, "abandoned": 1}"#,
+    },
+    SystemEvent {
+        kind: "ingest.recovered",
+        when: "An ingest process stores events again after it had to respond with 503. Each \
+            process reports its own outage, so one that ended meanwhile reports nothing. `stored` \
+            counts the webhooks that it \
+            [held](../guides/failover.md#what-ingest-does-during-an-outage) and that are in the \
+            log now. Those that it `dropped` or has `not_held` are lost unless the provider \
+            retries. `lost` lists the 20 sources with most of them. `set_aside` counts those that \
+            it still holds because they fail alone; a later event, with `partial`, reports what \
+            became of them.",
+        subject: "7f0c1c9e-52f1-4b5e-9d0a-3f6f1f0f8a11",
+        count: 1,
+        data: r#"{"instance": "7f0c1c9e-52f1-4b5e-9d0a-3f6f1f0f8a11", "since": null,
+            "until": "2026-01-15T09:00:32Z", "seconds": 32, "cause": "unreachable",
+            "error": "the database is unreachable", "stored": 101, "dropped": 0, "not_held": 2,
+            "set_aside": 0, "partial": false, "lost": [{"source": "slack", "count": 2}],
+            "lost_sources": 1, "lost_since": "2026-01-15T09:00:04Z",
+            "lost_until": "2026-01-15T09:00:19Z"}"#,
+    },
+    SystemEvent {
+        kind: "problem.opened",
+        when: "A [problem](troubleshooting.md) without a type of its own has lasted, or \
+                has become an error. More than ten of one `kind` at once become one \
+                event, whose `subjects` has the `subject` and `source` of each, up to 1,000 \
+                per event. They can end separately.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"kind": "paused", "severity": "warning", "subject": "shop", "since": null,
+            "subject_kind": "subscription", "source": "github",
+            "summary": "PAUSED", "text": "PAUSED"}"#,
+    },
+    SystemEvent {
+        kind: "problem.ended",
+        when: "Such a problem has ended. If another type has announced it, `after` \
+                names that type.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"kind": "paused", "severity": "warning", "subject": "shop",
+            "subject_kind": "subscription", "source": "github",
+            "summary": "Events wait, because the subscription is paused.",
+            "text": "Subscription shop was resumed.", "reason": "repaired",
+            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
+    },
+    SystemEvent {
+        kind: "problem.reminder",
+        when: "Once a day, this names up to ten incidents that are still open.",
+        subject: "",
+        count: 1,
+        data: r#"{"incidents": [{"kind": "paused", "subject": "shop"}]}"#,
+    },
+    SystemEvent {
+        kind: "evaluation.stopped",
+        when: "No inspector has checked for problems for ten minutes. A push-worker sends this \
+            once, also if no inspector has ever run. Until an inspector checks again, **no incident \
+            opens or ends**, so you are not told about a failing receiver.",
+        subject: "inspector",
+        count: 1,
+        data: r#"{"since": null}"#,
+    },
+];
+
+/// Stores the event and returns its body, with fixed times.
+async fn example(db: &TestDb, event: &SystemEvent) -> String {
+    let data = event.data.replace("PAUSED", PAUSED);
+    let is_recent = data.contains(r#""since": null"#);
+    let minutes_ago: i32 = if event.kind == "evaluation.stopped" {
+        10
+    } else {
+        5
+    };
+
+    let store = "select store_system_event($1, $2, $2,
+        $3::text::jsonb || case when $5
+            then jsonb_build_object('since', now() - make_interval(mins => $6)) else '{}' end,
+        $4, 'https://hooks.example.com')";
+    let row = db
+        .query_one(
+            store,
+            &[
+                &event.subject,
+                &event.kind,
+                &data,
+                &event.count,
+                &is_recent,
+                &minutes_ago,
+            ],
+        )
+        .await;
+    let sequence: i64 = row.get(0);
+
+    let read = r#"select jsonb_pretty(jsonb_set(
+            jsonb_set(body, '{at}', '"2026-01-15T09:05:00.123456Z"'),
+            '{data,since}',
+            coalesce(case when not $2 then body#>'{data,since}' end,
+                to_jsonb(to_char(timestamp '2026-01-15 09:05' - make_interval(mins => $3),
+                    'YYYY-MM-DD"T"HH24:MI') || ':00.123456+00:00')),
+            false))
+        from (
+            select replace(convert_from(body, 'UTF8'),
+                '(' || time_text(received_at) || ' UTC)', '(Jan 15, 09:05 UTC)')::jsonb as body
+            from events where source = 'hooks.system' and sequence = $1
+        ) event"#;
+    db.query_one(read, &[&sequence, &is_recent, &minutes_ago])
+        .await
+        .get(0)
+}
+
+/// [`EVENTS`] must have exactly the types for which the database has a message.
+async fn compare_types(db: &TestDb) -> Findings {
+    let sql = r"select found[1]
+        from pg_proc, regexp_matches(prosrc, 'when ''(\w+\.[\w.]+)''', 'g') found
+        where proname = 'system_event_text'";
+    let rows = db.query(sql, &[]).await;
+    let types: BTreeSet<&str> = rows.iter().map(|row| row.get(0)).collect();
+
+    let documented: BTreeSet<&str> = EVENTS.iter().map(|event| event.kind).collect();
+    types
+        .symmetric_difference(&documented)
+        .map(|kind| {
+            format!(
+                "{kind} must be both in system_event_text() and in {}",
+                file!()
+            )
+        })
+        .collect()
+}
+
+pub async fn check(db: &TestDb) -> Findings {
+    let mut findings = compare_types(db).await;
+
+    // Tomorrow's partition too, in case this runs at midnight.
+    let partitions = "select ensure_events_partition((now() at time zone 'UTC')::date + n)
+        from generate_series(0, 1) n";
+    db.execute(partitions, &[]).await;
+    let subscription = "insert into push_subscriptions (id, name, source, url, secret, created_by)
+        values ($1, 'shop', 'github', 'https://shop.example.com/webhooks', '', 'test')";
+    db.execute(subscription, &[&SUBSCRIPTION]).await;
+
+    let mut text = String::new();
+    for event in EVENTS {
+        let body = example(db, event).await;
+        text += &format!(
+            "### `{}`\n\n{}\n\n```json\n{body}\n```\n\n",
+            event.kind, event.when
+        );
+    }
+
+    findings.extend(check_section("system-events.md", "events", &text).err());
+    findings
+}

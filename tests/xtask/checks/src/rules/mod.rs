@@ -1,0 +1,21 @@
+//! The rules for code, documents and migrations that neither the compiler nor Clippy knows.
+
+mod dependencies;
+mod imports;
+mod line_endings;
+mod links;
+pub mod migrations;
+
+use crate::Findings;
+
+/// Checks the rules that need no database.
+pub fn check() -> Findings {
+    let findings = [
+        dependencies::check(),
+        imports::check(),
+        line_endings::check(),
+        links::check(),
+        migrations::check(),
+    ];
+    findings.concat()
+}
