@@ -2,7 +2,7 @@
 //! changes.
 
 use crate::support::filters::{delivered, set_filter, settle, subscribe};
-use crate::support::rig::{Rig, SOURCE, tester};
+use crate::support::rig::{Rig, SOURCE, settings_context, tester};
 use hooks_actions::push::event_replay::replay_event;
 use hooks_actions::push::subscriptions;
 use hooks_core::db::PROTOCOL_VERSION;
@@ -187,4 +187,64 @@ async fn replay_respects_the_filter_even_if_it_is_unreadable() {
         .await;
     assert_eq!(replay(PushTargets::All).await.filtered_out.len(), 2);
     assert_eq!(delivered(&rig, &other).await, BTreeSet::new());
+}
+
+#[tokio::test]
+async fn at_most_a_thousand_deliveries_wait_for_their_first_try() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    let id = subscribe(
+        &rig,
+        "one",
+        &receiver.url("/"),
+        json!({"body": {"n": {"$gt": 100}}}),
+    )
+    .await;
+    subscriptions::update(
+        &rig.operator().await,
+        &settings_context(),
+        &id,
+        &serde_json::from_value(json!({"max_in_flight": 100})).expect("settings"),
+    )
+    .await
+    .expect("changed");
+    let events = hooks_testkit::small_or_full(1_900, 2_500);
+    rig.many_events(events).await;
+    rig.db
+        .client()
+        .await
+        .batch_execute(
+            "create table open_deliveries (most bigint);
+             create function note_open() returns trigger language plpgsql security definer
+             set search_path from current as
+                 $$begin
+                     insert into open_deliveries select count(*) from deliveries
+                         where state = 'pending';
+                     return null;
+                 end$$;
+             create trigger note_open after insert on deliveries execute function note_open()",
+        )
+        .await
+        .expect("a trigger");
+
+    let worker = rig.worker("").await;
+    settle(&rig).await;
+
+    assert_eq!(
+        delivered(&rig, &id).await,
+        (101..=i64::from(events)).collect()
+    );
+    assert_eq!(
+        receiver.requests().len(),
+        events as usize - 100,
+        "each once"
+    );
+
+    let limit: i64 = rig
+        .db
+        .query_one("select max(most) from open_deliveries", &[])
+        .await
+        .get(0);
+    assert!(limit <= 1_000, "{limit}");
+    worker.stop().await;
 }

@@ -2,7 +2,7 @@
 //! changes.
 
 use crate::support::filters::{delivered, set_filter, settle, subscribe};
-use crate::support::rig::{Rig, backlog_size, settings_context};
+use crate::support::rig::{Rig, backlog_size};
 use hooks_actions::push::subscriptions;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::http::get;
@@ -148,66 +148,6 @@ async fn cursor_is_written_once_a_second_while_nothing_matches() {
     assert_eq!(shown.behind, 0);
     assert_eq!(shown.open, 0);
     assert_eq!(shown.cursor, 300);
-    worker.stop().await;
-}
-
-#[tokio::test]
-async fn at_most_a_thousand_deliveries_wait_for_their_first_try() {
-    let rig = Rig::new().await;
-    let receiver = Receiver::start().await;
-    let id = subscribe(
-        &rig,
-        "one",
-        &receiver.url("/"),
-        json!({"body": {"n": {"$gt": 100}}}),
-    )
-    .await;
-    subscriptions::update(
-        &rig.operator().await,
-        &settings_context(),
-        &id,
-        &serde_json::from_value(json!({"max_in_flight": 100})).expect("settings"),
-    )
-    .await
-    .expect("changed");
-    let events = hooks_testkit::small_or_full(1_900, 2_500);
-    rig.many_events(events).await;
-    rig.db
-        .client()
-        .await
-        .batch_execute(
-            "create table open_deliveries (most bigint);
-             create function note_open() returns trigger language plpgsql security definer
-             set search_path from current as
-                 $$begin
-                     insert into open_deliveries select count(*) from deliveries
-                         where state = 'pending';
-                     return null;
-                 end$$;
-             create trigger note_open after insert on deliveries execute function note_open()",
-        )
-        .await
-        .expect("a trigger");
-
-    let worker = rig.worker("").await;
-    settle(&rig).await;
-
-    assert_eq!(
-        delivered(&rig, &id).await,
-        (101..=i64::from(events)).collect()
-    );
-    assert_eq!(
-        receiver.requests().len(),
-        events as usize - 100,
-        "each once"
-    );
-
-    let limit: i64 = rig
-        .db
-        .query_one("select max(most) from open_deliveries", &[])
-        .await
-        .get(0);
-    assert!(limit <= 1_000, "{limit}");
     worker.stop().await;
 }
 
