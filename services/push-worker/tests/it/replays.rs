@@ -523,6 +523,33 @@ async fn operators_can_manage_a_subscription() {
 }
 
 #[tokio::test]
+async fn delivery_and_its_attempts_are_read_at_one_moment() {
+    let (rig, _, id) = failed().await;
+    let operator = rig.operator().await;
+    let (schedule, schemes) = Default::default();
+
+    // The lock stops the reader between two of its statements.
+    let writer = rig.db.client().await;
+    let lock = "begin; lock table attempts";
+    writer.batch_execute(lock).await.expect("a lock");
+    let change_attempts = async {
+        let waiting = "select count(*) from pg_stat_activity
+            where datname = current_database() and wait_event_type = 'Lock'";
+        rig.db.wait_for(waiting, "1").await;
+
+        let change = "delete from attempts; commit";
+        writer.batch_execute(change).await.expect("a commit");
+    };
+
+    let show = deliveries::show(&operator, &id, &schedule, &schemes);
+    let (detail, ()) = tokio::join!(show, change_attempts);
+
+    let detail = detail.expect("the delivery");
+    assert_eq!(detail.delivery.attempts, 5);
+    assert_eq!(detail.attempt_history.len(), 5);
+}
+
+#[tokio::test]
 async fn delivery_explains_why_it_is_not_sent() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;

@@ -37,8 +37,8 @@ pub use schema::{PROTOCOL_VERSION, SCHEMA_VERSION, SchemaState, check_schema};
 pub use sql::{DaySql, Sql, with_name};
 pub use standby::Standby;
 pub use transaction::{
-    BEGIN, ReconnectingConnection, Transaction, shorten_lock_timeout, transaction, unless_locked,
-    with_short_lock_timeout,
+    BEGIN, ReconnectingConnection, Transaction, in_one_snapshot, shorten_lock_timeout, transaction,
+    unless_locked, with_short_lock_timeout,
 };
 pub use url::Target;
 pub(crate) use watch::watch_database;

@@ -98,6 +98,24 @@ pub async fn transaction<T, E: From<Error>>(
     }
 }
 
+/// Runs the statements of `read` on one snapshot, so that their results fit together even if
+/// another service commits between them. `connection` must not be in a transaction.
+///
+/// # Errors
+/// As [`transaction`].
+pub async fn in_one_snapshot<T, E: From<Error>>(
+    connection: &Connection,
+    read: impl Future<Output = Result<T, E>>,
+) -> Result<T, E> {
+    transaction(connection, async {
+        connection
+            .batch_execute("set transaction isolation level repeatable read, read only")
+            .await?;
+        read.await
+    })
+    .await
+}
+
 /// Lets the rest of the open transaction wait only briefly for locks: long enough for another
 /// service's commit, but not for a `vacuum full`.
 ///

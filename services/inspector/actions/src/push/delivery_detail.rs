@@ -6,7 +6,7 @@ use super::store::deliveries::{attempts, by_ids};
 use super::store::statements::{SHOW_DELIVERY, SIGNED_AT};
 use crate::event_log::schemes::Schemes;
 use crate::phrases::{backing_off, capped, counted, duration, state_cause};
-use hooks_core::db::{Connection, FromRow, unless_locked};
+use hooks_core::db::{Connection, FromRow, StoreError, in_one_snapshot, unless_locked};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason};
 use hooks_core::{Timestamp, query};
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, QueuePosition, UnsentTry};
@@ -82,10 +82,14 @@ pub async fn show_all(
     schedule: &RetrySchedule,
     schemes: Option<&Schemes>,
 ) -> Result<Vec<DeliveryDetail>, OperatorError> {
-    let mut all_conditions: Vec<SendConditions> = db.list(query!(SHOW_DELIVERY { ids })).await?;
-    let deliveries = by_ids(db, ids).await?;
-    // Read after the deliveries, so that none lacks an attempt that it counts.
-    let mut attempts = attempts(db, ids).await?;
+    // Otherwise a delivery could still be "Sending" above the result of that very attempt.
+    let (mut all_conditions, deliveries, mut attempts) = in_one_snapshot(db, async {
+        let conditions: Vec<SendConditions> = db.list(query!(SHOW_DELIVERY { ids })).await?;
+        let deliveries = by_ids(db, ids).await?;
+        let attempts = attempts(db, ids).await?;
+        Ok::<_, StoreError>((conditions, deliveries, attempts))
+    })
+    .await?;
 
     let mut details = Vec::new();
     for delivery in deliveries {
