@@ -45,7 +45,7 @@ pub fn ignore_folder() {
 }
 
 /// Waits for a `dev` that is starting in this folder.
-pub async fn until_started() {
+pub(crate) async fn until_started() {
     let Some(folder) = DevFolder::find().filter(DevFolder::is_starting) else {
         return;
     };

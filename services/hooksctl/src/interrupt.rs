@@ -39,7 +39,7 @@ impl Interrupts {
 }
 
 /// Runs `work` until it ends or a signal arrives.
-pub async fn unless_interrupted<T>(
+pub(crate) async fn unless_interrupted<T>(
     work: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
     let mut interrupts = Interrupts::watch()?;

@@ -85,17 +85,18 @@ pub struct Running {
 ///
 /// # Errors
 /// As for [`build`].
-pub async fn start(config: InspectorConfig, addresses: &Addresses) -> Result<Running, StartError> {
-    build(config, addresses, Dependencies::default()).await
+pub fn start(config: InspectorConfig, addresses: &Addresses) -> Result<Running, StartError> {
+    build(config, addresses, Dependencies::default())
 }
 
 /// Opens the ports and starts serving without waiting for the database. Until the database is
-/// ready, `/readyz` reports what is missing and requests that need it get 503.
+/// ready, `/readyz` reports what is missing and requests that need it get 503. Needs a Tokio
+/// runtime, on which the handlers then run.
 ///
 /// # Errors
 /// Fails if a database URL, the push policy or `HOOKS_SECRET_KEYS` is invalid, or if a port cannot
 /// be opened.
-pub async fn build(
+pub fn build(
     config: InspectorConfig,
     addresses: &Addresses,
     dependencies: Dependencies,

@@ -1,7 +1,8 @@
 //! The `hooks-inspector` program.
 
 use hooks_core::config::Service;
-use hooks_core::service;
+use hooks_core::service::{self, Addresses};
+use hooks_inspector::app;
 
 fn main() -> std::process::ExitCode {
     // Scripts run in child processes of this same binary. In a child, this call does not return.
@@ -12,5 +13,6 @@ fn main() -> std::process::ExitCode {
 #[tokio::main]
 async fn run_parent() -> std::process::ExitCode {
     let about = "Serves the console and the JSON API";
-    service::run(Service::Inspector, about, hooks_inspector::app::start).await
+    let start = async |config, addresses: &Addresses| app::start(config, addresses);
+    service::run(Service::Inspector, about, start).await
 }

@@ -17,7 +17,7 @@ pub const AUTO: &str = "auto";
 
 /// Parses `auto`, `scheme:@FILE`, `scheme:env:NAME` or `scheme:SECRET`. Errors never contain the
 /// secret.
-pub async fn parse(text: &str, source: &str) -> anyhow::Result<Signing> {
+pub(crate) async fn parse(text: &str, source: &str) -> anyhow::Result<Signing> {
     if text == AUTO {
         signing_of_source(source).await
     } else {
@@ -55,7 +55,7 @@ pub fn suggested_value(text: &str) -> String {
 }
 
 /// The secrets that a valid value of the option signs with.
-pub async fn secrets(text: &str, source: &str) -> Vec<Secret> {
+pub(crate) async fn secrets(text: &str, source: &str) -> Vec<Secret> {
     if let Some((_, reference)) = text.split_once(':') {
         return secret(reference).into_iter().collect();
     }

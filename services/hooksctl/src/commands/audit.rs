@@ -24,7 +24,7 @@ pub enum Command {
     },
 }
 
-pub async fn run(global: &Global, command: Command) -> Result<()> {
+pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
         Command::List(args) => list(global, args).await,
         Command::Show { id } => show(global, id).await,

@@ -67,7 +67,7 @@ impl Args {
     }
 }
 
-pub async fn run(args: Args) -> Result<()> {
+pub(crate) async fn run(args: Args) -> Result<()> {
     if args.find_postgresql {
         return print_postgresql_folder(args.download()).await;
     }

@@ -41,7 +41,7 @@ pub struct TestArgs {
     print_where: Option<String>,
 }
 
-pub async fn run(global: &Global, command: Command) -> Result<()> {
+pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
         Command::Try(args) => preview::run(global, args).await,
         Command::Test(args) => test_lines(global, args),

@@ -54,7 +54,7 @@ pub struct LogoutArgs {}
 #[derive(Debug, clap::Args)]
 pub struct WhoamiArgs {}
 
-pub async fn login(global: &Global, args: LoginArgs) -> Result<()> {
+pub(crate) async fn login(global: &Global, args: LoginArgs) -> Result<()> {
     let inspector = relay(global, args.url.as_deref())?;
     let name = profile_name(global, &inspector.base)?;
     let request = StartPairingRequest {
@@ -253,7 +253,7 @@ async fn wait(inspector: &Inspector, pairing: &PairingCodes) -> Result<Secret> {
     }
 }
 
-pub async fn logout(global: &Global, _: LogoutArgs) -> Result<()> {
+pub(crate) async fn logout(global: &Global, _: LogoutArgs) -> Result<()> {
     let mut global = Global {
         token: None,
         ..global.clone()
@@ -287,7 +287,7 @@ pub async fn logout(global: &Global, _: LogoutArgs) -> Result<()> {
     Ok(())
 }
 
-pub async fn whoami(global: &Global, _: WhoamiArgs) -> Result<()> {
+pub(crate) async fn whoami(global: &Global, _: WhoamiArgs) -> Result<()> {
     show_me(global, &global.inspector()?).await
 }
 

@@ -22,7 +22,7 @@ pub struct Args {
     roles: RoleOptions,
 }
 
-pub async fn run(args: Args) -> Result<()> {
+pub(crate) async fn run(args: Args) -> Result<()> {
     // The passwords and the token come from the environment. In production they must not be the
     // shipped defaults.
     hooks_core::service::production::check()

@@ -12,7 +12,7 @@ pub struct Args {
     _options: Vec<String>,
 }
 
-pub async fn run(_args: Args) -> Result<()> {
+pub(crate) async fn run(_args: Args) -> Result<()> {
     let commands = [
         ("in a clone of hooks", &Hint::start_relay()),
         ("or in WSL, with hooks for Linux", &Hint::dev("")),

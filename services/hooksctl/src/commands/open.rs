@@ -25,7 +25,7 @@ pub struct Args {
     welcome: bool,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     if args.welcome {
         return welcome(global).await;
     }

@@ -33,7 +33,7 @@ pub struct Args {
     headers: Vec<String>,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let text = String::from_utf8(read_data("DATA", &args.data)?)
         .map_err(|_| CommandError::usage("DATA is not UTF-8"))?;
     let data = RawValue::from_string(text.trim().to_owned())

@@ -64,7 +64,7 @@ struct Receiver {
     status: StatusCode,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let status = StatusCode::from_u16(args.status)
         .map_err(|error| CommandError::usage(format!("--status: {error}")))?;
     let Listeners { sockets, port } = bind(args.port)?;

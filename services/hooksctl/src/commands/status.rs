@@ -20,7 +20,7 @@ use hooks_inspector_api::problems::{Problem, ProblemQuery, SubjectKind};
 #[derive(Debug, clap::Args)]
 pub struct Args {}
 
-pub async fn run(global: &Global, _args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, _args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     let problems = inspector.problems(&ProblemQuery::default()).await?;
 

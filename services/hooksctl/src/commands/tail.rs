@@ -61,7 +61,7 @@ pub struct Args {
     matching: Where,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let endpoint = global.subscribe()?;
     let tokens = source_tokens()?;
 

@@ -46,7 +46,7 @@ pub struct MigrationReport {
 }
 
 /// Migrates the database to the newest schema. It is safe to run this repeatedly and concurrently.
-pub async fn migrate(
+pub(crate) async fn migrate(
     connection: &mut Connection,
     role_options: &RoleOptions,
     passwords: PasswordLookup<'_>,
@@ -258,7 +258,7 @@ async fn check_rights(connection: &Connection) -> Result<()> {
 
 /// Creates the outbox, or updates it. `mover` is the role as which ingest connects, if it does not
 /// own the outbox.
-pub async fn install_outbox(connection: &Connection, mover: Option<&str>) -> Result<()> {
+pub(crate) async fn install_outbox(connection: &Connection, mover: Option<&str>) -> Result<()> {
     let installing = async {
         connection
             .execute("select pg_advisory_xact_lock($1)", &[&MIGRATION_LOCK])
@@ -313,7 +313,7 @@ async fn create_relay_schema(connection: &Connection, owner: &str) -> Result<()>
 }
 
 /// The names of the migrations and the files that the database still needs.
-pub async fn pending(connection: &mut Connection) -> Result<Vec<String>> {
+pub(crate) async fn pending(connection: &mut Connection) -> Result<Vec<String>> {
     let mut names = missing_migrations(connection).await?;
     if is_newer(connection).await? {
         return Ok(names);
@@ -431,7 +431,7 @@ pub fn secret_variable(name: &str) -> Result<Option<Secret>> {
 }
 
 /// Stores the first administrator's token if the environment contains one that is not stored yet.
-pub async fn store_bootstrap_token(connection: &Connection) -> Result<bool> {
+pub(crate) async fn store_bootstrap_token(connection: &Connection) -> Result<bool> {
     let Some(token) = secret_variable("HOOKS_BOOTSTRAP_TOKEN")? else {
         return Ok(false);
     };

@@ -77,11 +77,11 @@ pub fn target() -> Result<Target> {
         .map_err(|error| CommandError::usage(format!("HOOKS_DATABASE_URL: {error}")).into())
 }
 
-pub async fn connect(options: ConnectionOptions) -> Result<Connection> {
+pub(crate) async fn connect(options: ConnectionOptions) -> Result<Connection> {
     connect_to(&target()?, options).await
 }
 
-pub async fn connect_to(target: &Target, options: ConnectionOptions) -> Result<Connection> {
+pub(crate) async fn connect_to(target: &Target, options: ConnectionOptions) -> Result<Connection> {
     let place = target.describe();
     open(target, &options).await.map_err(|error| {
         let message = format!("the database at {place} cannot be used: {error}");
@@ -90,7 +90,7 @@ pub async fn connect_to(target: &Target, options: ConnectionOptions) -> Result<C
 }
 
 /// Fails unless this build supports the database's schema.
-pub async fn expect_schema(connection: &Connection) -> Result<()> {
+pub(crate) async fn expect_schema(connection: &Connection) -> Result<()> {
     match check_schema(connection).await.map_err(failed)? {
         SchemaState::Fits => Ok(()),
         state => {

@@ -66,7 +66,7 @@ impl RepeatableFile {
 }
 
 /// Returns those of `files` that the database does not have in this version.
-pub async fn changed_files(
+pub(crate) async fn changed_files(
     connection: &Connection,
     files: &[RepeatableFile],
 ) -> Result<Vec<RepeatableFile>> {
@@ -82,7 +82,7 @@ pub async fn changed_files(
 }
 
 /// Applies the helpers if they have changed. Returns the paths of the applied files.
-pub async fn install_helpers(connection: &Connection) -> Result<Vec<String>> {
+pub(crate) async fn install_helpers(connection: &Connection) -> Result<Vec<String>> {
     let create = "create table if not exists hooks_relay.repeatable_files (
         path text primary key,
         checksum text not null,
@@ -97,7 +97,10 @@ pub async fn install_helpers(connection: &Connection) -> Result<Vec<String>> {
 ///
 /// The grants run every time, because they also repair what a restore or new roles lack. They block
 /// no service.
-pub async fn complete(connection: &Connection, grants: Option<String>) -> Result<Vec<String>> {
+pub(crate) async fn complete(
+    connection: &Connection,
+    grants: Option<String>,
+) -> Result<Vec<String>> {
     let final_sql = format!(
         "{}\nupdate hooks_relay.schema_versions set completed_at = now() where completed_at is \
          null",

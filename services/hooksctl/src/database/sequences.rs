@@ -21,7 +21,7 @@ pub struct LaggingSequence {
 }
 
 /// Finds the sequences that are behind their columns.
-pub async fn lagging(connection: &Connection) -> Result<Vec<LaggingSequence>> {
+pub(crate) async fn lagging(connection: &Connection) -> Result<Vec<LaggingSequence>> {
     let sequences: Vec<Sequence> = connection
         .list(query!(store::SEQUENCES))
         .await
@@ -52,7 +52,7 @@ pub async fn lagging(connection: &Connection) -> Result<Vec<LaggingSequence>> {
 }
 
 /// Raises the sequences that are behind their columns, and returns their names.
-pub async fn raise(connection: &Connection) -> Result<Vec<String>> {
+pub(crate) async fn raise(connection: &Connection) -> Result<Vec<String>> {
     let mut names = Vec::new();
     for sequence in lagging(connection).await? {
         connection

@@ -69,7 +69,7 @@ pub fn can_read_secrets() -> bool {
 }
 
 /// All sources with the secrets of the managed ones. `None` without the database's URL or the keys.
-pub async fn with_secrets(config: &Config) -> Result<Option<Arc<Snapshot>>> {
+pub(crate) async fn with_secrets(config: &Config) -> Result<Option<Arc<Snapshot>>> {
     let has_url = url().is_some();
     let Ok(keys) = keyring() else {
         return Ok(None);
@@ -92,7 +92,7 @@ fn unreadable(error: impl std::fmt::Display) -> CommandError {
 }
 
 /// Every source that was ever defined. `config` is the local hooks.yaml, read without secrets.
-pub async fn summaries(
+pub(crate) async fn summaries(
     connection: &Connection,
     config: Option<&Config>,
 ) -> Result<Vec<SourceSummary>> {

@@ -16,7 +16,11 @@ use uuid::Uuid;
 
 /// Migrates the schema. `passwords` belong to the database that `dev` runs itself. In any other
 /// database, only passwords from the environment are set.
-pub async fn migrate(url: &Secret, passwords: Option<&Passwords>, console: Console) -> Result<()> {
+pub(crate) async fn migrate(
+    url: &Secret,
+    passwords: Option<&Passwords>,
+    console: Console,
+) -> Result<()> {
     let mut connection = open(url).await?;
     let password_for = |role: &str| password_of(role, passwords);
     let role_options = if passwords.is_some() {
@@ -43,7 +47,7 @@ fn password_of(role: &str, passwords: Option<&Passwords>) -> Result<Option<Secre
 }
 
 /// Stores the folder's tokens. The scopes of the listener and the publish token follow the sources.
-pub async fn store_tokens(url: &Secret, tokens: &Tokens, sources: &[String]) -> Result<()> {
+pub(crate) async fn store_tokens(url: &Secret, tokens: &Tokens, sources: &[String]) -> Result<()> {
     let connection = open(url).await?;
 
     let mut listener_scopes: Vec<String> = sources.to_vec();
@@ -81,7 +85,7 @@ pub async fn store_tokens(url: &Secret, tokens: &Tokens, sources: &[String]) -> 
 /// Adds new managed sources to the scopes of the folder's tokens.
 ///
 /// The connection stays in `cached_connection` for the next call, unless there is an error.
-pub async fn follow_sources(
+pub(crate) async fn follow_sources(
     cached_connection: &mut Option<Connection>,
     url: &Secret,
     tokens: &Tokens,
@@ -97,7 +101,7 @@ pub async fn follow_sources(
 }
 
 /// Adds new managed sources to the scopes of the folder's publish token, without waiting for `dev`.
-pub async fn update_publish_token(folder: &DevFolder) -> Result<()> {
+pub(crate) async fn update_publish_token(folder: &DevFolder) -> Result<()> {
     let Some(url) = folder.database_url() else {
         return Ok(());
     };
@@ -122,7 +126,7 @@ async fn add_managed_scopes(connection: &Connection, tokens: &[&Secret]) -> Resu
 
 /// Stores a token that publishes to one source, for Compose in development. It is computed from the
 /// administrator's token, so that every run uses the same one.
-pub async fn publish_token(admin: &Secret, source: &str) -> Result<Secret> {
+pub(crate) async fn publish_token(admin: &Secret, source: &str) -> Result<Secret> {
     let connection = connect(ConnectionOptions::service("hooksctl publish")).await?;
     let token_bytes = token::hash(&format!("publish {source} {}", admin.expose_secret()));
     let token = Secret::from(format!("hk_{}", hex::encode(token_bytes)));
@@ -159,7 +163,7 @@ async fn store_token(
 }
 
 /// The major version of the server.
-pub async fn major_version(url: &Secret) -> Result<u32> {
+pub(crate) async fn major_version(url: &Secret) -> Result<u32> {
     let row = open(url)
         .await?
         .query_one("select current_setting('server_version_num')::int", &[])

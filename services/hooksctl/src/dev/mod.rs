@@ -20,6 +20,6 @@ mod services;
 mod welcome;
 
 pub use console::Console;
-pub use database::{publish_token, update_publish_token};
+pub(crate) use database::{publish_token, update_publish_token};
 pub use ports::DEFAULT_BASE_PORT;
 pub use run::Dev;

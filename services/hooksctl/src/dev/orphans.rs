@@ -56,7 +56,7 @@ impl Registry {
 
 /// Stops the services that a killed `dev` left behind. Leaves a process alone unless it certainly
 /// is one of them.
-pub async fn stop(folder: &Folder, console: Console) {
+pub(crate) async fn stop(folder: &Folder, console: Console) {
     let text = folder.read(FILE).ok().flatten().unwrap_or_default();
     let marker = folder.path().display().to_string();
     let orphans: Vec<Identity> = text

@@ -67,7 +67,7 @@ pub fn normalize_code(text: &str) -> String {
 }
 
 /// Stores a new pairing that requests these scopes.
-pub async fn start(
+pub(crate) async fn start(
     state: &State,
     incoming: &Incoming,
     scopes: Vec<String>,
@@ -112,7 +112,7 @@ pub enum PollOutcome {
 }
 
 /// Returns the token of an approved pairing, once.
-pub async fn poll(
+pub(crate) async fn poll(
     state: &State,
     incoming: &Incoming,
     device_code: &str,
@@ -199,7 +199,7 @@ async fn issue_token(
 
 /// Approves a pairing for the signed-in user, who must enter their password again unless they use
 /// single sign-on.
-pub async fn approve(
+pub(crate) async fn approve(
     state: &State,
     incoming: &Incoming,
     caller: &Caller,
@@ -287,7 +287,7 @@ fn check_granted_scopes(user: &User, pairing: &Pairing, scopes: &[String]) -> Re
 }
 
 /// Denies the pending pairing that has this user code.
-pub async fn deny(
+pub(crate) async fn deny(
     state: &State,
     incoming: &Incoming,
     caller: &Caller,

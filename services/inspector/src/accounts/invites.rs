@@ -21,13 +21,16 @@ const CONNECT_LIFETIME_SECONDS: i64 = 86_400;
 const MAX_LIFETIME_SECONDS: i64 = invite::MAX_LIFETIME.as_secs() as i64;
 
 /// Creates an invite. Only the result contains its code.
-pub async fn create(context: &RequestContext, input: NewInvite) -> Result<CreatedInvite, Error> {
+pub(crate) async fn create(
+    context: &RequestContext,
+    input: NewInvite,
+) -> Result<CreatedInvite, Error> {
     issue(context, input, None).await
 }
 
 /// Creates an invite that connects an existing account to whoever signs in with it. It replaces
 /// earlier ones.
-pub async fn create_connect_link(
+pub(crate) async fn create_connect_link(
     context: &RequestContext,
     id: Uuid,
 ) -> Result<CreatedInvite, Error> {
@@ -149,7 +152,7 @@ async fn issue(
 }
 
 /// Revokes an invite by its id or code.
-pub async fn revoke(context: &RequestContext, id_or_code: &str) -> Result<(), Error> {
+pub(crate) async fn revoke(context: &RequestContext, id_or_code: &str) -> Result<(), Error> {
     let db = context.connection().await?;
     transaction(&db, async {
         let code_hash = invite::hash(id_or_code);

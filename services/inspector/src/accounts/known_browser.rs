@@ -27,7 +27,7 @@ fn cookie_name(user_id: Uuid) -> String {
 }
 
 /// The secret of the browser that sent the request, if it has signed in as this user before.
-pub async fn find<'a>(
+pub(crate) async fn find<'a>(
     db: &Connection,
     incoming: &'a Incoming,
     user_id: Uuid,
@@ -43,7 +43,7 @@ pub async fn find<'a>(
 }
 
 /// As [`find`], for a sign-in whose user is not known yet.
-pub async fn find_for_any_user<'a>(
+pub(crate) async fn find_for_any_user<'a>(
     db: &Connection,
     incoming: &'a Incoming,
 ) -> Result<Option<&'a str>, Error> {
@@ -64,7 +64,7 @@ pub async fn find_for_any_user<'a>(
 
 /// Records a sign-in. Returns the cookie to set. An unknown cookie is replaced, because somebody
 /// may have planted it.
-pub async fn remember(
+pub(crate) async fn remember(
     state: &State,
     db: &Connection,
     incoming: &Incoming,
@@ -85,7 +85,7 @@ pub async fn remember(
 }
 
 /// Forgets all browsers of a user, except the one that sent the request.
-pub async fn forget_others(
+pub(crate) async fn forget_others(
     db: &Connection,
     incoming: &Incoming,
     user_id: Uuid,

@@ -34,7 +34,7 @@ pub fn is_open(state: &State, incoming: &Incoming, code: &str) -> Result<bool, E
 }
 
 /// Uses the link and signs in as the first administrator. None if the link has ended.
-pub async fn sign_in(
+pub(crate) async fn sign_in(
     state: &State,
     incoming: &Incoming,
     previous_session: Option<Uuid>,

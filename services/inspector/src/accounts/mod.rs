@@ -39,7 +39,7 @@ pub fn random_text() -> String {
 
 /// Identifies the caller. A bearer token takes precedence over a cookie. A token that is unknown,
 /// revoked or expired, or whose owner is deactivated, is rejected instead of treated as anonymous.
-pub async fn identify(
+pub(crate) async fn identify(
     state: &State,
     incoming: &Incoming,
     cookie: Option<&str>,
@@ -83,7 +83,7 @@ async fn load_sources(state: &State) -> Result<(), Error> {
 /// Whether the caller may still read exactly the same sources.
 ///
 /// Streams and downloads check this regularly, because they outlast the checks of their request.
-pub async fn has_same_read_access(state: &State, caller: &Caller) -> Result<bool, Error> {
+pub(crate) async fn has_same_read_access(state: &State, caller: &Caller) -> Result<bool, Error> {
     let Some(current) = reload_caller(state, caller).await? else {
         return Ok(false);
     };

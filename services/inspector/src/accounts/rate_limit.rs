@@ -108,12 +108,12 @@ pub const REJECTED_TOKENS: Limit = Limit {
 };
 
 /// Whether an attempt is left. Writes nothing.
-pub async fn has_one(db: &Connection, limit: Limit, subject: &str) -> Result<bool, Error> {
+pub(crate) async fn has_one(db: &Connection, limit: Limit, subject: &str) -> Result<bool, Error> {
     Ok(store::limits::has_one(db, &key(limit, subject), limit.burst, limit.seconds).await?)
 }
 
 /// Uses one attempt. If none is left, the error contains the time to wait.
-pub async fn take(db: &Connection, limit: Limit, subject: &str) -> Result<(), Error> {
+pub(crate) async fn take(db: &Connection, limit: Limit, subject: &str) -> Result<(), Error> {
     let wait = store::limits::take(db, &key(limit, subject), limit.burst, limit.seconds).await?;
     match wait {
         None => Ok(()),
@@ -122,12 +122,16 @@ pub async fn take(db: &Connection, limit: Limit, subject: &str) -> Result<(), Er
 }
 
 /// Uses one attempt of the address from which a request came.
-pub async fn take_for_address(db: &Connection, limit: Limit, origin: &Origin) -> Result<(), Error> {
+pub(crate) async fn take_for_address(
+    db: &Connection,
+    limit: Limit,
+    origin: &Origin,
+) -> Result<(), Error> {
     take(db, limit, &address_key(origin.address)).await
 }
 
 /// Puts an attempt that was taken back into its bucket.
-pub async fn give_back(db: &Connection, limit: Limit, subject: &str) -> Result<(), Error> {
+pub(crate) async fn give_back(db: &Connection, limit: Limit, subject: &str) -> Result<(), Error> {
     Ok(store::limits::give_back(db, &key(limit, subject), limit.seconds).await?)
 }
 

@@ -13,7 +13,7 @@ use hooks_inspector_api::store::audit::{AuditEntry, record};
 use serde_json::json;
 
 /// Records the use of a token that was valid once.
-pub async fn record_ended(
+pub(crate) async fn record_ended(
     db: &Connection,
     origin: &Origin,
     token: Token,
@@ -33,7 +33,7 @@ pub async fn record_ended(
 }
 
 /// Records the use of an unknown token, without its text or anything derived from it.
-pub async fn record_unknown(db: &Connection, origin: &Origin) -> Result<(), Error> {
+pub(crate) async fn record_unknown(db: &Connection, origin: &Origin) -> Result<(), Error> {
     let address = rate_limit::address_key(origin.address);
     if !take_all(db, &[(REJECTED_TOKEN, &address), (REJECTED_TOKENS, "all")]).await? {
         return Ok(());

@@ -49,7 +49,7 @@ fn parse_cookie(cookie: &str) -> Option<(Uuid, &str)> {
 
 /// Identifies the user of a cookie. Anonymous if the cookie is invalid or expired, or if the user
 /// is deactivated.
-pub async fn resume(
+pub(crate) async fn resume(
     state: &State,
     incoming: &Incoming,
     cookie: &str,
@@ -144,7 +144,7 @@ impl<'a> SignInLimits<'a> {
 /// Signs in with a password. Every attempt counts against the client's address. Failed attempts
 /// also count against the account, whether it exists or not. A browser that has signed in to the
 /// account before has both limits to itself.
-pub async fn sign_in(
+pub(crate) async fn sign_in(
     state: &State,
     incoming: &Incoming,
     previous_session: Option<Uuid>,
@@ -228,7 +228,7 @@ fn loggable(account: &str) -> String {
 }
 
 /// Creates a session and ends the one whose cookie came along.
-pub async fn begin(
+pub(crate) async fn begin(
     state: &State,
     db: &Connection,
     incoming: &Incoming,
@@ -275,7 +275,7 @@ pub async fn begin(
 }
 
 /// Ends the caller's session. Returns the cookie that removes it from the browser.
-pub async fn sign_out(
+pub(crate) async fn sign_out(
     state: &State,
     incoming: &Incoming,
     caller: &Caller,

@@ -58,7 +58,7 @@ impl Signup<'_> {
 }
 
 /// Consumes an invite and creates the user in one transaction, so that an invite works only once.
-pub async fn sign_up(
+pub(crate) async fn sign_up(
     state: &State,
     incoming: &Incoming,
     signup: &Signup<'_>,

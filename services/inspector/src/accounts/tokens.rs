@@ -51,7 +51,7 @@ fn exceeds_caller(caller: &Caller, scope: &str) -> bool {
 }
 
 /// Creates a token without an owner. Only administrators may do this.
-pub async fn create_system(
+pub(crate) async fn create_system(
     context: &RequestContext,
     input: NewToken,
 ) -> Result<CreatedToken, Error> {
@@ -62,7 +62,10 @@ pub async fn create_system(
 
 /// Creates a token owned by the caller, with scopes that the caller has. A token without the scope
 /// `admin` cannot create one that has `admin` or `credentials`.
-pub async fn create_own(context: &RequestContext, input: NewToken) -> Result<CreatedToken, Error> {
+pub(crate) async fn create_own(
+    context: &RequestContext,
+    input: NewToken,
+) -> Result<CreatedToken, Error> {
     let user = context.user()?;
     let mut input = input.validated()?;
     let kind = input.kind.unwrap_or(TokenKind::Pat);
@@ -137,7 +140,7 @@ async fn create(
 
 /// Revokes a token and ends its open streams. With `owner`, only a token of that user. False if
 /// there was nothing to revoke.
-pub async fn revoke(
+pub(crate) async fn revoke(
     context: &RequestContext,
     id: Uuid,
     owner: Option<Uuid>,
@@ -160,7 +163,7 @@ pub async fn revoke(
 }
 
 /// Notifies the subscribe service that tokens may have lost rights. Call it after the commit.
-pub async fn notify_rights_changed(db: &Connection) {
+pub(crate) async fn notify_rights_changed(db: &Connection) {
     notify_or_log(db, RIGHTS_CHANGED_HINT).await;
 }
 

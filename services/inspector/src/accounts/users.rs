@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 
 /// Returns the user with this id, or fails with [`Error::NotFound`].
-pub async fn require(db: &Connection, id: Uuid) -> Result<User, Error> {
+pub(crate) async fn require(db: &Connection, id: Uuid) -> Result<User, Error> {
     let user = store::users::get(db, id).await?;
     user.ok_or(Error::NotFound("user"))
 }
@@ -51,7 +51,7 @@ fn differs(before: &User, after: &User) -> bool {
 
 /// Changes a user. The last active administrator cannot be demoted. After a demotion, also returns
 /// the tokens without an owner that the user created: they keep their rights.
-pub async fn update(
+pub(crate) async fn update(
     context: &RequestContext,
     id: Uuid,
     change: UpdateUserRequest,
@@ -97,7 +97,7 @@ pub async fn update(
 
 /// Deactivates a user, revokes their tokens and ends their sessions. `confirm` must be their email
 /// address.
-pub async fn deactivate(
+pub(crate) async fn deactivate(
     context: &RequestContext,
     id: Uuid,
     confirm: &str,
@@ -144,7 +144,7 @@ pub async fn deactivate(
 }
 
 /// Reactivates a user. Their former sessions and tokens stay invalid.
-pub async fn reactivate(context: &RequestContext, id: Uuid) -> Result<(), Error> {
+pub(crate) async fn reactivate(context: &RequestContext, id: Uuid) -> Result<(), Error> {
     let db = context.connection().await?;
     require(&db, id).await?;
 
@@ -159,7 +159,7 @@ pub async fn reactivate(context: &RequestContext, id: Uuid) -> Result<(), Error>
 }
 
 /// Sets a user's password, disconnects them from single sign-on, and ends their sessions.
-pub async fn reset_password(
+pub(crate) async fn reset_password(
     context: &RequestContext,
     id: Uuid,
     new_password: &str,
@@ -193,7 +193,7 @@ pub async fn reset_password(
 
 /// Changes the caller's password and ends their other sessions. The current password must match,
 /// unless the account has none.
-pub async fn change_own_password(
+pub(crate) async fn change_own_password(
     context: &RequestContext,
     current_password: &str,
     new_password: &str,
@@ -214,7 +214,7 @@ pub async fn change_own_password(
 ///
 /// A user of single sign-on may not change that, because they could then keep their
 /// access after the provider has removed them.
-pub async fn confirm_password(
+pub(crate) async fn confirm_password(
     context: &RequestContext,
     current_password: &str,
     action: AuditAction,
@@ -286,7 +286,7 @@ async fn store_password(
 }
 
 /// Changes the caller's name.
-pub async fn rename_self(context: &RequestContext, name: &str) -> Result<User, Error> {
+pub(crate) async fn rename_self(context: &RequestContext, name: &str) -> Result<User, Error> {
     let id = context.user()?.id;
     let change = UpdateUserRequest {
         name: Some(name.to_owned()),

@@ -33,7 +33,7 @@ use store::Turn;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Takes turns with the other replicas until shutdown.
-pub async fn run(state: State, metrics: Metrics) {
+pub(crate) async fn run(state: State, metrics: Metrics) {
     let heartbeat = Heartbeat::default();
     let polling = async {
         loop {

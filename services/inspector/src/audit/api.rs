@@ -72,7 +72,7 @@ pub fn filter(query: AuditQuery) -> Result<AuditFilter, Error> {
     })
 }
 
-pub async fn list(
+pub(crate) async fn list(
     context: RequestContext,
     Query(query): Query<AuditQuery>,
 ) -> Result<Json<Page<AuditEvent>>, Error> {
@@ -85,7 +85,7 @@ pub async fn list(
     }))
 }
 
-pub async fn show(context: RequestContext) -> Result<Json<AuditEvent>, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Json<AuditEvent>, Error> {
     let id = context
         .param("id")
         .parse()
@@ -96,7 +96,7 @@ pub async fn show(context: RequestContext) -> Result<Json<AuditEvent>, Error> {
 }
 
 /// Streams all matching rows, newest first, one batch at a time.
-pub async fn export(
+pub(crate) async fn export(
     context: RequestContext,
     Query(query): Query<AuditExportQuery>,
 ) -> Result<Response, Error> {

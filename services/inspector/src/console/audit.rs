@@ -29,7 +29,7 @@ const ACTION_GROUPS: [(&str, &str); 10] = [
     ("event.", "Replays"),
 ];
 
-pub async fn list(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     let filter = AuditFilter {
         limit: PAGE_SIZE,
         ..filter(context.query.deserialize()?)?

@@ -53,7 +53,7 @@ impl Link {
     }
 }
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let typed = context.query.get("q").unwrap_or_default();
     let text: String = typed
         .trim()

@@ -4,14 +4,14 @@ use crate::http::error::Error;
 use crate::http::{Json, RequestContext};
 use hooks_inspector_api::erasure::{ErasurePlan, ErasureQuery, ErasureResult, NewErasure};
 
-pub async fn plan(
+pub(crate) async fn plan(
     context: RequestContext,
     Json(query): Json<ErasureQuery>,
 ) -> Result<Json<ErasurePlan>, Error> {
     Ok(Json(super::plan::plan(&context, query).await?))
 }
 
-pub async fn erase(
+pub(crate) async fn erase(
     context: RequestContext,
     Json(new): Json<NewErasure>,
 ) -> Result<Json<ErasureResult>, Error> {

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 /// Erases the events, deletes the rejected requests and adds one entry to the audit log, in one
 /// transaction.
-pub async fn erase(
+pub(crate) async fn erase(
     db: &Connection,
     actor: &Actor,
     erasure: &NewErasure,

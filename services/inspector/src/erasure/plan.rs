@@ -21,7 +21,10 @@ use std::collections::BTreeMap;
 const MAX_QUOTED_CHARS: usize = 64;
 
 /// Finds the next part of the events that a query selects.
-pub async fn plan(context: &RequestContext, query: ErasureQuery) -> Result<ErasurePlan, Error> {
+pub(crate) async fn plan(
+    context: &RequestContext,
+    query: ErasureQuery,
+) -> Result<ErasurePlan, Error> {
     let db = context.connection().await?;
     if let Some(day) = store::returning_day(&db, query.from, query.until).await? {
         let message = format!(

@@ -42,14 +42,14 @@ struct Cursor {
     reached: HashMap<String, i64>,
 }
 
-pub async fn api(
+pub(crate) async fn api(
     context: RequestContext,
     Json(request): Json<BulkReplay>,
 ) -> Result<Json<ReplayBatch>, Error> {
     Ok(Json(next_batch(&context, &request).await?))
 }
 
-pub async fn results_api(
+pub(crate) async fn results_api(
     context: RequestContext,
     Json(replayed): Json<ReplayedEvents>,
 ) -> Result<Json<BatchResults>, Error> {
@@ -57,7 +57,7 @@ pub async fn results_api(
 }
 
 /// Reads what has become of the events that a batch has queued for one subscription.
-pub async fn results(
+pub(crate) async fn results(
     context: &RequestContext,
     replayed: &ReplayedEvents,
 ) -> Result<BatchResults, Error> {
@@ -77,7 +77,7 @@ pub async fn results(
 }
 
 /// Queues the next batch, unless a subscription is still busy with the previous one.
-pub async fn next_batch(
+pub(crate) async fn next_batch(
     context: &RequestContext,
     request: &BulkReplay,
 ) -> Result<ReplayBatch, Error> {
@@ -146,7 +146,7 @@ pub async fn next_batch(
 
 /// Replays events that a user has selected, without waiting between batches. There must be at most
 /// [`BATCH_EVENTS`], in ascending order. A subscription has one result for each batch.
-pub async fn replay_selection(
+pub(crate) async fn replay_selection(
     context: &RequestContext,
     source: &str,
     mut sequences: &[i64],

@@ -136,7 +136,7 @@ impl EventFeed {
 }
 
 /// The updates of a source between a sequence and its head, oldest first.
-pub async fn updates_since(
+pub(crate) async fn updates_since(
     db: &Connection,
     head: &Head,
     seen: i64,

@@ -173,7 +173,7 @@ pub struct EventPage {
 }
 
 /// Reads one page of the events that match the filter, newest first.
-pub async fn list(
+pub(crate) async fn list(
     db: &Connection,
     visible: &VisibleSources,
     filter: &EventFilter,
@@ -224,7 +224,7 @@ pub async fn list(
 }
 
 /// The event after this one in the list that `filter` describes.
-pub async fn older(
+pub(crate) async fn older(
     db: &Connection,
     visible: &VisibleSources,
     filter: &EventFilter,
@@ -253,7 +253,7 @@ const MAX_PERIOD_EVENTS: usize = 100;
 /// The event before this one in the list that `filter` describes. Lists are read newest first, so
 /// this looks for the last event of one period after the other. None if there is no newer event, or
 /// none close by.
-pub async fn newer(
+pub(crate) async fn newer(
     db: &Connection,
     visible: &VisibleSources,
     filter: &EventFilter,
@@ -517,7 +517,7 @@ pub struct Matches {
 
 /// Searches among events that are in the order of the list, until it has found more than the
 /// filter's `limit` or its time is up.
-pub async fn search_among(
+pub(crate) async fn search_among(
     db: &Connection,
     filter: &EventFilter,
     mut events: &[ListPosition],

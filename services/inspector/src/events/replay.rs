@@ -8,7 +8,7 @@ use hooks_inspector_api::events::{PushTargets, ReplayResult, ReplayTargets};
 
 /// Replays an event of a source that the caller may see. Members may not replay to
 /// subscriptions.
-pub async fn replay(
+pub(crate) async fn replay(
     context: &RequestContext,
     source: &str,
     sequence: i64,

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// How many of the largest causes are examined.
 const MAX_CAUSES: usize = 3;
 
-pub async fn examine(
+pub(crate) async fn examine(
     state: &State,
     subscription: &Subscription,
 ) -> Result<Vec<KeptFinding>, Error> {

@@ -27,7 +27,7 @@ use std::time::Duration;
 /// How long the findings of a subscription are kept.
 const KEPT_FOR: Duration = Duration::from_secs(60);
 
-pub async fn list(context: RequestContext) -> Result<Json<Findings>, Error> {
+pub(crate) async fn list(context: RequestContext) -> Result<Json<Findings>, Error> {
     let findings = of(&context.state, &find(&context).await?).await?;
     let items = findings.into_iter().map(|kept| kept.finding).collect();
     Ok(Json(Findings { items }))
@@ -37,7 +37,10 @@ pub async fn list(context: RequestContext) -> Result<Json<Findings>, Error> {
 /// source.
 ///
 /// The process examines one subscription at a time, and those who wait hold no connection.
-pub async fn of(state: &State, subscription: &Subscription) -> Result<Vec<KeptFinding>, Error> {
+pub(crate) async fn of(
+    state: &State,
+    subscription: &Subscription,
+) -> Result<Vec<KeptFinding>, Error> {
     // Kept findings must not outlast the last failure.
     if subscription.open == 0 && subscription.failed == 0 {
         return Ok(Vec::new());

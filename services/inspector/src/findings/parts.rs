@@ -21,7 +21,7 @@ pub trait Examiner {
 }
 
 /// Finds the patterns of the failures with one cause. No event belongs to two of them.
-pub async fn find(
+pub(crate) async fn find(
     examiner: &mut impl Examiner,
     failed: &[Event],
     neighbours: &[Event],

@@ -34,7 +34,7 @@ struct Neighbour {
 }
 
 /// The events around these failures that the subscription has delivered.
-pub async fn delivered_around(
+pub(crate) async fn delivered_around(
     db: &Connection,
     subscription: &Subscription,
     failed: &Times,
@@ -60,7 +60,7 @@ pub async fn delivered_around(
 }
 
 /// Those of the events that are still stored and not erased.
-pub async fn events(
+pub(crate) async fn events(
     db: &Connection,
     source: &str,
     times: &Times,
@@ -88,7 +88,7 @@ pub async fn events(
 }
 
 /// The headers and bodies of these events.
-pub async fn contents(
+pub(crate) async fn contents(
     db: &Connection,
     source: &str,
     times: &Times,

@@ -65,7 +65,7 @@ const DEFAULT_HEADERS: [(&str, &str); 7] = [
 ];
 
 /// `GET /healthz`. Proxies and orchestrators call it with any host name.
-pub async fn healthz() -> HttpResponse {
+pub(crate) async fn healthz() -> HttpResponse {
     hooks_core::telemetry::admin::healthz().await
 }
 

@@ -53,7 +53,10 @@ fn configurations_differ(processes: &[Process]) -> bool {
 }
 
 /// Reads the parts that the caller may see, and the span that their time series cover.
-pub async fn read(context: &RequestContext, period: Period) -> Result<(Overview, Span), Error> {
+pub(crate) async fn read(
+    context: &RequestContext,
+    period: Period,
+) -> Result<(Overview, Span), Error> {
     let visible = context.caller.visible_sources();
     let db = context.connection().await?;
     let heads = sources::store::sources::heads(&db).await?;
@@ -101,7 +104,7 @@ pub async fn read(context: &RequestContext, period: Period) -> Result<(Overview,
     Ok((overview, span))
 }
 
-pub async fn show(
+pub(crate) async fn show(
     context: RequestContext,
     Query(query): Query<OverviewQuery>,
 ) -> Result<Json<Overview>, Error> {
@@ -109,12 +112,12 @@ pub async fn show(
     Ok(Json(overview))
 }
 
-pub async fn dismiss(context: RequestContext) -> Result<NoContent, Error> {
+pub(crate) async fn dismiss(context: RequestContext) -> Result<NoContent, Error> {
     crate::problems::dismiss(&context).await?;
     Ok(NoContent)
 }
 
-pub async fn problems(
+pub(crate) async fn problems(
     context: RequestContext,
     Query(query): Query<ProblemQuery>,
 ) -> Result<Json<Page<Problem>>, Error> {

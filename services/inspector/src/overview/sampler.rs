@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 const INTERVAL: Duration = Duration::from_secs(20);
 
 /// Takes samples until shutdown.
-pub async fn run(state: State, shutdown: CancellationToken) {
+pub(crate) async fn run(state: State, shutdown: CancellationToken) {
     loop {
         if let Err(error) = take(&state).await {
             log::debug!("taking a sample failed, will retry: {error}");

@@ -21,17 +21,17 @@ hooks_core::statements! {
 }
 
 /// Whether the first steps were finished or hidden.
-pub async fn has_first_visit_ended(db: &Connection) -> Result<bool, StoreError> {
+pub(crate) async fn has_first_visit_ended(db: &Connection) -> Result<bool, StoreError> {
     Ok(db.row(query!(FIRST_VISIT_END)).await?.is_some())
 }
 
-pub async fn end_first_visit(db: &Connection) -> Result<(), StoreError> {
+pub(crate) async fn end_first_visit(db: &Connection) -> Result<(), StoreError> {
     db.run(query!(END_FIRST_VISIT)).await?;
     Ok(())
 }
 
 /// Records that a source has listeners now, because they may be gone before the next sample.
-pub async fn sample_listeners(
+pub(crate) async fn sample_listeners(
     db: &Connection,
     source: &str,
     listeners: i64,
@@ -42,7 +42,10 @@ pub async fn sample_listeners(
 }
 
 /// Whether a sample has counted a listener of one of these sources.
-pub async fn has_had_listener(db: &Connection, sources: &[String]) -> Result<bool, StoreError> {
+pub(crate) async fn has_had_listener(
+    db: &Connection,
+    sources: &[String],
+) -> Result<bool, StoreError> {
     Ok(db
         .row(query!(SAMPLED_LISTENER { sources }))
         .await?

@@ -202,12 +202,12 @@ fn whole_second(time: OffsetDateTime) -> Timestamp {
 }
 
 /// Reads the periods that were found within the last day and are not dismissed, oldest first.
-pub async fn periods(db: &Connection) -> Result<Vec<MissingPeriod>, StoreError> {
+pub(crate) async fn periods(db: &Connection) -> Result<Vec<MissingPeriod>, StoreError> {
     Ok(db.list(query!(MISSING_PERIODS)).await?)
 }
 
 /// Reads the periods of the last day in which this source, or any, has rejected its provider.
-pub async fn rejected_periods(
+pub(crate) async fn rejected_periods(
     db: &Connection,
     source: Option<&str>,
 ) -> Result<Vec<RejectedPeriod>, StoreError> {
@@ -215,7 +215,7 @@ pub async fn rejected_periods(
 }
 
 /// Dismisses the period whose id is in the request's path, and records that in the audit log.
-pub async fn dismiss(context: &RequestContext) -> Result<(), Error> {
+pub(crate) async fn dismiss(context: &RequestContext) -> Result<(), Error> {
     let id = context.uuid("id", "problem")?;
     let db = context.connection().await?;
 

@@ -175,7 +175,7 @@ async fn read_relay(db: &Connection, visible: Option<&[String]>) -> Result<Relay
 
 /// Dismisses the problem whose `occurrence_id` is in the request's path, and records that in the
 /// audit log.
-pub async fn dismiss(context: &RequestContext) -> Result<(), Error> {
+pub(crate) async fn dismiss(context: &RequestContext) -> Result<(), Error> {
     if dismiss_service(context).await? {
         return Ok(());
     }

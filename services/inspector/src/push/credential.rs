@@ -31,7 +31,7 @@ pub fn note(context: &RequestContext, subscription: &Subscription) -> Option<Str
 }
 
 /// [`note`] as whole sentences, if it can explain a receiver's response with this `status`.
-pub async fn rejection_advice(
+pub(crate) async fn rejection_advice(
     context: &RequestContext,
     db: &Connection,
     id: &SubscriptionId,

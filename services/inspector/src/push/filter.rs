@@ -30,7 +30,10 @@ const MAX_ROWS: usize = 13;
 const MAX_SAMPLE_BODY: usize = 1 << 20;
 
 /// Finds the subscriptions whose filter excludes the event, each with the condition that does.
-pub async fn exclusions(event: Event, all: &[Subscription]) -> HashMap<SubscriptionId, Exclusion> {
+pub(crate) async fn exclusions(
+    event: Event,
+    all: &[Subscription],
+) -> HashMap<SubscriptionId, Exclusion> {
     let mut filters = Vec::new();
     for subscription in all {
         if let Some(filter) = &subscription.settings.r#where {
@@ -51,7 +54,7 @@ pub async fn exclusions(event: Event, all: &[Subscription]) -> HashMap<Subscript
 }
 
 /// Like [`exclusions`], for an event that may have been read without its body of `body_bytes`.
-pub async fn stored_exclusions(
+pub(crate) async fn stored_exclusions(
     db: &Connection,
     event: &Event,
     body_bytes: i64,
@@ -177,7 +180,7 @@ pub struct Trial {
 }
 
 /// Applies a filter to the newest events of a source.
-pub async fn try_filter(
+pub(crate) async fn try_filter(
     context: &RequestContext,
     source: &str,
     filter: Filter,
@@ -234,7 +237,7 @@ fn hint(filter: &Filter, preview: &FilterPreview, recent: &RecentEvents) -> Opti
 
 /// Finds up to `limit` events that match a filter, among the newest [`DEFAULT_EVENTS`]. Newest
 /// first.
-pub async fn newest_matching(
+pub(crate) async fn newest_matching(
     context: &RequestContext,
     source: &str,
     filter: Filter,

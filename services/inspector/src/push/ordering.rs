@@ -31,7 +31,7 @@ pub struct KeyFindings {
 
 /// Tries the keys on the newest events that match the filter. Finds nothing without keys, or if the
 /// events cannot be read: the secret of a new subscription must still be shown.
-pub async fn try_keys(
+pub(crate) async fn try_keys(
     context: &RequestContext,
     source: &str,
     settings: &SubscriptionSettings,

@@ -41,7 +41,7 @@ const TRIAL_TIME: Duration = Duration::from_secs(8);
 /// # Errors
 /// 400 if `last` is out of range or the script is missing or could not be saved, 503 if no child
 /// process is free. A script that fails for an event is a result, not an error.
-pub async fn preview(
+pub(crate) async fn preview(
     context: &RequestContext,
     subscription: &Subscription,
     request: ScriptPreviewRequest,
@@ -105,7 +105,7 @@ async fn remove_erased(
 
 /// Tries the script of a subscription that was just saved, if it has one. Never fails, because the
 /// change is done.
-pub async fn warnings(context: &RequestContext, subscription: &Subscription) -> Vec<String> {
+pub(crate) async fn warnings(context: &RequestContext, subscription: &Subscription) -> Vec<String> {
     let Some(script) = &subscription.settings.transform else {
         return Vec::new();
     };
@@ -224,7 +224,7 @@ async fn run(
 
 /// Builds the request that a replay of an event would be, with the code that push-workers use. It
 /// masks the sender's credentials, lacks the subscription's, and is signed with `secret`.
-pub async fn replayed_request(
+pub(crate) async fn replayed_request(
     context: &RequestContext,
     subscription: &Subscription,
     event: &Event,

@@ -22,7 +22,7 @@ pub struct Status {
 }
 
 /// Reads the status of each of these subscriptions, in their order.
-pub async fn read(
+pub(crate) async fn read(
     db: &Connection,
     subscriptions: &[Subscription],
 ) -> Result<Vec<Status>, StoreError> {

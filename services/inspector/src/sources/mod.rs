@@ -11,7 +11,7 @@ use crate::http::error::Error;
 use hooks_core::db::Connection;
 
 /// The sources in the log that the caller may see.
-pub async fn visible_sources(
+pub(crate) async fn visible_sources(
     db: &Connection,
     visible: &VisibleSources,
 ) -> Result<Vec<String>, Error> {

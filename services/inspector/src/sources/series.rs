@@ -18,7 +18,7 @@ const MAX_SAMPLES: i64 = 10_080;
 const MIN_POINTS: i64 = 12;
 
 /// The part of a period for which these subjects have samples.
-pub async fn span(
+pub(crate) async fn span(
     db: &Connection,
     series: &str,
     subjects: &[&str],
@@ -33,7 +33,7 @@ pub async fn span(
 }
 
 /// By how much the counters of these subjects grow per minute, together.
-pub async fn rate(
+pub(crate) async fn rate(
     db: &Connection,
     series: &str,
     subjects: &[&str],
@@ -82,7 +82,7 @@ pub enum Aggregate {
 }
 
 /// The values of one subject, one for each step.
-pub async fn values(
+pub(crate) async fn values(
     db: &Connection,
     series: &str,
     subject: &str,

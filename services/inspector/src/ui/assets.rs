@@ -153,7 +153,7 @@ pub fn icon_path() -> &'static str {
 
 /// Serves the style or the icon. A page of another build may ask for another hash; it gets the
 /// current file, which is not cached.
-pub async fn file(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn file(context: RequestContext) -> Result<Response, Error> {
     let file_name = context.param("file");
     let Some(asset) = FILES.iter().find(|asset| asset.matches(file_name)) else {
         return Err(Error::NotFound("page"));
@@ -169,7 +169,7 @@ pub async fn file(context: RequestContext) -> Result<Response, Error> {
 
 /// Serves a script. The folder of another build is not found, and like every error, that response
 /// is not cached, because the next request may reach an inspector that has the folder.
-pub async fn script(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn script(context: RequestContext) -> Result<Response, Error> {
     if context.param("folder") != SCRIPT_FOLDER.as_str() {
         return Err(Error::NotFound("page"));
     }

@@ -50,7 +50,6 @@ async fn password_guessing_is_limited_per_address_across_accounts_and_instances(
         &Addresses::free(),
         Default::default(),
     )
-    .await
     .expect("a second instance");
     let second = TestApp {
         db: hooks_testkit::db::TestDb::create().await,

@@ -96,7 +96,6 @@ impl TestApp {
         };
 
         let running = app::build(config(&db, extra), &Addresses::free(), dependencies)
-            .await
             .expect("the inspector starts");
         let began = OffsetDateTime::now_utc()
             .replace_nanosecond(0)

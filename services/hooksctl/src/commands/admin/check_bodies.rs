@@ -36,7 +36,7 @@ struct SourceDay {
     events: i64,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     unless_interrupted(check(global, args)).await
 }
 

@@ -52,7 +52,7 @@ struct InviteJson<'a> {
     expires_at: &'a str,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     let connection = database::connect(ConnectionOptions::service("hooksctl admin")).await?;
     database::expect_schema(&connection).await?;

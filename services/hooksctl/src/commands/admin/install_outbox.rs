@@ -34,7 +34,7 @@ pub struct Args {
     mover: Option<String>,
 }
 
-pub async fn run(args: Args) -> Result<()> {
+pub(crate) async fn run(args: Args) -> Result<()> {
     let target = Target::parse(&args.database)
         .map_err(|error| CommandError::usage(format!("--database: {error}")))?;
     let options = ConnectionOptions::service("hooksctl admin install-outbox");

@@ -27,7 +27,7 @@ pub enum Command {
     PrepareContainer(prepare_container::Args),
 }
 
-pub async fn run(global: &Global, command: Command) -> Result<()> {
+pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
         Command::Init(args) => init::run(global, args).await,
         Command::PrepareContainer(args) => prepare_container::run(args).await,

@@ -29,7 +29,7 @@ pub struct Args {
     roles: RoleOptions,
 }
 
-pub async fn run(args: Args) -> Result<()> {
+pub(crate) async fn run(args: Args) -> Result<()> {
     production::check().map_err(|error| anyhow!("{error}"))?;
     let keyring = database::keyring()
         .map_err(|error| anyhow!("{error}; set it to the output of `openssl rand -base64 32`"))?;

@@ -19,7 +19,7 @@ struct Summary {
     reencrypted: u64,
 }
 
-pub async fn run(global: &Global) -> Result<()> {
+pub(crate) async fn run(global: &Global) -> Result<()> {
     let keyring = database::keyring()?;
     let connection = database::connect(ConnectionOptions::without_limits(
         "hooksctl admin reencrypt",

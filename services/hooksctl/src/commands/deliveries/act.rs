@@ -44,7 +44,7 @@ impl Action {
 
 /// Applies the action to each delivery and prints the result. If all fail, the first error decides
 /// the exit code; if some fail, it is 1.
-pub async fn act_on_each(
+pub(crate) async fn act_on_each(
     global: &Global,
     inspector: &Inspector,
     names: &[String],

@@ -51,7 +51,7 @@ pub struct Args {
     yes: bool,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     let subscription = args.subscription.as_deref();
     if !args.deliveries.is_empty() {

@@ -21,7 +21,7 @@ pub enum DeliveryLookup {
 /// Finds the delivery with this id (dlv_…), or the deliveries of an event such as demo/2.
 ///
 /// `subscription` is a name or an id. If it is given, the event's other deliveries are left out.
-pub async fn find(
+pub(crate) async fn find(
     inspector: &Inspector,
     name: &str,
     subscription: Option<&str>,

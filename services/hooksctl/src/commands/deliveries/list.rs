@@ -55,7 +55,7 @@ pub struct Args {
     window: Window,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     let Args {
         subscription,

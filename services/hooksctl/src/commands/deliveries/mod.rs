@@ -21,7 +21,7 @@ pub enum Command {
     Cancel(cancel::Args),
 }
 
-pub async fn run(global: &Global, command: Command) -> Result<()> {
+pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
         Command::List(args) => list::run(global, args).await,
         Command::Show(args) => show::run(global, args).await,

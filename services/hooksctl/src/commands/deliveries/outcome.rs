@@ -21,7 +21,11 @@ pub(super) const MAX_WAIT: Duration = Duration::from_secs(10);
 /// Waits for the first try after `earlier_tries`, and prints its result.
 ///
 /// Fails if the receiver does not accept the event.
-pub async fn report(inspector: &Inspector, id: &DeliveryId, earlier_tries: i32) -> Result<()> {
+pub(crate) async fn report(
+    inspector: &Inspector,
+    id: &DeliveryId,
+    earlier_tries: i32,
+) -> Result<()> {
     let detail = wait_for_try(inspector, id, earlier_tries).await?;
     let route = route(&detail.delivery);
     let status = printable(&detail.status_message);

@@ -59,7 +59,11 @@ impl Group {
 ///
 /// The retry is already stored, so neither a failed attempt, nor Ctrl-C, nor an inspector that stops
 /// responding is an error.
-pub async fn report(inspector: &Inspector, first: Vec<ReplayedEvents>, count: i64) -> Result<()> {
+pub(crate) async fn report(
+    inspector: &Inspector,
+    first: Vec<ReplayedEvents>,
+    count: i64,
+) -> Result<()> {
     let mut groups = Vec::new();
     for queued in first {
         groups.push(Group {

@@ -76,7 +76,7 @@ pub(super) fn failed_or_pending() -> impl TypedValueParser<Value = DeliveryState
     PossibleValuesParser::new(states).try_map(|text| text.parse::<DeliveryState>())
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     if !args.deliveries.is_empty() {
         return act_on_each(

@@ -28,7 +28,7 @@ pub struct Args {
     subscription: Option<String>,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     let deliveries = match find(&inspector, &args.delivery, args.subscription.as_deref()).await? {
         DeliveryLookup::Deliveries(deliveries) => deliveries,

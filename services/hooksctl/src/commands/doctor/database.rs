@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs all checks. Stops early if the remaining ones make no sense.
-pub async fn examine(
+pub(crate) async fn examine(
     config: Option<&WholeConfig>,
     args: &Args,
     report: &mut DoctorReport,

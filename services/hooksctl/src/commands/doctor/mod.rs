@@ -71,7 +71,7 @@ impl Args {
     }
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     if let Some(id) = args.dismiss {
         global.inspector()?.dismiss_problem(id).await?;
         note("Dismissed the warning.");

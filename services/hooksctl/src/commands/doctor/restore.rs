@@ -10,7 +10,7 @@ use hooks_core::query;
 use hooks_inspector_api::problems::ProblemKind;
 
 /// Reports a restored dump, until somebody runs `doctor --after-restore`.
-pub async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+pub(crate) async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let Some(row) = connection
         .row(query!(store::RESTORE))
         .await

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 /// `payload` must mean nothing to the services. One session is not enough: a pooler may use the
 /// same server connection for both steps, and then the notification arrives anyway. The error says
 /// which step failed.
-pub async fn notify_round_trip(
+pub(crate) async fn notify_round_trip(
     target: &Target,
     application_name: &'static str,
     payload: &str,

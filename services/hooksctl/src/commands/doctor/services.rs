@@ -232,7 +232,7 @@ impl Instance {
 }
 
 /// Checks the rows in which running services report themselves.
-pub async fn instances(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let instances: Vec<Instance> = connection
         .list(query!(store::INSTANCES))
         .await

@@ -11,7 +11,7 @@ use hooks_inspector_api::accounts::OidcStatus;
 pub const NAME: &str = "single sign-on";
 
 /// Checks the provider, and reports the users and tokens that single sign-on locks out.
-pub async fn examine(inspector: &Inspector) -> Result<Vec<CheckResult>> {
+pub(crate) async fn examine(inspector: &Inspector) -> Result<Vec<CheckResult>> {
     let status = match inspector.oidc_status().await {
         // The other checks report that the token is not an administrator's.
         Err(error) if error.is_exit(Exit::Rejected) => return Ok(Vec::new()),

@@ -92,7 +92,7 @@ pub fn check_result(source: &SourceSummary) -> Option<(ProblemKind, CheckResult)
 }
 
 /// Reports the running services that do not apply the newest change of the managed sources.
-pub async fn services_behind(connection: &Connection) -> Result<Option<CheckResult>> {
+pub(crate) async fn services_behind(connection: &Connection) -> Result<Option<CheckResult>> {
     let deadline = Instant::now() + CATCH_UP_TIME;
     loop {
         let rows = connection

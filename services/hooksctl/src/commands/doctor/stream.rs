@@ -17,7 +17,7 @@ const GRACE: Duration = Duration::from_secs(3);
 const KEEPALIVES_PER_SILENCE: f64 = 2.5;
 
 /// Opens the stream of a source, and reports whether a proxy delays it.
-pub async fn examine(
+pub(crate) async fn examine(
     endpoint: &Endpoint,
     source: Option<&str>,
     report: &mut DoctorReport,

@@ -10,7 +10,7 @@ use hooks_core::db::{Connection, FromRow};
 use hooks_core::query;
 
 /// Checks for each thing that can keep PostgreSQL from vacuuming.
-pub async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+pub(crate) async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     old_transaction(connection, report).await?;
     prepared_transactions(connection, report).await?;
     standby_queries(connection, report).await?;

@@ -68,7 +68,7 @@ pub struct Args {
     yes: bool,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let query = query(&args)?;
     let inspector = global.inspector()?;
 

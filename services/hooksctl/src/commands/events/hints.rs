@@ -8,7 +8,7 @@ use hooks_filter::{EventSearch, RecentEvents};
 
 /// The hints for a search, ready to print. If no service has any, they are those that the text
 /// alone allows.
-pub async fn search_hints(
+pub(crate) async fn search_hints(
     global: &Global,
     source: Option<&str>,
     text: Option<&str>,

@@ -7,7 +7,7 @@ mod list;
 mod plan;
 mod show;
 
-pub use hints::search_hints;
+pub(crate) use hints::search_hints;
 
 use crate::args::Global;
 use anyhow::Result;
@@ -21,7 +21,7 @@ pub enum Command {
     Erase(erase::Args),
 }
 
-pub async fn run(global: &Global, command: Command) -> Result<()> {
+pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
         Command::List(args) => list::run(global, args).await,
         Command::Show(args) => show::run(global, args).await,

@@ -23,7 +23,7 @@ pub const COLUMNS: [Column; 3] = [
 ];
 
 /// Requests all parts of a plan, one after the other, and joins them.
-pub async fn whole_plan(
+pub(crate) async fn whole_plan(
     global: &Global,
     inspector: &Inspector,
     mut query: ErasureQuery,
@@ -83,7 +83,7 @@ pub fn cells(event: &PlannedEvent) -> Vec<String> {
 }
 
 /// Scans for the text of a list or an export, and prints a summary. None without `--containing`.
-pub async fn scan(
+pub(crate) async fn scan(
     global: &Global,
     selection: &Selection,
     period: Period,

@@ -42,7 +42,7 @@ pub struct ShowArgs {
     body: bool,
 }
 
-pub async fn run(global: &Global, args: ShowArgs) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: ShowArgs) -> Result<()> {
     let endpoint = global.subscribe()?;
     if args.body && global.json {
         return Err(

@@ -33,7 +33,7 @@ pub struct Args {
     print_where: bool,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     if args.print_where {
         return line(args.filter.as_str());
     }

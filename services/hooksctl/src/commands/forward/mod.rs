@@ -67,7 +67,7 @@ pub struct Args {
     no_report: bool,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let endpoint = global.subscribe()?;
     let forwarder = args
         .sending

@@ -57,7 +57,7 @@ struct Context {
     waits: Semaphore,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     if args.sending.rule().max_attempts.is_some() {
         return Err(CommandError::usage("mcp sends each event once: remove --max-attempts").into());
     }

@@ -59,7 +59,7 @@ pub struct Args {
     show_urls: bool,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let config = config::load::<WholeConfig>(&args.file, Service::Reader)
         .map_err(|error| CommandError::failed(indented_prose(&error.to_string())))?;
     let mut subscriptions = read_subscriptions(&args.file, &config).await?;

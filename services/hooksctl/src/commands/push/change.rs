@@ -107,7 +107,7 @@ async fn start_at(inspector: &Inspector, source: &str, since: Timestamp) -> Resu
     Ok(StartPosition::After(last_before))
 }
 
-pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
+pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
     let url = Some(spelled_out(&args.url).into_owned());
     let mut request = CreateSubscriptionRequest {
         source: args.source,
@@ -298,7 +298,7 @@ pub struct UpdateArgs {
     removals: Removals,
 }
 
-pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
+pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
     let mut patch = SettingsChange {
         name: args.name,
         url: args.url.map(|url| spelled_out(&url).into_owned()),
@@ -391,7 +391,7 @@ pub struct PauseArgs {
     reason: Option<String>,
 }
 
-pub async fn pause(global: &Global, args: PauseArgs) -> Result<()> {
+pub(crate) async fn pause(global: &Global, args: PauseArgs) -> Result<()> {
     let inspector = global.inspector()?;
     let id = inspector.subscription_id(&args.subscription).await?;
 
@@ -411,7 +411,7 @@ pub struct ResumeArgs {
     subscription: String,
 }
 
-pub async fn resume(global: &Global, args: ResumeArgs) -> Result<()> {
+pub(crate) async fn resume(global: &Global, args: ResumeArgs) -> Result<()> {
     let inspector = global.inspector()?;
     let id = inspector.subscription_id(&args.subscription).await?;
 
@@ -443,7 +443,7 @@ pub struct SetSecretArgs {
     now: bool,
 }
 
-pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
+pub(crate) async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
     let secret = args.secret.read()?;
     let overlap = if args.now {
         Duration::ZERO
@@ -497,7 +497,7 @@ pub struct RemoveArgs {
     yes: bool,
 }
 
-pub async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
+pub(crate) async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
     let inspector = global.inspector()?;
     let id = inspector.subscription_id(&args.subscription).await?;
     let subscription = inspector.subscription(&id).await?;

@@ -23,7 +23,7 @@ pub struct Args {
     show_urls: bool,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let subscriptions = global.inspector()?.subscriptions(None).await?;
     // Other users get shortened URLs, which `apply` would save.
     if !role::may_be_admin() {

@@ -31,7 +31,7 @@ pub enum Command {
     Export(export::Args),
 }
 
-pub async fn run(global: &Global, command: Command) -> Result<()> {
+pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
         Command::Add(args) => change::add(global, args).await,
         Command::List(args) => show::list(global, args).await,

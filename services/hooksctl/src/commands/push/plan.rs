@@ -93,7 +93,7 @@ pub enum Step {
 
 /// Returns the steps from the existing subscriptions to the declared ones. Pruning is last, so a
 /// failure prevents it.
-pub async fn plan(
+pub(crate) async fn plan(
     inspector: &Inspector,
     declared: &[Declaration],
     prune: bool,

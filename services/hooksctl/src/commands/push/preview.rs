@@ -34,7 +34,7 @@ pub struct Args {
     limit: i64,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let transform = args
         .transform
         .map(|path| value::file("--transform", &path))

@@ -59,7 +59,7 @@ pub struct ShowArgs {
     subscription: String,
 }
 
-pub async fn list(global: &Global, args: ListArgs) -> Result<()> {
+pub(crate) async fn list(global: &Global, args: ListArgs) -> Result<()> {
     let inspector = global.inspector()?;
     let subscriptions = inspector.subscriptions(args.source.as_deref()).await?;
     if subscriptions.is_empty() && !global.json {
@@ -242,7 +242,7 @@ fn status(row: &WithProblems<'_, Subscription>) -> (String, String) {
     (mark, label.to_owned())
 }
 
-pub async fn show(global: &Global, args: ShowArgs) -> Result<()> {
+pub(crate) async fn show(global: &Global, args: ShowArgs) -> Result<()> {
     let inspector = global.inspector()?;
     let id = inspector.subscription_id(&args.subscription).await?;
     let subscription = inspector.subscription(&id).await?;
@@ -261,7 +261,7 @@ struct Shown<'a> {
 }
 
 /// Prints one subscription, as text or JSON.
-pub async fn print(
+pub(crate) async fn print(
     global: &Global,
     inspector: &Inspector,
     subscription: &Subscription,

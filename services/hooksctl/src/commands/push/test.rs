@@ -39,7 +39,7 @@ pub struct Args {
     subscription: String,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     let id = inspector.subscription_id(&args.subscription).await?;
     let test_id = inspector.start_test(&id).await?;

@@ -16,7 +16,12 @@ use futures_util::StreamExt as _;
 use hooks_filter::Filter;
 use hooks_subscribe_api::ListQuery;
 
-pub async fn run(global: &Global, args: &Args, to: &str, mut scope: ReplayScope) -> Result<()> {
+pub(crate) async fn run(
+    global: &Global,
+    args: &Args,
+    to: &str,
+    mut scope: ReplayScope,
+) -> Result<()> {
     let source = &args.selection.source;
     let endpoint = global.subscribe()?;
     let forwarder = args.sending.forwarder(&endpoint, to, source).await?;

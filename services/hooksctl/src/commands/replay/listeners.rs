@@ -17,7 +17,7 @@ const MAX_EVENTS: usize = 1000;
 const MIN_RESTORE_GAP: u64 = 1_000_000;
 
 /// Returns the stored events that the options select. Fails if they are too many.
-pub async fn select(
+pub(crate) async fn select(
     inspector: &Inspector,
     args: &Args,
     scope: &ReplayScope,
@@ -107,7 +107,7 @@ async fn request(
 /// Sends the events, and prints how to continue if it stops.
 ///
 /// If `subscriptions_follow`, their batches print the lines of `--json`.
-pub async fn send(
+pub(crate) async fn send(
     inspector: &Inspector,
     args: &Args,
     events: &Ranges,
@@ -170,7 +170,7 @@ async fn send_each(
 }
 
 /// Says how many listeners got the events, or how to connect one.
-pub async fn report(inspector: &Inspector, source: &str, sent: &Ranges) -> Result<()> {
+pub(crate) async fn report(inspector: &Inspector, source: &str, sent: &Ranges) -> Result<()> {
     let count = inspector.listeners(source).await?.len();
     if count > 0 {
         let listeners = counted(count as i64, "listener");

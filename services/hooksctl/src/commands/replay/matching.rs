@@ -7,7 +7,7 @@ use anyhow::Result;
 use hooks_filter::{Document, EventParts, Filter};
 
 /// Whether an event matches the filter. One that does not exist or was erased never does.
-pub async fn matches(
+pub(crate) async fn matches(
     inspector: &Inspector,
     source: &str,
     sequence: i64,

@@ -339,7 +339,7 @@ fn range_query(range: &RangeInclusive<i64>) -> ListQuery {
     }
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     if let (Some(path), Some(to)) = (&args.file, &args.to) {
         return file::run(global, &args, path, to).await;
     }

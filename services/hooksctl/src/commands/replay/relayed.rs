@@ -30,7 +30,7 @@ enum Route<'a> {
     Nobody,
 }
 
-pub async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()> {
     let inspector = global.inspector()?;
     let source = args.selection.source.as_str();
     let targets = ReplayTargets {

@@ -16,7 +16,7 @@ use hooks_inspector_api::bulk_replay::{BulkReplay, ReplayedEvents, SubscriptionB
 use hooks_inspector_api::events::{PushTargets, ReplayResult, ReplayTargets};
 
 /// Asks the inspector who would get the event. The plan is empty if there is no such event.
-pub async fn plan(
+pub(crate) async fn plan(
     inspector: &Inspector,
     source: &str,
     number: i64,
@@ -42,7 +42,7 @@ pub async fn plan(
 }
 
 /// Replays the event, and waits for its first attempts.
-pub async fn send(
+pub(crate) async fn send(
     global: &Global,
     inspector: &Inspector,
     args: &Args,
@@ -98,7 +98,7 @@ pub async fn send(
 
 /// Replays the events that a batch has left alone because they are pending, and counts them as
 /// queued.
-pub async fn add_pending(
+pub(crate) async fn add_pending(
     inspector: &Inspector,
     request: &BulkReplay,
     batch: &mut SubscriptionBatch,

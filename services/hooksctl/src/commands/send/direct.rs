@@ -13,7 +13,7 @@ use hooks_outgoing::Signing;
 use hooks_verify::{Locations, can_sign, preset, unknown_preset};
 use time::OffsetDateTime;
 
-pub async fn run(global: &Global, args: &Args, to: &str) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: &Args, to: &str) -> Result<()> {
     let Some(preset) = preset(&args.source) else {
         let problem = unknown_preset(&args.source);
         return Err(CommandError::usage(format!("with --to, name a preset: {problem}")).into());

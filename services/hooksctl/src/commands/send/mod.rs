@@ -154,7 +154,7 @@ impl Args {
     }
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     if let Some(to) = &args.to {
         return direct::run(global, &args, to).await;
     }

@@ -22,7 +22,7 @@ pub struct SourceArg {
 }
 
 /// Allows the next handshake to set or replace the secret.
-pub async fn renew(global: &Global, source: &str) -> Result<()> {
+pub(crate) async fn renew(global: &Global, source: &str) -> Result<()> {
     let connection = connection().await?;
     let actor = Actor::named("hooksctl sources set-secret");
     let until = captured::renew(&connection, &actor, source)
@@ -42,7 +42,7 @@ pub async fn renew(global: &Global, source: &str) -> Result<()> {
 }
 
 /// Prints the secret, once. Some providers want it pasted back.
-pub async fn show(global: &Global, SourceArg { source }: &SourceArg) -> Result<()> {
+pub(crate) async fn show(global: &Global, SourceArg { source }: &SourceArg) -> Result<()> {
     let keyring = database::keyring()?;
     let connection = connection().await?;
 
@@ -90,7 +90,7 @@ pub async fn show(global: &Global, SourceArg { source }: &SourceArg) -> Result<(
 }
 
 /// Connects to the database, and checks that it has this build's schema.
-pub async fn connection() -> Result<Connection> {
+pub(crate) async fn connection() -> Result<Connection> {
     let connection = database::connect(ConnectionOptions::service("hooksctl sources")).await?;
     database::expect_schema(&connection).await?;
     Ok(connection)

@@ -71,7 +71,7 @@ impl AddArgs {
     }
 }
 
-pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
+pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
     let verifier = args.verifier()?.to_owned();
     let inspector = global.inspector()?;
     let new = NewSource {
@@ -114,7 +114,7 @@ pub struct UpdateArgs {
     secret_file: Option<PathBuf>,
 }
 
-pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
+pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
     let settings = args.settings.read(args.verifier.as_deref(), &args.unset)?;
     if args.secret_file.is_some() && settings.recover.is_none() {
         return Err(CommandError::usage(
@@ -194,7 +194,7 @@ pub struct SetSecretArgs {
     cancel_undelivered: bool,
 }
 
-pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
+pub(crate) async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
     if args.from_provider {
         return captured::renew(global, &args.name).await;
     }
@@ -320,7 +320,7 @@ pub struct RemoveArgs {
     yes: bool,
 }
 
-pub async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
+pub(crate) async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
     let inspector = global.inspector()?;
     let source = inspector.source(&args.name).await?;
 

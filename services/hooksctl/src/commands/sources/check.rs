@@ -66,7 +66,7 @@ impl CheckArgs {
     }
 }
 
-pub async fn run(global: &Global, args: &CheckArgs) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<()> {
     let name = args.source_name();
     let path = match &args.source {
         Some(file) if name.is_none() => file,

@@ -67,7 +67,7 @@ pub struct ListArgs {
     config: PathBuf,
 }
 
-pub async fn run(global: &Global, command: Command) -> Result<()> {
+pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
         Command::List(args) => list(global, &args).await,
         Command::Show { name } => show(global, &name).await,

@@ -43,7 +43,7 @@ pub struct RecoverArgs {
     dry_run: bool,
 }
 
-pub async fn run(global: &Global, args: &RecoverArgs) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: &RecoverArgs) -> Result<()> {
     let result = unless_interrupted(request_recovery(global, args)).await?;
     let problem = result.stopped.as_deref();
 

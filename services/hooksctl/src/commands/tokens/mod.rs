@@ -86,7 +86,7 @@ pub struct RevokeArgs {
     id: Uuid,
 }
 
-pub async fn run(global: &Global, command: Command) -> Result<()> {
+pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
         Command::Add(args) => add(global, &request(args)?).await,
         Command::List(args) => list(global, args).await,

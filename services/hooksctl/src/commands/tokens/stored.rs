@@ -35,7 +35,7 @@ async fn record(connection: &Connection, entry: AuditEntry) -> Result<(), tokio_
 }
 
 /// Creates a token. `request` must have passed [`NewToken::validated`].
-pub async fn create(request: &NewToken) -> Result<CreatedToken> {
+pub(crate) async fn create(request: &NewToken) -> Result<CreatedToken> {
     let connection = open().await?;
     let NewToken {
         name,
@@ -101,7 +101,7 @@ pub async fn create(request: &NewToken) -> Result<CreatedToken> {
 }
 
 /// Lists the tokens, newest first. Inactive ones are those that are revoked or expired.
-pub async fn list(include_inactive: bool) -> Result<Vec<Token>> {
+pub(crate) async fn list(include_inactive: bool) -> Result<Vec<Token>> {
     open()
         .await?
         .list(query!(store::LIST_TOKENS { include_inactive }))
@@ -109,7 +109,7 @@ pub async fn list(include_inactive: bool) -> Result<Vec<Token>> {
         .map_err(database::failed)
 }
 
-pub async fn find(id: Uuid) -> Result<Token> {
+pub(crate) async fn find(id: Uuid) -> Result<Token> {
     let include_inactive = true;
     list(include_inactive)
         .await?
@@ -123,7 +123,7 @@ fn no_such_token(id: Uuid) -> CommandError {
 }
 
 /// Revokes a token, and returns its name.
-pub async fn revoke(id: Uuid) -> Result<String> {
+pub(crate) async fn revoke(id: Uuid) -> Result<String> {
     let connection = open().await?;
 
     let revocation = transaction(&connection, async {

@@ -76,7 +76,7 @@ pub struct RevokeArgs {
     invite: String,
 }
 
-pub async fn run(global: &Global, command: Command) -> Result<()> {
+pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
         Command::Add(args) => add(global, args).await,
         Command::List(args) => list(global, args).await,

@@ -118,7 +118,7 @@ pub struct ResetArgs {
     password_file: Option<PathBuf>,
 }
 
-pub async fn run(global: &Global, command: Command) -> Result<()> {
+pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     let inspector = global.inspector()?;
 
     match command {

@@ -30,7 +30,7 @@ pub enum Consent {
 }
 
 /// Finds PostgreSQL's programs. If there are none, downloads them if the user agrees.
-pub async fn find_or_download(
+pub(crate) async fn find_or_download(
     required_major: Option<u32>,
     downloads: &Downloads,
     managers: &[PackageManager],
@@ -59,7 +59,7 @@ pub async fn find_or_download(
 }
 
 /// Finds or downloads a PostgreSQL that has its tools, too.
-pub async fn with_tools(consent: Consent, console: Console) -> Result<Binaries> {
+pub(crate) async fn with_tools(consent: Consent, console: Console) -> Result<Binaries> {
     let downloads = Downloads::new(account()?);
     find_or_download(
         None,

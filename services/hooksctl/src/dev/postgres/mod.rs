@@ -11,4 +11,4 @@ mod offer;
 mod postmaster;
 
 pub use cluster::Cluster;
-pub use download::{Consent, with_tools};
+pub(crate) use download::{Consent, with_tools};

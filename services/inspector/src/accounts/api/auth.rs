@@ -7,7 +7,7 @@ use crate::http::{Created, Json, NoContent, RequestContext, WithHeader};
 use hooks_inspector_api::accounts::{LoginRequest, LoginResponse, SignupRequest, SignupResponse};
 
 /// Signs in with a password. Sets the cookies of the session and of the known browser.
-pub async fn login(
+pub(crate) async fn login(
     context: RequestContext,
     Json(input): Json<LoginRequest>,
 ) -> Result<WithHeader<WithHeader<Json<LoginResponse>>>, Error> {
@@ -44,12 +44,12 @@ pub async fn login(
     Ok(WithHeader(response, "Set-Cookie", browser_cookie))
 }
 
-pub async fn logout(context: RequestContext) -> Result<WithHeader<NoContent>, Error> {
+pub(crate) async fn logout(context: RequestContext) -> Result<WithHeader<NoContent>, Error> {
     let cookie = sign_out(&context.state, &context.incoming, &context.caller).await?;
     Ok(WithHeader(NoContent, "Set-Cookie", cookie))
 }
 
-pub async fn signup(
+pub(crate) async fn signup(
     context: RequestContext,
     Json(input): Json<SignupRequest>,
 ) -> Result<Created<SignupResponse>, Error> {

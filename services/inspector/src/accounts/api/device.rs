@@ -10,7 +10,7 @@ use hooks_inspector_api::accounts::{
     PollPairingRequest, PollPairingResponse, StartPairingRequest, clean_scopes,
 };
 
-pub async fn start(
+pub(crate) async fn start(
     context: RequestContext,
     OptionalJson(input): OptionalJson<StartPairingRequest>,
 ) -> Result<Json<PairingCodes>, Error> {
@@ -50,7 +50,7 @@ fn ingest_url(state: &State) -> Option<String> {
     dev_url.or_else(|| state.config.public_url.clone())
 }
 
-pub async fn poll(
+pub(crate) async fn poll(
     context: RequestContext,
     Json(input): Json<PollPairingRequest>,
 ) -> Result<OkOrAccepted<PollPairingResponse>, Error> {
@@ -76,7 +76,7 @@ pub async fn poll(
     }
 }
 
-pub async fn approve(
+pub(crate) async fn approve(
     context: RequestContext,
     Json(input): Json<ApprovePairingRequest>,
 ) -> Result<Json<ApprovePairingResponse>, Error> {
@@ -98,7 +98,7 @@ pub async fn approve(
     }))
 }
 
-pub async fn deny(
+pub(crate) async fn deny(
     context: RequestContext,
     Json(input): Json<DenyPairingRequest>,
 ) -> Result<NoContent, Error> {

@@ -6,14 +6,14 @@ use crate::http::{Created, Json, NoContent, Query, RequestContext, paging};
 use hooks_core::api::Page;
 use hooks_inspector_api::accounts::{CreatedInvite, Invite, InviteQuery, NewInvite};
 
-pub async fn create(
+pub(crate) async fn create(
     context: RequestContext,
     Json(input): Json<NewInvite>,
 ) -> Result<Created<CreatedInvite>, Error> {
     Ok(Created(invites::create(&context, input).await?))
 }
 
-pub async fn list(
+pub(crate) async fn list(
     context: RequestContext,
     Query(query): Query<InviteQuery>,
 ) -> Result<Json<Page<Invite>>, Error> {
@@ -29,7 +29,7 @@ pub async fn list(
     Ok(Json(page))
 }
 
-pub async fn revoke(context: RequestContext) -> Result<NoContent, Error> {
+pub(crate) async fn revoke(context: RequestContext) -> Result<NoContent, Error> {
     invites::revoke(&context, context.param("code")).await?;
     Ok(NoContent)
 }

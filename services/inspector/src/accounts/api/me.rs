@@ -37,11 +37,11 @@ fn view(user: &User) -> Me {
     }
 }
 
-pub async fn show(context: RequestContext) -> Result<Json<Me>, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Json<Me>, Error> {
     Ok(Json(view(context.user()?)))
 }
 
-pub async fn rename(
+pub(crate) async fn rename(
     context: RequestContext,
     Json(input): Json<UpdateMeRequest>,
 ) -> Result<Json<Me>, Error> {
@@ -53,7 +53,7 @@ pub async fn rename(
     Ok(Json(view(&user)))
 }
 
-pub async fn password(
+pub(crate) async fn password(
     context: RequestContext,
     Json(input): Json<ChangePasswordRequest>,
 ) -> Result<NoContent, Error> {
@@ -61,7 +61,7 @@ pub async fn password(
     Ok(NoContent)
 }
 
-pub async fn tokens(
+pub(crate) async fn tokens(
     context: RequestContext,
     Query(query): Query<OwnTokenQuery>,
 ) -> Result<Json<Page<Token>>, Error> {
@@ -83,7 +83,7 @@ pub async fn tokens(
     Ok(Json(page(&context, query).await?))
 }
 
-pub async fn create_token(
+pub(crate) async fn create_token(
     context: RequestContext,
     Json(input): Json<NewToken>,
 ) -> Result<Created<CreatedToken>, Error> {
@@ -91,7 +91,7 @@ pub async fn create_token(
 }
 
 /// Revokes one of the caller's tokens. Revoking a token twice succeeds.
-pub async fn revoke_token(context: RequestContext) -> Result<NoContent, Error> {
+pub(crate) async fn revoke_token(context: RequestContext) -> Result<NoContent, Error> {
     let owner = context.user()?.id;
     let id = match (context.param("id"), &context.caller.token) {
         ("self", Some(token)) => token.id,
@@ -115,7 +115,7 @@ pub async fn revoke_token(context: RequestContext) -> Result<NoContent, Error> {
     }
 }
 
-pub async fn sessions(context: RequestContext) -> Result<Json<Page<Session>>, Error> {
+pub(crate) async fn sessions(context: RequestContext) -> Result<Json<Page<Session>>, Error> {
     let db = context.connection().await?;
     let rows = store::sessions::list(&db, context.user()?.id).await?;
 
@@ -138,7 +138,7 @@ fn session_view(context: &RequestContext, row: SessionRow) -> Session {
     }
 }
 
-pub async fn end_session(context: RequestContext) -> Result<NoContent, Error> {
+pub(crate) async fn end_session(context: RequestContext) -> Result<NoContent, Error> {
     let id = context.uuid("id", "session")?;
     let owner = context.user()?.id;
 

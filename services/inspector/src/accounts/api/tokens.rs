@@ -9,7 +9,10 @@ use hooks_core::api::Page;
 use hooks_inspector_api::accounts::{CreatedToken, NewToken, Token, TokenQuery};
 
 /// A page of the matching tokens, newest first.
-pub async fn page(context: &RequestContext, query: TokenQuery) -> Result<Page<Token>, Error> {
+pub(crate) async fn page(
+    context: &RequestContext,
+    query: TokenQuery,
+) -> Result<Page<Token>, Error> {
     let limit = query.limit.unwrap_or(paging::DEFAULT_LIMIT);
     let filter = TokenFilter {
         owner: query.owner,
@@ -25,21 +28,21 @@ pub async fn page(context: &RequestContext, query: TokenQuery) -> Result<Page<To
     }))
 }
 
-pub async fn list(
+pub(crate) async fn list(
     context: RequestContext,
     Query(query): Query<TokenQuery>,
 ) -> Result<Json<Page<Token>>, Error> {
     Ok(Json(page(&context, query).await?))
 }
 
-pub async fn create(
+pub(crate) async fn create(
     context: RequestContext,
     Json(input): Json<NewToken>,
 ) -> Result<Created<CreatedToken>, Error> {
     Ok(Created(tokens::create_system(&context, input).await?))
 }
 
-pub async fn show(context: RequestContext) -> Result<Json<Token>, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Json<Token>, Error> {
     let id = context.uuid("id", "token")?;
 
     let db = context.connection().await?;
@@ -47,7 +50,7 @@ pub async fn show(context: RequestContext) -> Result<Json<Token>, Error> {
     token.map(Json).ok_or(Error::NotFound("token"))
 }
 
-pub async fn revoke(context: RequestContext) -> Result<NoContent, Error> {
+pub(crate) async fn revoke(context: RequestContext) -> Result<NoContent, Error> {
     let id = context.uuid("id", "token")?;
 
     if !tokens::revoke(&context, id, ANY_OWNER).await? {

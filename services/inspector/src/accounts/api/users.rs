@@ -9,7 +9,7 @@ use hooks_inspector_api::accounts::{
     UpdateUserRequest, UpdatedUser, User, UserQuery,
 };
 
-pub async fn list(
+pub(crate) async fn list(
     context: RequestContext,
     Query(query): Query<UserQuery>,
 ) -> Result<Json<Page<User>>, Error> {
@@ -27,13 +27,13 @@ pub async fn list(
     Ok(Json(page))
 }
 
-pub async fn show(context: RequestContext) -> Result<Json<User>, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Json<User>, Error> {
     let id = context.uuid("id", "user")?;
     let db = context.connection().await?;
     Ok(Json(users::require(&db, id).await?))
 }
 
-pub async fn update(
+pub(crate) async fn update(
     context: RequestContext,
     Json(input): Json<UpdateUserRequest>,
 ) -> Result<Json<UpdatedUser>, Error> {
@@ -45,7 +45,7 @@ pub async fn update(
     Ok(Json(users::update(&context, id, input).await?))
 }
 
-pub async fn deactivate(
+pub(crate) async fn deactivate(
     context: RequestContext,
     Json(input): Json<DeactivateUserRequest>,
 ) -> Result<Json<DeactivateUserResponse>, Error> {
@@ -53,12 +53,12 @@ pub async fn deactivate(
     Ok(Json(users::deactivate(&context, id, &input.confirm).await?))
 }
 
-pub async fn reactivate(context: RequestContext) -> Result<NoContent, Error> {
+pub(crate) async fn reactivate(context: RequestContext) -> Result<NoContent, Error> {
     users::reactivate(&context, context.uuid("id", "user")?).await?;
     Ok(NoContent)
 }
 
-pub async fn reset_password(
+pub(crate) async fn reset_password(
     context: RequestContext,
     Json(input): Json<ResetPasswordRequest>,
 ) -> Result<NoContent, Error> {
@@ -66,13 +66,13 @@ pub async fn reset_password(
     Ok(NoContent)
 }
 
-pub async fn connect_link(context: RequestContext) -> Result<Created<CreatedInvite>, Error> {
+pub(crate) async fn connect_link(context: RequestContext) -> Result<Created<CreatedInvite>, Error> {
     let id = context.uuid("id", "user")?;
     Ok(Created(invites::create_connect_link(&context, id).await?))
 }
 
 /// Tests the provider of single sign-on, and lists the users and tokens that need attention.
-pub async fn oidc_status(context: RequestContext) -> Result<Json<OidcStatus>, Error> {
+pub(crate) async fn oidc_status(context: RequestContext) -> Result<Json<OidcStatus>, Error> {
     let settings = context.state.config.inspector.oidc.as_ref();
     let failure = match settings {
         Some(settings) => context.state.oidc.check(settings).await.err(),

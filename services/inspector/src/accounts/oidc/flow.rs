@@ -100,7 +100,7 @@ pub struct ProviderRedirect {
 }
 
 /// Starts a sign-in at the provider.
-pub async fn start(
+pub(crate) async fn start(
     context: &RequestContext,
     purpose: Purpose<'_>,
 ) -> Result<ProviderRedirect, Error> {
@@ -130,7 +130,7 @@ pub async fn start(
 ///
 /// This has no rate limit, because any web page could use it up with image links. Each return that
 /// reaches the provider consumes a start, and those are limited.
-pub async fn finish(context: &RequestContext) -> Result<CallbackOutcome, Error> {
+pub(crate) async fn finish(context: &RequestContext) -> Result<CallbackOutcome, Error> {
     let settings = settings(context)?;
     // Fail before the sign-in is used up if commits are waiting for a standby.
     context.state.pool.expect_commits()?;

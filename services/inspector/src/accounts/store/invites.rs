@@ -72,35 +72,38 @@ pub struct InviteState {
 }
 
 /// Reads the invite without locking it.
-pub async fn find(db: &Connection, code_hash: &[u8]) -> Result<Option<InviteState>, StoreError> {
+pub(crate) async fn find(
+    db: &Connection,
+    code_hash: &[u8],
+) -> Result<Option<InviteState>, StoreError> {
     Ok(db.find(query!(LOOK { code_hash })).await?)
 }
 
 /// Locks the invite until the end of the transaction.
-pub async fn claim(db: &Connection, id: Uuid) -> Result<Option<InviteState>, StoreError> {
+pub(crate) async fn claim(db: &Connection, id: Uuid) -> Result<Option<InviteState>, StoreError> {
     Ok(db.find(query!(CLAIM { id })).await?)
 }
 
 /// Marks an invite as used by a user. Unused bootstrap invites end at the same time.
-pub async fn consume(db: &Connection, id: Uuid, user_id: Uuid) -> Result<(), StoreError> {
+pub(crate) async fn consume(db: &Connection, id: Uuid, user_id: Uuid) -> Result<(), StoreError> {
     db.run(query!(CONSUME { id, user_id })).await?;
     Ok(())
 }
 
 /// Ends the unused invites for the first administrator, because there is one now.
-pub async fn end_bootstrap(db: &Connection) -> Result<(), StoreError> {
+pub(crate) async fn end_bootstrap(db: &Connection) -> Result<(), StoreError> {
     db.run(query!(END_BOOTSTRAP)).await?;
     Ok(())
 }
 
 /// Ends the unused links that connect a user to single sign-on.
-pub async fn end_connect_links(db: &Connection, user: Uuid) -> Result<(), StoreError> {
+pub(crate) async fn end_connect_links(db: &Connection, user: Uuid) -> Result<(), StoreError> {
     db.run(query!(END_CONNECT_LINKS { user })).await?;
     Ok(())
 }
 
 /// Ends the unused invites that a user created.
-pub async fn end_by_creator(db: &Connection, user: Uuid) -> Result<(), StoreError> {
+pub(crate) async fn end_by_creator(db: &Connection, user: Uuid) -> Result<(), StoreError> {
     db.run(query!(END_BY_CREATOR { user })).await?;
     Ok(())
 }
@@ -129,7 +132,10 @@ pub struct Validity {
 }
 
 /// Creates an invite.
-pub async fn create(db: &Connection, new: &InviteRecord<'_>) -> Result<Validity, StoreError> {
+pub(crate) async fn create(
+    db: &Connection,
+    new: &InviteRecord<'_>,
+) -> Result<Validity, StoreError> {
     let query = query!(CREATE {
         id: new.id,
         code_hash: new.code_hash,
@@ -145,7 +151,7 @@ pub async fn create(db: &Connection, new: &InviteRecord<'_>) -> Result<Validity,
 }
 
 /// Invites older than `before`, newest first.
-pub async fn list(
+pub(crate) async fn list(
     db: &Connection,
     consumed: Option<bool>,
     before: Option<(OffsetDateTime, Uuid)>,
@@ -170,7 +176,7 @@ pub enum Revocation {
 }
 
 /// Revokes an invite by its id or by the hash of its code.
-pub async fn revoke(
+pub(crate) async fn revoke(
     db: &Connection,
     id: Option<Uuid>,
     code_hash: &[u8],

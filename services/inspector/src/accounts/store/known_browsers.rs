@@ -32,7 +32,7 @@ hooks_core::statements! {
 }
 
 /// Whether the browser has signed in as this user within that time.
-pub async fn exists(
+pub(crate) async fn exists(
     db: &Connection,
     user_id: Uuid,
     hash: &[u8],
@@ -49,7 +49,7 @@ pub async fn exists(
 }
 
 /// Records a sign-in, and keeps at most `limit` browsers of this user.
-pub async fn record(
+pub(crate) async fn record(
     db: &Connection,
     user_id: Uuid,
     hash: &[u8],
@@ -65,7 +65,7 @@ pub async fn record(
 }
 
 /// Forgets the browsers of a user, except the one with this hash.
-pub async fn keep_one(
+pub(crate) async fn keep_one(
     db: &Connection,
     user_id: Uuid,
     hash: Option<&[u8]>,

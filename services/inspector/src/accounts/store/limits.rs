@@ -28,7 +28,7 @@ hooks_core::statements! {
 }
 
 /// Takes one attempt, or returns how many seconds to wait for it.
-pub async fn take(
+pub(crate) async fn take(
     db: &Connection,
     key: &str,
     burst: u32,
@@ -51,7 +51,7 @@ pub async fn take(
 
 /// Whether the bucket has one left. Only reads, so it is safe for requests that anyone can repeat
 /// at will.
-pub async fn has_one(
+pub(crate) async fn has_one(
     db: &Connection,
     key: &str,
     burst: u32,
@@ -77,7 +77,7 @@ async fn wait_seconds(
     Ok(row.map(|row| row.try_get("wait")).transpose()?)
 }
 
-pub async fn give_back(db: &Connection, key: &str, seconds: u32) -> Result<(), StoreError> {
+pub(crate) async fn give_back(db: &Connection, key: &str, seconds: u32) -> Result<(), StoreError> {
     let seconds = f64::from(seconds);
     db.run(query!(GIVE_BACK { key, seconds })).await?;
     Ok(())

@@ -113,7 +113,7 @@ pub struct PendingSignIn {
     pub next_path: String,
 }
 
-pub async fn create(
+pub(crate) async fn create(
     db: &Connection,
     cookie_hash: &[u8],
     request: &PendingSignIn,
@@ -133,7 +133,7 @@ pub async fn create(
 }
 
 /// Removes and returns the sign-in of a cookie, unless it has expired.
-pub async fn take(
+pub(crate) async fn take(
     db: &Connection,
     cookie_hash: &[u8],
 ) -> Result<Option<PendingSignIn>, StoreError> {
@@ -141,7 +141,7 @@ pub async fn take(
 }
 
 /// Locks the user who is connected to this identity, and returns their id.
-pub async fn lock_user(
+pub(crate) async fn lock_user(
     db: &Connection,
     issuer: &str,
     subject: &str,
@@ -152,7 +152,7 @@ pub async fn lock_user(
 }
 
 /// Records that a user has signed in at the provider, and connects them to that identity.
-pub async fn verify(
+pub(crate) async fn verify(
     db: &Connection,
     user: Uuid,
     settings: &OidcSettings,
@@ -172,20 +172,20 @@ pub async fn verify(
 }
 
 /// The issuer to which a user is connected, if any.
-pub async fn issuer(db: &Connection, user: Uuid) -> Result<Option<String>, StoreError> {
+pub(crate) async fn issuer(db: &Connection, user: Uuid) -> Result<Option<String>, StoreError> {
     let row = db.row(query!(ISSUER { user })).await?;
     Ok(row.map(|row| row.try_get("oidc_issuer")).transpose()?)
 }
 
 /// Whether the user has no access until they sign in at the provider.
-pub async fn is_unverified(db: &Connection, user: Uuid) -> Result<bool, StoreError> {
+pub(crate) async fn is_unverified(db: &Connection, user: Uuid) -> Result<bool, StoreError> {
     Ok(db.row(query!(UNVERIFIED { user })).await?.is_some())
 }
 
 /// Stores the policy if it differs from the stored one.
 ///
 /// It reads first, because an inspector must also start while the database accepts no writes.
-pub async fn set_policy(
+pub(crate) async fn set_policy(
     db: &Connection,
     required_issuer: Option<&str>,
     recheck_after: Option<Duration>,
@@ -208,7 +208,7 @@ pub async fn set_policy(
 }
 
 /// The email addresses of the active users whose issuer is not this one.
-pub async fn unconnected_emails(
+pub(crate) async fn unconnected_emails(
     db: &Connection,
     issuer: Option<&str>,
 ) -> Result<Vec<String>, StoreError> {
@@ -217,12 +217,12 @@ pub async fn unconnected_emails(
 }
 
 /// The tokens in use that soon stop working, unless their owner signs in at the provider.
-pub async fn stopping_tokens(db: &Connection) -> Result<Vec<StoppingToken>, StoreError> {
+pub(crate) async fn stopping_tokens(db: &Connection) -> Result<Vec<StoppingToken>, StoreError> {
     Ok(db.list(query!(STOPPING)).await?)
 }
 
 /// The provider's last failure, unless a sign-in has succeeded since.
-pub async fn last_failure(db: &Connection) -> Result<Option<SignInFailure>, StoreError> {
+pub(crate) async fn last_failure(db: &Connection) -> Result<Option<SignInFailure>, StoreError> {
     Ok(db
         .find(query!(LAST_FAILURE {
             subject: PROVIDER_SUBJECT

@@ -62,7 +62,7 @@ pub struct Pairing {
     pub user_agent: String,
 }
 
-pub async fn create(db: &Connection, new: &NewPairing<'_>) -> Result<(), StoreError> {
+pub(crate) async fn create(db: &Connection, new: &NewPairing<'_>) -> Result<(), StoreError> {
     let lifetime_seconds = f64::from(new.lifetime_seconds);
     let query = query!(CREATE {
         id: new.id,
@@ -78,7 +78,7 @@ pub async fn create(db: &Connection, new: &NewPairing<'_>) -> Result<(), StoreEr
 }
 
 /// The pairing of a device code, locked until the end of the transaction.
-pub async fn lock_by_device(
+pub(crate) async fn lock_by_device(
     db: &Connection,
     device_hash: &[u8],
 ) -> Result<Option<Pairing>, StoreError> {
@@ -86,12 +86,15 @@ pub async fn lock_by_device(
     Ok(db.find(query).await?)
 }
 
-pub async fn by_code(db: &Connection, user_code: &str) -> Result<Option<Pairing>, StoreError> {
+pub(crate) async fn by_code(
+    db: &Connection,
+    user_code: &str,
+) -> Result<Option<Pairing>, StoreError> {
     Ok(db.find(query!(BY_CODE { user_code })).await?)
 }
 
 /// Approves a pairing. Returns false if it is no longer pending.
-pub async fn approve(
+pub(crate) async fn approve(
     db: &Connection,
     id: Uuid,
     user_id: Uuid,
@@ -106,11 +109,11 @@ pub async fn approve(
 }
 
 /// Denies a pairing. Returns false if it is no longer pending.
-pub async fn deny(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
+pub(crate) async fn deny(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
     Ok(db.run(query!(DENY { id })).await? == 1)
 }
 
 /// Marks an approved pairing as done. Returns false if the token was already fetched.
-pub async fn finish(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
+pub(crate) async fn finish(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
     Ok(db.run(query!(FINISH { id })).await? == 1)
 }

@@ -75,11 +75,11 @@ pub struct SessionRow {
     pub user_agent: String,
 }
 
-pub async fn find(db: &Connection, id: Uuid) -> Result<Option<ActiveSession>, StoreError> {
+pub(crate) async fn find(db: &Connection, id: Uuid) -> Result<Option<ActiveSession>, StoreError> {
     Ok(db.find(query!(FIND { id })).await?)
 }
 
-pub async fn create(db: &Connection, new: &NewSession<'_>) -> Result<(), StoreError> {
+pub(crate) async fn create(db: &Connection, new: &NewSession<'_>) -> Result<(), StoreError> {
     let ttl_seconds = new.ttl.as_secs_f64();
     let query = query!(CREATE {
         id: new.id,
@@ -93,24 +93,28 @@ pub async fn create(db: &Connection, new: &NewSession<'_>) -> Result<(), StoreEr
     Ok(())
 }
 
-pub async fn prolong(db: &Connection, id: Uuid, ttl: Duration) -> Result<(), StoreError> {
+pub(crate) async fn prolong(db: &Connection, id: Uuid, ttl: Duration) -> Result<(), StoreError> {
     let ttl_seconds = ttl.as_secs_f64();
     db.run(query!(PROLONG { id, ttl_seconds })).await?;
     Ok(())
 }
 
 /// Ends a session. With `owner`, only a session of that user. False if there was none.
-pub async fn delete(db: &Connection, id: Uuid, owner: Option<Uuid>) -> Result<bool, StoreError> {
+pub(crate) async fn delete(
+    db: &Connection,
+    id: Uuid,
+    owner: Option<Uuid>,
+) -> Result<bool, StoreError> {
     Ok(db.run(query!(DELETE { id, owner })).await? == 1)
 }
 
 /// Ends all sessions of a user. Returns their number.
-pub async fn delete_all(db: &Connection, user_id: Uuid) -> Result<u64, StoreError> {
+pub(crate) async fn delete_all(db: &Connection, user_id: Uuid) -> Result<u64, StoreError> {
     delete_by_user(db, user_id, None).await
 }
 
 /// Ends all sessions of a user except one. Returns their number.
-pub async fn delete_by_user(
+pub(crate) async fn delete_by_user(
     db: &Connection,
     user_id: Uuid,
     except_id: Option<Uuid>,
@@ -119,6 +123,6 @@ pub async fn delete_by_user(
     Ok(db.run(query).await?)
 }
 
-pub async fn list(db: &Connection, user_id: Uuid) -> Result<Vec<SessionRow>, StoreError> {
+pub(crate) async fn list(db: &Connection, user_id: Uuid) -> Result<Vec<SessionRow>, StoreError> {
     Ok(db.list(query!(LIST { user_id })).await?)
 }

@@ -96,12 +96,12 @@ pub struct Rights {
 }
 
 /// What a token may do now. None if it has ended, or if its owner is deactivated.
-pub async fn rights(db: &Connection, id: Uuid) -> Result<Option<Rights>, StoreError> {
+pub(crate) async fn rights(db: &Connection, id: Uuid) -> Result<Option<Rights>, StoreError> {
     Ok(db.find(query!(RIGHTS { id })).await?)
 }
 
 /// The valid tokens without an owner that a user created.
-pub async fn created_by(db: &Connection, user: Uuid) -> Result<Vec<Token>, StoreError> {
+pub(crate) async fn created_by(db: &Connection, user: Uuid) -> Result<Vec<Token>, StoreError> {
     Ok(db.list(query!(CREATED_BY { user })).await?)
 }
 
@@ -114,7 +114,10 @@ pub struct StoredToken {
 }
 
 /// The token whose text has this hash.
-pub async fn find(db: &Connection, secret_hash: &[u8]) -> Result<Option<StoredToken>, StoreError> {
+pub(crate) async fn find(
+    db: &Connection,
+    secret_hash: &[u8],
+) -> Result<Option<StoredToken>, StoreError> {
     let Some(row) = db.row(query!(FIND { secret_hash })).await? else {
         return Ok(None);
     };
@@ -126,12 +129,12 @@ pub async fn find(db: &Connection, secret_hash: &[u8]) -> Result<Option<StoredTo
 }
 
 /// Records that the token is used, at most once per minute.
-pub async fn note_use(db: &Connection, id: Uuid) -> Result<(), StoreError> {
+pub(crate) async fn note_use(db: &Connection, id: Uuid) -> Result<(), StoreError> {
     db.run(query!(NOTE_USE { id })).await?;
     Ok(())
 }
 
-pub async fn create(db: &Connection, new: &TokenRecord<'_>) -> Result<Token, StoreError> {
+pub(crate) async fn create(db: &Connection, new: &TokenRecord<'_>) -> Result<Token, StoreError> {
     let query = query!(CREATE {
         id: new.id,
         name: new.name,
@@ -158,7 +161,7 @@ pub struct TokenFilter {
     pub limit: i64,
 }
 
-pub async fn list(db: &Connection, filter: &TokenFilter) -> Result<Vec<Token>, StoreError> {
+pub(crate) async fn list(db: &Connection, filter: &TokenFilter) -> Result<Vec<Token>, StoreError> {
     let only_ownerless = matches!(filter.owner, Some(TokenOwner::System));
     let owner = match filter.owner {
         Some(TokenOwner::User(id)) => Some(id),
@@ -178,16 +181,20 @@ pub async fn list(db: &Connection, filter: &TokenFilter) -> Result<Vec<Token>, S
     Ok(db.list(query).await?)
 }
 
-pub async fn get(db: &Connection, id: Uuid) -> Result<Option<Token>, StoreError> {
+pub(crate) async fn get(db: &Connection, id: Uuid) -> Result<Option<Token>, StoreError> {
     Ok(db.find(query!(GET { id })).await?)
 }
 
 /// Revokes a token. With `owner`, only a token of that user. False if there was nothing to revoke.
-pub async fn revoke(db: &Connection, id: Uuid, owner: Option<Uuid>) -> Result<bool, StoreError> {
+pub(crate) async fn revoke(
+    db: &Connection,
+    id: Uuid,
+    owner: Option<Uuid>,
+) -> Result<bool, StoreError> {
     Ok(db.run(query!(REVOKE { id, owner })).await? == 1)
 }
 
 /// Revokes all tokens of a user. Returns their number.
-pub async fn revoke_by_owner(db: &Connection, owner: Uuid) -> Result<u64, StoreError> {
+pub(crate) async fn revoke_by_owner(db: &Connection, owner: Uuid) -> Result<u64, StoreError> {
     Ok(db.run(query!(REVOKE_BY_OWNER { owner })).await?)
 }

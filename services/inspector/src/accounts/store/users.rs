@@ -84,12 +84,12 @@ pub fn new_user(email: &str, name: &str, role: Role, sources: &[String]) -> User
     }
 }
 
-pub async fn get(db: &Connection, id: Uuid) -> Result<Option<User>, StoreError> {
+pub(crate) async fn get(db: &Connection, id: Uuid) -> Result<Option<User>, StoreError> {
     Ok(db.find(query!(GET { id })).await?)
 }
 
 /// The user with this id, unless they are deactivated.
-pub async fn get_active(db: &Connection, id: Uuid) -> Result<Option<User>, StoreError> {
+pub(crate) async fn get_active(db: &Connection, id: Uuid) -> Result<Option<User>, StoreError> {
     let user = get(db, id).await?;
     Ok(user.filter(|user| user.deactivated_at.is_none()))
 }
@@ -103,7 +103,10 @@ pub struct UserCredentials {
 }
 
 /// The user with this email address, in any case.
-pub async fn by_email(db: &Connection, email: &str) -> Result<Option<UserCredentials>, StoreError> {
+pub(crate) async fn by_email(
+    db: &Connection,
+    email: &str,
+) -> Result<Option<UserCredentials>, StoreError> {
     let Some(row) = db.row(query!(BY_EMAIL { email })).await? else {
         return Ok(None);
     };
@@ -115,7 +118,11 @@ pub async fn by_email(db: &Connection, email: &str) -> Result<Option<UserCredent
 }
 
 /// Stores a new user. Returns false if the address is taken.
-pub async fn create(db: &Connection, user: &User, password_hash: &str) -> Result<bool, StoreError> {
+pub(crate) async fn create(
+    db: &Connection,
+    user: &User,
+    password_hash: &str,
+) -> Result<bool, StoreError> {
     let query = query!(CREATE {
         id: user.id,
         email: user.email,
@@ -129,7 +136,7 @@ pub async fn create(db: &Connection, user: &User, password_hash: &str) -> Result
 }
 
 /// Lists the users whose email address sorts after `after`, in that order.
-pub async fn list(
+pub(crate) async fn list(
     db: &Connection,
     role: Option<Role>,
     after: &str,
@@ -138,7 +145,7 @@ pub async fn list(
     Ok(db.list(query!(LIST { role, after, limit })).await?)
 }
 
-pub async fn update(
+pub(crate) async fn update(
     db: &Connection,
     id: Uuid,
     change: &UpdateUserRequest,
@@ -152,7 +159,7 @@ pub async fn update(
     Ok(db.find(query).await?)
 }
 
-pub async fn set_password(
+pub(crate) async fn set_password(
     db: &Connection,
     id: Uuid,
     password_hash: &str,
@@ -163,27 +170,27 @@ pub async fn set_password(
 
 /// Locks the active administrators in a fixed order, so that two of them cannot remove each other
 /// at the same time.
-pub async fn lock_admins(db: &Connection) -> Result<Vec<Uuid>, StoreError> {
+pub(crate) async fn lock_admins(db: &Connection) -> Result<Vec<Uuid>, StoreError> {
     let rows = db.rows(query!(LOCK_ADMINS)).await?;
     rows.iter().map(|row| Ok(row.try_get("id")?)).collect()
 }
 
 /// Deactivates a user. Returns false if they already are deactivated.
-pub async fn deactivate(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
+pub(crate) async fn deactivate(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
     Ok(db.run(query!(DEACTIVATE { id })).await? == 1)
 }
 
 /// Reactivates a user. Returns false if they are active.
-pub async fn reactivate(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
+pub(crate) async fn reactivate(db: &Connection, id: Uuid) -> Result<bool, StoreError> {
     Ok(db.run(query!(REACTIVATE { id })).await? == 1)
 }
 
 /// The active administrator who was created first.
-pub async fn first_admin(db: &Connection) -> Result<Option<User>, StoreError> {
+pub(crate) async fn first_admin(db: &Connection) -> Result<Option<User>, StoreError> {
     Ok(db.find(query!(FIRST_ADMIN)).await?)
 }
 
 /// Whether any user exists.
-pub async fn any(db: &Connection) -> Result<bool, StoreError> {
+pub(crate) async fn any(db: &Connection) -> Result<bool, StoreError> {
     Ok(db.one_row(query!(ANY)).await?.try_get("there_are")?)
 }

@@ -45,7 +45,7 @@ pub struct Status {
     pub counts: Json<Counts>,
 }
 
-pub async fn status(db: &Connection) -> Result<Status, StoreError> {
+pub(crate) async fn status(db: &Connection) -> Result<Status, StoreError> {
     Ok(db.one(query!(EVALUATION_STATUS)).await?)
 }
 
@@ -59,19 +59,19 @@ pub struct Turn {
     pub reminded_at: Option<OffsetDateTime>,
 }
 
-pub async fn take_turn(db: &Connection) -> Result<Option<Turn>, StoreError> {
+pub(crate) async fn take_turn(db: &Connection) -> Result<Option<Turn>, StoreError> {
     let mut turns: Vec<Turn> = db.list(query!(TAKE_EVALUATION)).await?;
     Ok(turns.pop())
 }
 
 /// Reads the incidents, except those of kinds that only a newer replica knows.
-pub async fn incidents(db: &Connection) -> Result<Vec<Incident>, StoreError> {
+pub(crate) async fn incidents(db: &Connection) -> Result<Vec<Incident>, StoreError> {
     let kinds = ProblemKind::ALL.map(ProblemKind::as_str).to_vec();
     Ok(db.list(query!(TRACKED_INCIDENTS { kinds })).await?)
 }
 
 /// Stores an evaluation's result. Returns the type and the subject of each stored event.
-pub async fn record(
+pub(crate) async fn record(
     db: &Connection,
     turn: &Turn,
     reports: &[Report],
@@ -102,7 +102,7 @@ pub struct SignsOfLife {
     pub chats: Vec<SubscriptionId>,
 }
 
-pub async fn signs_of_life(db: &Connection, turn: &Turn) -> Result<SignsOfLife, StoreError> {
+pub(crate) async fn signs_of_life(db: &Connection, turn: &Turn) -> Result<SignsOfLife, StoreError> {
     let started_at = turn.started_at;
     Ok(db.one(query!(SIGNS_OF_LIFE { started_at })).await?)
 }

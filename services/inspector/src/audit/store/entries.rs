@@ -104,7 +104,7 @@ pub struct AuditPage {
 }
 
 /// Reads a page of the matching rows, newest first.
-pub async fn page(db: &Connection, filter: &AuditFilter) -> Result<AuditPage, StoreError> {
+pub(crate) async fn page(db: &Connection, filter: &AuditFilter) -> Result<AuditPage, StoreError> {
     let Some(mut ids) = all_ids(db).await? else {
         return Ok(AuditPage::default());
     };
@@ -147,7 +147,7 @@ pub async fn page(db: &Connection, filter: &AuditFilter) -> Result<AuditPage, St
 }
 
 /// Reads the row with this id.
-pub async fn get(db: &Connection, id: i64) -> Result<Option<AuditRow>, StoreError> {
+pub(crate) async fn get(db: &Connection, id: i64) -> Result<Option<AuditRow>, StoreError> {
     let filter = AuditFilter {
         limit: 1,
         ..AuditFilter::default()
@@ -178,7 +178,7 @@ async fn list(
 }
 
 /// What was done to these subjects.
-pub async fn by_subjects(
+pub(crate) async fn by_subjects(
     db: &Connection,
     subjects: &[String],
 ) -> Result<Vec<AuditRow>, StoreError> {
@@ -226,7 +226,10 @@ async fn first_at(
 }
 
 /// The names of actors and targets by their ids or email addresses. Unknown ones are missing.
-pub async fn names(db: &Connection, ids: &[&str]) -> Result<HashMap<String, String>, StoreError> {
+pub(crate) async fn names(
+    db: &Connection,
+    ids: &[&str],
+) -> Result<HashMap<String, String>, StoreError> {
     let uuids: Vec<Uuid> = ids.iter().filter_map(|id| id.parse().ok()).collect();
     let texts: Vec<String> = ids.iter().map(|id| id.to_lowercase()).collect();
 

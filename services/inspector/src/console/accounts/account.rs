@@ -35,7 +35,7 @@ const SYSTEMS: &[(&str, &str)] = &[
     ("Linux", "Linux"),
 ];
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     if context.query.raw("new").is_some() {
         return Ok(form_page(
             &context,
@@ -218,16 +218,16 @@ fn find_name(agent: &str, names: &[(&str, &'static str)]) -> Option<&'static str
     Some(name)
 }
 
-pub async fn create_token(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn create_token(context: RequestContext) -> Result<Response, Error> {
     create_in(&context, TokenList::Personal).await
 }
 
 /// Asks before one of the caller's tokens is revoked.
-pub async fn confirm_revoke_token(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_revoke_token(context: RequestContext) -> Result<Response, Error> {
     confirm_revoke_in(&context, TokenList::Personal).await
 }
 
-pub async fn revoke_token(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn revoke_token(context: RequestContext) -> Result<Response, Error> {
     let owner = context.user()?.id;
     let id = context.uuid("id", "token")?;
 
@@ -237,7 +237,7 @@ pub async fn revoke_token(context: RequestContext) -> Result<Response, Error> {
     Ok(Response::see_other("/me?done=revoked"))
 }
 
-pub async fn password(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn password(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let current_password = form.get("current_password").unwrap_or_default();
     let new_password = form.get("new_password").unwrap_or_default();
@@ -253,7 +253,7 @@ pub async fn password(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// Asks before one of the caller's browsers is signed out.
-pub async fn confirm_end_session(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_end_session(context: RequestContext) -> Result<Response, Error> {
     let owner = context.user()?.id;
     let id = context.uuid("id", "session")?;
     let sessions = store::sessions::list(&*context.connection().await?, owner).await?;
@@ -277,7 +277,7 @@ pub async fn confirm_end_session(context: RequestContext) -> Result<Response, Er
     Ok(confirmation.respond(&context))
 }
 
-pub async fn end_session(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn end_session(context: RequestContext) -> Result<Response, Error> {
     crate::accounts::api::me::end_session(context).await?;
     Ok(Response::see_other("/me?done=ended"))
 }

@@ -79,7 +79,7 @@ fn login_form(context: &RequestContext, next: &str, email: &str, error: Option<&
     }
 }
 
-pub async fn login(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn login(context: RequestContext) -> Result<Response, Error> {
     let next = safe_next(context.query.get("next"));
     if context.caller.browser.is_some() {
         return Ok(Response::see_other(next));
@@ -129,7 +129,7 @@ fn first_visit(context: &RequestContext) -> Markup {
     }
 }
 
-pub async fn sign_in(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn sign_in(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let next = safe_next(form.get("next"));
     let email = form.get("email").unwrap_or_default();
@@ -198,7 +198,7 @@ fn link_hint(context: &RequestContext) -> Markup {
 /// Shows the button that uses a link of `hooksctl dev`.
 ///
 /// Opening the link does not use it, because browsers and chat programs open links in advance.
-pub async fn enter(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn enter(context: RequestContext) -> Result<Response, Error> {
     let code = context.query.get("code").unwrap_or_default();
 
     let response = if login_link::is_open(&context.state, &context.incoming, code)? {
@@ -221,7 +221,7 @@ fn link_form(code: &str) -> Markup {
     }
 }
 
-pub async fn use_link(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn use_link(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
 
     let code = form.get("code").unwrap_or_default();
@@ -248,7 +248,7 @@ pub(super) fn without_referrer(response: Response) -> Response {
     response.with_header("Referrer-Policy", "no-referrer")
 }
 
-pub async fn sign_out(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn sign_out(context: RequestContext) -> Result<Response, Error> {
     let cookie = end_session(&context.state, &context.incoming, &context.caller).await?;
     Ok(Response::see_other("/login").with_header("Set-Cookie", cookie))
 }
@@ -301,7 +301,7 @@ fn signup_form(
     errors.above(forms)
 }
 
-pub async fn signup(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn signup(context: RequestContext) -> Result<Response, Error> {
     let code = context.query.get("code").unwrap_or_default();
     if context.query.has("connect") {
         let here = format!("/signup?connect=1&code={}", encode(code));
@@ -313,7 +313,7 @@ pub async fn signup(context: RequestContext) -> Result<Response, Error> {
     Ok(anonymous_page(200, "Create your account", form))
 }
 
-pub async fn sign_up(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn sign_up(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let field = |name: &str| form.get(name).unwrap_or_default();
     let signup = Signup {
@@ -353,7 +353,7 @@ pub async fn sign_up(context: RequestContext) -> Result<Response, Error> {
 const DEVICE_TITLE: &str = "Sign in to the command line";
 
 /// Asks for the code, then shows which computer asks for which access.
-pub async fn device(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn device(context: RequestContext) -> Result<Response, Error> {
     let code = device::normalize_code(context.query.get("user_code").unwrap_or_default());
 
     if code.is_empty() {
@@ -460,7 +460,7 @@ fn pairing_form(
 }
 
 /// Approves or denies a pairing. After a mistake, shows its form again.
-pub async fn decide_device(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn decide_device(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let code = device::normalize_code(form.get("user_code").unwrap_or_default());
     if form.get("action") == Some("deny") {

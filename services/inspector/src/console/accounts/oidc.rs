@@ -12,7 +12,7 @@ use crate::ui::layout::anonymous_page;
 use hooks_inspector_api::audit::AuditAction;
 use maud::html;
 
-pub async fn start(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn start(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let purpose = match (form.get("code"), form.get("email")) {
         (Some(code), _) => Purpose::UseInvite { code: code.trim() },
@@ -36,7 +36,7 @@ pub async fn start(context: RequestContext) -> Result<Response, Error> {
 /// Starts to connect the caller's account to the provider.
 ///
 /// This is a route of its own, because public routes do not check the session's CSRF token.
-pub async fn connect(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn connect(context: RequestContext) -> Result<Response, Error> {
     flow::settings(&context)?;
     let session_id = context.caller.session_id().ok_or(Error::Unauthorized)?;
     let form = context.form()?;
@@ -66,7 +66,7 @@ async fn to_provider(context: &RequestContext, purpose: Purpose<'_>) -> Result<R
     Ok(anonymous_page(200, "Sign in", content).with_header("Set-Cookie", cookie))
 }
 
-pub async fn finish(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn finish(context: RequestContext) -> Result<Response, Error> {
     let response = match flow::finish(&context).await? {
         CallbackOutcome::SignedIn { session, next } => continue_to(&next, *session),
         CallbackOutcome::NeedsEmail { cookie } => {

@@ -67,7 +67,7 @@ impl TokenList {
 /// The email addresses of owners.
 pub type Owners = HashMap<Uuid, String>;
 
-pub async fn list(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     if context.query.raw("new").is_some() {
         return Ok(form_page(&context, TokenList::All, &Pairs::default(), None));
     }
@@ -318,7 +318,10 @@ fn parse_form(form: &Pairs) -> Result<NewToken, Error> {
 }
 
 /// Creates a token from the form and shows it. Invalid input leads back to the form.
-pub async fn create_in(context: &RequestContext, list: TokenList) -> Result<Response, Error> {
+pub(crate) async fn create_in(
+    context: &RequestContext,
+    list: TokenList,
+) -> Result<Response, Error> {
     let form = context.form()?;
     let result = match parse_form(&form) {
         Ok(request) if list == TokenList::All => tokens::create_system(context, request).await,
@@ -374,12 +377,12 @@ pub fn credential_in_body(sources: &[String]) -> Markup {
     }
 }
 
-pub async fn create(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn create(context: RequestContext) -> Result<Response, Error> {
     create_in(&context, TokenList::All).await
 }
 
 /// Asks before a token of this list is revoked.
-pub async fn confirm_revoke_in(
+pub(crate) async fn confirm_revoke_in(
     context: &RequestContext,
     list: TokenList,
 ) -> Result<Response, Error> {
@@ -409,11 +412,11 @@ pub async fn confirm_revoke_in(
 }
 
 /// Asks before anybody's token is revoked.
-pub async fn confirm_revoke(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_revoke(context: RequestContext) -> Result<Response, Error> {
     confirm_revoke_in(&context, TokenList::All).await
 }
 
-pub async fn revoke(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn revoke(context: RequestContext) -> Result<Response, Error> {
     let id = context.uuid("id", "token")?;
 
     if !tokens::revoke(&context, id, ANY_OWNER).await? {

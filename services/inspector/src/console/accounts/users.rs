@@ -20,7 +20,7 @@ use maud::{Markup, html};
 const MAX_ROWS: i64 = 500;
 const LIST: (&str, &str) = ("Users", "/users");
 
-pub async fn list(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     if context.query.raw("new").is_some() {
         return Ok(invite_page(&context, &Pairs::default(), None));
     }
@@ -207,7 +207,7 @@ fn scopes_in(form: &Pairs) -> Vec<String> {
     form.all("scopes").map(str::to_owned).collect()
 }
 
-pub async fn invite(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn invite(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let role = form.value("role")?.ok_or(Error::invalid("choose a role"))?;
     let invite = NewInvite {
@@ -225,7 +225,7 @@ pub async fn invite(context: RequestContext) -> Result<Response, Error> {
     }
 }
 
-pub async fn connect_link(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn connect_link(context: RequestContext) -> Result<Response, Error> {
     let invite = invites::create_connect_link(&context, context.uuid("id", "user")?).await?;
     Ok(link_page(&context, "Connect single sign-on", &invite))
 }
@@ -248,7 +248,7 @@ fn link_page(context: &RequestContext, title: &str, invite: &CreatedInvite) -> R
 }
 
 /// Asks before one of the listed invites is revoked.
-pub async fn confirm_revoke_invite(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_revoke_invite(context: RequestContext) -> Result<Response, Error> {
     let id = context.uuid("id", "invite")?;
     let open_invites =
         store::invites::list(&*context.connection().await?, Some(false), None, MAX_ROWS).await?;
@@ -275,12 +275,12 @@ pub async fn confirm_revoke_invite(context: RequestContext) -> Result<Response, 
     Ok(confirmation.respond(&context))
 }
 
-pub async fn revoke_invite(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn revoke_invite(context: RequestContext) -> Result<Response, Error> {
     invites::revoke(&context, context.param("id")).await?;
     Ok(Response::see_other("/users?done=revoked"))
 }
 
-pub async fn change(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn change(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let change = UpdateUserRequest {
         name: form.get("name").map(|name| name.trim().to_owned()),
@@ -296,7 +296,7 @@ pub async fn change(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// Asks before a user is deactivated.
-pub async fn confirm_deactivate(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_deactivate(context: RequestContext) -> Result<Response, Error> {
     deactivation_page(&context, "", None).await
 }
 
@@ -332,7 +332,7 @@ async fn deactivation_page(
     Ok(confirmation.respond(context))
 }
 
-pub async fn deactivate(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn deactivate(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let confirmation = form.get("confirm").unwrap_or_default();
     let id = context.uuid("id", "user")?;
@@ -389,7 +389,7 @@ fn unowned_tokens(tokens: &[Token]) -> Markup {
     } }
 }
 
-pub async fn reactivate(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn reactivate(context: RequestContext) -> Result<Response, Error> {
     users::reactivate(&context, context.uuid("id", "user")?).await?;
     Ok(Response::see_other("/users?done=reactivated"))
 }

@@ -137,7 +137,7 @@ fn path_back(context: &RequestContext, form: &Pairs, word: &str, total: i64) -> 
 }
 
 /// Shows which deliveries a retry would affect.
-pub async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
     let filter = parse_filter(&context.query)?;
     let plan = run_retry(&context, &filter, BulkMode::DryRun).await?;
     let inactive = inactive_subscriptions(&context, &filter).await?;
@@ -180,7 +180,7 @@ fn is_whole_backlog(filter: &BulkFilter) -> bool {
 
 /// Asks again for the last response that was entered. With GET, the form would put its CSRF token
 /// into the address.
-pub async fn preview_retry(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn preview_retry(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     Ok(Response::see_other(path_with_status(
         &context,
@@ -244,7 +244,7 @@ async fn inactive_subscriptions(
 
 /// Retries all deliveries that match the form's filter, or the selected ones, and leads to the
 /// outcome.
-pub async fn retry(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn retry(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let summary = if form.flag("all") {
         retry_matching(&context, &parse_filter(&form)?, BulkMode::Apply).await?
@@ -361,7 +361,7 @@ fn has_any(subscription: &Subscription, state: DeliveryState) -> bool {
 }
 
 /// Shows which deliveries a cancellation would affect.
-pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
     let filter = parse_filter(&context.query)?;
     let states = states_to_cancel(&filter)?;
     let name = subscription_name(&context, &filter).await?;
@@ -407,7 +407,7 @@ pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// Cancels all deliveries that match the form's filter, or the selected ones.
-pub async fn cancel(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn cancel(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let actor = context.actor();
 

@@ -19,7 +19,7 @@ use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 
 /// Leads from the lists of deliveries that 1.0.0 had to the same filter in the list of events.
-pub async fn redirect_list(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn redirect_list(context: RequestContext) -> Result<Response, Error> {
     let filters = ListAddress::filters_of(&context.query);
     let mut address = match context.query.get("state") {
         _ if filters.has(Param::Cause) => filters.with_tab(Tab::Failed),
@@ -35,7 +35,7 @@ pub async fn redirect_list(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// The titles of the deliveries' events.
-pub async fn titles(
+pub(crate) async fn titles(
     context: &RequestContext,
     db: &Connection,
     rows: &[Delivery],
@@ -103,7 +103,7 @@ fn back(context: &RequestContext, detail: &DeliveryDetail, done: &str) -> Respon
     Response::see_other(path_back(context, &detail.delivery, Some(done)))
 }
 
-pub async fn retry(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn retry(context: RequestContext) -> Result<Response, Error> {
     let detail = find(&context).await?;
 
     let db = context.connection().await?;
@@ -112,7 +112,7 @@ pub async fn retry(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// Asks before a delivery is cancelled.
-pub async fn confirm_cancel(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_cancel(context: RequestContext) -> Result<Response, Error> {
     let delivery = find(&context).await?.delivery;
     let path = format!("/deliveries/{}/cancel", encode(&delivery.id));
 
@@ -132,7 +132,7 @@ pub async fn confirm_cancel(context: RequestContext) -> Result<Response, Error> 
     Ok(confirmation.respond(&context))
 }
 
-pub async fn cancel(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn cancel(context: RequestContext) -> Result<Response, Error> {
     let detail = find(&context).await?;
 
     let db = context.connection().await?;

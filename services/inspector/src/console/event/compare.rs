@@ -217,7 +217,7 @@ fn parse_other(text: &str, event: &Event) -> Result<EventKey, Error> {
 }
 
 /// Compares an event with the one in `with`, or else with the previous one of its type.
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let (mut event, body_bytes) = find(&context, MAX_BODY_BYTES).await?;
     context.state.schemes.mask_body(&mut event);
 
@@ -339,7 +339,7 @@ fn table(comparison: &Comparison) -> Markup {
 }
 
 /// Redirects from two events that were selected in the list to their comparison.
-pub async fn pick(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn pick(context: RequestContext) -> Result<Response, Error> {
     let mut ids = chosen_events(&context.query)?;
     // Of one source, the older event comes first.
     ids.sort();

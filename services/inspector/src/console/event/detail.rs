@@ -23,7 +23,7 @@ use hooks_core::config::SYSTEM_SOURCE;
 use hooks_filter::BodyFormat;
 use maud::{Markup, html};
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let data = match EventData::read(&context).await {
         Err(Error::EventErased {
             source_name,
@@ -217,7 +217,7 @@ fn facts(context: &RequestContext, data: &EventData) -> Markup {
 }
 
 /// Serves the body as a download. With `inline`, serves an image for display in the page.
-pub async fn raw(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn raw(context: RequestContext) -> Result<Response, Error> {
     if !context.query.flag("inline") {
         return crate::events::api::body(context).await;
     }

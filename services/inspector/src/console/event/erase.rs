@@ -17,7 +17,7 @@ fn event_key(context: &RequestContext) -> Result<EventKey, Error> {
 }
 
 /// Asks before the event is erased.
-pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm(context: RequestContext) -> Result<Response, Error> {
     let event = event_key(&context)?;
     let event_page = event_path(&event.source, event.sequence, "");
     let intact_event = store::find(&*context.connection().await?, &event).await?;
@@ -57,7 +57,7 @@ pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
     Ok(confirmation.respond(&context))
 }
 
-pub async fn erase(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn erase(context: RequestContext) -> Result<Response, Error> {
     let event = event_key(&context)?;
     let event_page = event_path(&event.source, event.sequence, "");
     let erasure = NewErasure {

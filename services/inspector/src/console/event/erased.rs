@@ -16,7 +16,7 @@ use crate::ui::links::event_name;
 use crate::ui::words::{Tone, date_and_age, date_and_age_or, recent_time, time_ago};
 use maud::html;
 
-pub async fn show(
+pub(crate) async fn show(
     context: &RequestContext,
     source: &str,
     sequence: i64,

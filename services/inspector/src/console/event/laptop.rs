@@ -40,7 +40,7 @@ fn check_may_send(context: &RequestContext) -> Result<(), Error> {
     )
 }
 
-pub async fn send(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn send(context: RequestContext) -> Result<Response, Error> {
     let source = context.param("source");
     let sequence = context.sequence()?;
     if !context.caller.visible_sources().covers(source) {

@@ -13,7 +13,7 @@ use crate::ui::list_address::Param;
 use crate::ui::words::date_time;
 use maud::html;
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let detail = find(&context).await?;
     let delivery = &detail.delivery;
     let deliveries = std::slice::from_ref(delivery);

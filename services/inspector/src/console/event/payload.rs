@@ -204,7 +204,7 @@ impl<'a> Payload<'a> {
 }
 
 /// Reads the body of an event for a page. Its stored bytes must be masked already.
-pub async fn read_body(context: &RequestContext, event: &Event) -> Result<Body, Error> {
+pub(crate) async fn read_body(context: &RequestContext, event: &Event) -> Result<Body, Error> {
     let decompressed = decompress(context, event).await?;
     let locations = context.state.schemes.locations(&event.source);
     Ok(Body::read(

@@ -23,7 +23,7 @@ fn path(context: &RequestContext, here: &str) -> String {
 }
 
 /// Asks before one event is replayed.
-pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm(context: RequestContext) -> Result<Response, Error> {
     let data = EventData::read(&context).await?;
     let event = &data.event;
     let here = event_path(&event.source, event.sequence, "");

@@ -20,7 +20,7 @@ const DIAGRAM_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
 
 /// Shows the first page of the documentation, or the results of a search.
-pub async fn index(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn index(context: RequestContext) -> Result<Response, Error> {
     let query = context.query.get("q").unwrap_or_default().trim();
     if query.is_empty() {
         let index = Document::at(INDEX).ok_or(Error::NotFound("page"))?;
@@ -43,7 +43,7 @@ pub async fn index(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// Shows a document, a diagram or a screenshot.
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let name = format!("{}/{}", context.param("folder"), context.param("name"));
     if name.ends_with(".svg")
         && let Some(diagram) = document::file(&name)

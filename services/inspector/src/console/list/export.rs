@@ -30,7 +30,7 @@ type ResponsePart = Box<dyn Iterator<Item = Bytes> + Send>;
 ///
 /// An error in the middle closes the connection without the last chunk, so that the browser reports
 /// a failed download.
-pub async fn download(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn download(context: RequestContext) -> Result<Response, Error> {
     let address = ListAddress::of(&context.query);
     let filter = parse_filter(&context, &address, PAGE_EVENTS)?;
     // Once the download has begun, an unknown subscription could only break it off.

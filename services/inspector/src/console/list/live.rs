@@ -46,7 +46,7 @@ impl Stream {
 }
 
 /// Streams new rows, or with `count`, empty messages. Those need no look at the event's body.
-pub async fn stream(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn stream(context: RequestContext) -> Result<Response, Error> {
     let address = ListAddress::of(&context.query);
     let mut filter = parse_filter(&context, &address, 0)?;
     if filter.subscription.is_some() && filter.source.is_none() {
@@ -87,7 +87,7 @@ fn message(
 }
 
 /// The results of the caller's own `forward` for the events that the parameters `id` name.
-pub async fn laptop_results(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn laptop_results(context: RequestContext) -> Result<Response, Error> {
     let mut events = Vec::new();
     for id in context.query.all("id") {
         let Some(event) = parse_event_number(id) else {

@@ -26,7 +26,7 @@ use crate::sources::store::sources::heads;
 use crate::ui::links::{event_path, parse_event_number};
 use crate::ui::list_address::{ListAddress, Param};
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     if let Some(path) = named_event(&context).await? {
         return Ok(Response::see_other(path));
     }

@@ -24,7 +24,7 @@ enum Rows<'a> {
 
 /// The rejected requests of all sources or of one, grouped by cause. `?cause=` lists those of one
 /// cause.
-pub async fn list(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     let address = ListAddress::of(&context.query);
     let source = address.text(Param::Source)?;
     let source = source.as_deref();

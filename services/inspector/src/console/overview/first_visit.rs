@@ -46,7 +46,7 @@ pub struct FirstVisit<'a> {
     has_receiver: bool,
 }
 
-pub async fn hide(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn hide(context: RequestContext) -> Result<Response, Error> {
     store::end_first_visit(&*context.connection().await?).await?;
     Ok(Response::see_other("/"))
 }

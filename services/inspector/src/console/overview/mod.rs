@@ -47,7 +47,7 @@ struct RelayStatus {
 }
 
 /// Asks before a warning is dismissed.
-pub async fn confirm_dismiss(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_dismiss(context: RequestContext) -> Result<Response, Error> {
     let id = context.uuid("id", "problem")?;
     let sources = visible(&context).await?;
     let problems = Problems::read(&context, &sources, None).await?;
@@ -72,12 +72,12 @@ pub async fn confirm_dismiss(context: RequestContext) -> Result<Response, Error>
     Ok(confirmation.respond(&context))
 }
 
-pub async fn dismiss(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn dismiss(context: RequestContext) -> Result<Response, Error> {
     crate::problems::dismiss(&context).await?;
     Ok(Response::see_other("/"))
 }
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let mut sources = visible(&context).await?;
     if sources.is_empty() && !context.caller.is_admin() {
         let text = "You don’t have access to any source yet. Ask an administrator.";

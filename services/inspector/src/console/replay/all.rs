@@ -44,7 +44,7 @@ fn page(context: &RequestContext, content: Markup) -> Response {
 }
 
 /// Shows the plan, or how far a replay has got.
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     if let Some(progress) = paging::decode(context.query.get("progress"))? {
         let latest = read_latest(&context, &progress).await?;
         return progress_page(&context, &progress, &latest, None).await;
@@ -250,7 +250,7 @@ async fn read_latest(context: &RequestContext, progress: &Progress) -> Result<Re
 }
 
 /// Queues the next batch if the results of the latest one allow it, and shows the progress.
-pub async fn advance(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn advance(context: RequestContext) -> Result<Response, Error> {
     let Some(mut progress) = paging::decode::<Progress>(context.query.get("progress"))? else {
         let progress = begin(&context.form()?)?;
         let latest = read_latest(&context, &progress).await?;

@@ -32,7 +32,7 @@ pub(super) const SEARCH_TIME: Duration = Duration::from_secs(10);
 const SEARCH_PAGE_EVENTS: usize = 100;
 
 /// Replays one event, and returns to its page.
-pub async fn single(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn single(context: RequestContext) -> Result<Response, Error> {
     let source = context.param("source");
     let sequence = context.sequence()?;
     let form = context.form()?;
@@ -184,7 +184,7 @@ async fn forecasts(context: &RequestContext, ids: &[(String, i64)]) -> Result<Fo
 
 /// Shows the plan for the chosen events or for a search, and asks who receives them. The form names
 /// each event, so those that arrive later are not sent.
-pub async fn plan(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn plan(context: RequestContext) -> Result<Response, Error> {
     let address = ListAddress::of(&context.query);
     let is_search = !context.query.has("id") && address.is_filtered();
     let ids = if is_search {
@@ -311,7 +311,7 @@ pub(super) fn totals_text(totals: &ReplayTotals) -> Markup {
 
 /// Replays the events that the form of [`plan`] names. Shows the results if they are of one
 /// source and go to subscriptions, and otherwise returns to the list.
-pub async fn many(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn many(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let mut ids = chosen_events(&form)?;
     let targets = parse_targets(&form)?;

@@ -54,11 +54,11 @@ fn provider_links() -> Markup {
 }
 
 /// Shows the form again with a new preview, and saves nothing.
-pub async fn preview(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn preview(context: RequestContext) -> Result<Response, Error> {
     Ok(form(&context, &context.form()?, None))
 }
 
-pub async fn create(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn create(context: RequestContext) -> Result<Response, Error> {
     let values = context.form()?;
     let result = match parse_form(&context, &values) {
         Ok(source) => managed::create(&context, source).await,

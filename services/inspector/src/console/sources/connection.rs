@@ -257,7 +257,7 @@ fn renewal_link(source: &str) -> Markup {
 }
 
 /// Asks whether the provider may send a new secret.
-pub async fn confirm_renewal(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_renewal(context: RequestContext) -> Result<Response, Error> {
     let name = describe(&context, context.param("source")).await?.name;
 
     let confirmation = Confirmation {
@@ -274,7 +274,7 @@ pub async fn confirm_renewal(context: RequestContext) -> Result<Response, Error>
     Ok(confirmation.respond(&context))
 }
 
-pub async fn renew_secret(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn renew_secret(context: RequestContext) -> Result<Response, Error> {
     open_renewal(&context).await?;
     Ok(Response::see_other(format!(
         "/sources/{}?done=renewable",

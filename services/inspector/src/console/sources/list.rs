@@ -19,7 +19,7 @@ use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use maud::{Markup, html};
 
-pub async fn list(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     let is_admin = context.caller.is_admin();
     if is_admin && context.query.raw("new").is_some() {
         return Ok(add_source::page(&context));
@@ -140,6 +140,6 @@ fn rejected_count(rejected: &[Rejections], source: &Source) -> Markup {
 }
 
 /// Redirects to the sources, whose routes have the listeners.
-pub async fn listeners(_: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn listeners(_: RequestContext) -> Result<Response, Error> {
     Ok(Response::see_other(SOURCES.1))
 }

@@ -141,7 +141,7 @@ fn outcome(report: &RecoveryReport) -> Markup {
 }
 
 /// Asks for which period to recover events. Without recovery, the source's page says why.
-pub async fn confirm_request(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_request(context: RequestContext) -> Result<Response, Error> {
     let name = describe(&context, context.param("name")).await?.name;
     let provider = match provider(&context, &name) {
         Some(provider) if context.state.recovers(&name) => provider,
@@ -171,7 +171,7 @@ pub async fn confirm_request(context: RequestContext) -> Result<Response, Error>
     Ok(confirmation.respond(&context))
 }
 
-pub async fn request(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn request(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let here = section_path(context.param("name"));
     let mut request = RecoveryRequest {
@@ -254,7 +254,7 @@ fn fields(source: &Source, provider: Preset, values: &Pairs, errors: &FormErrors
 }
 
 /// Asks for the settings of the recovery.
-pub async fn confirm_change(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_change(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     Ok(match provider(&context, &source.name) {
         Some(provider) if is_editable(&context, &source) => {
@@ -290,7 +290,7 @@ fn parse_form(provider: Preset, form: &Pairs) -> SourceChange {
     }
 }
 
-pub async fn save(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn save(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let name = source.name.as_str();
     let values = context.form()?;

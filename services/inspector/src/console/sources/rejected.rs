@@ -127,7 +127,7 @@ pub(super) fn explanation(rejection: &RejectedRequest) -> Markup {
     }
 }
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let id = context
         .param("id")
         .parse()

@@ -45,7 +45,7 @@ pub fn is_deletable(context: &RequestContext, source: &Source) -> bool {
 }
 
 /// Asks whether to delete the source.
-pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let here = path(&source.name);
     if !is_deletable(&context, &source) {
@@ -99,7 +99,7 @@ fn facts(source: &Source) -> Vec<(&'static str, Markup)> {
     ]
 }
 
-pub async fn delete(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn delete(context: RequestContext) -> Result<Response, Error> {
     let deleted = managed::delete(&context, context.param("name")).await?;
     Ok(Response::see_other(path(&deleted.source.name)))
 }
@@ -124,7 +124,7 @@ pub fn deleted_finding(context: &RequestContext, source: &Source) -> Markup {
 }
 
 /// Creates a deleted source again, with the settings that it had.
-pub async fn restore(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn restore(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let baseline = Baseline::now(&context, &source).await?;
 

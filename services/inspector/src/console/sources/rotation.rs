@@ -37,7 +37,7 @@ pub fn option(source: &Source) -> Markup {
 }
 
 /// Asks for the new secret.
-pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     Ok(match SecretOptions::of(&context, &source) {
         Some(options) => page(&context, &source, options, None),
@@ -46,7 +46,7 @@ pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// Saves the secret, and leads to the guide, which shows whether the next request is accepted.
-pub async fn rotate(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn rotate(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let baseline = Baseline::now(&context, &source).await?;
     let secret = secret_form::read(&context.form()?);

@@ -238,7 +238,7 @@ pub fn is_offered(context: &RequestContext, source: &Source) -> bool {
     is_editable(context, source) || removal::is_deletable(context, source)
 }
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     if !is_offered(&context, &source) {
         return Ok(Response::see_other(path(&source.name)));
@@ -249,7 +249,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(page(&context, &source, runs.as_ref(), &values, None))
 }
 
-pub async fn save(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn save(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let values = context.form()?;
 

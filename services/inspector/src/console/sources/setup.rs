@@ -66,7 +66,7 @@ async fn newest_rejected(
     Ok(store::rejected::newest_unexpected(&db, source).await?)
 }
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     if !has_guide(&source) {
         return Ok(Response::see_other(path(&source.name)));
@@ -83,7 +83,7 @@ pub fn has_guide(source: &Source) -> bool {
         && source.verifier.as_deref() != Some("publish")
 }
 
-pub async fn set_secret(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn set_secret(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let baseline = Baseline::now(&context, &source).await?;
     let secret = secret_form::read(&context.form()?);
@@ -99,7 +99,7 @@ pub async fn set_secret(context: RequestContext) -> Result<Response, Error> {
 
 /// Leads to this page after a change. `done` names the notice. A generated secret and warnings are
 /// not stored, so the response to the form shows them itself.
-pub async fn after_change(
+pub(crate) async fn after_change(
     context: &RequestContext,
     changed: ChangedSource,
     baseline: Baseline,

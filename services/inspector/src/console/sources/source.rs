@@ -29,7 +29,7 @@ use time::OffsetDateTime;
 /// How many events the page lists, which makes them about as high as the facts beside them.
 const NEWEST_EVENTS: usize = 8;
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let name = &source.name;
     let period = period::chosen(&context, Period::Day);

@@ -77,7 +77,7 @@ pub fn page(context: &RequestContext, form: &Pairs, error: Option<&Error>) -> Re
 }
 
 /// Creates the subscription, and leads to the result of its test.
-pub async fn create(context: &RequestContext, form: &Pairs) -> Result<Response, Error> {
+pub(crate) async fn create(context: &RequestContext, form: &Pairs) -> Result<Response, Error> {
     let id = match subscribe(context, form).await {
         Ok(subscription) => subscription.id,
         Err(error) if error.status() < 500 => {

@@ -12,7 +12,7 @@ use crate::ui::words::prose;
 use hooks_inspector_api::push::Subscription;
 use maud::{Markup, html};
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let findings = crate::findings::of(&context.state, &subscription).await?;
 

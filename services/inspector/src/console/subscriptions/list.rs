@@ -33,7 +33,7 @@ use maud::{Markup, html};
 
 /// Lists subscriptions. `?alerts` shows administrators a form instead, and `?new` is where 1.0.0
 /// had the form for a new subscription.
-pub async fn list(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     if context.caller.is_admin() && context.query.raw("new").is_some() {
         let path = with_query("/push/new", context.query.only(&PREFILLED));
         return Ok(Response::see_other(path));
@@ -153,7 +153,7 @@ fn back(context: &RequestContext, done: &str) -> Response {
     Response::see_other(format!("/push/{}?done={done}", encode(context.param("id"))))
 }
 
-pub async fn pause(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn pause(context: RequestContext) -> Result<Response, Error> {
     ensure_visible(&context).await?;
     let form = context.form()?;
     let reason = parse_reason(form.get("reason"))?;
@@ -163,7 +163,7 @@ pub async fn pause(context: RequestContext) -> Result<Response, Error> {
     Ok(back(&context, "paused"))
 }
 
-pub async fn resume(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn resume(context: RequestContext) -> Result<Response, Error> {
     ensure_visible(&context).await?;
 
     let db = context.connection().await?;
@@ -171,7 +171,7 @@ pub async fn resume(context: RequestContext) -> Result<Response, Error> {
     Ok(back(&context, "resumed"))
 }
 
-pub async fn test(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn test(context: RequestContext) -> Result<Response, Error> {
     ensure_visible(&context).await?;
 
     let db = context.connection().await?;
@@ -208,7 +208,7 @@ fn test_message(test: &SubscriptionTest) -> Markup {
     }
 }
 
-pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show_test(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let TestResult { test, note, advice } = find_test(&context, &subscription).await?;
 
@@ -243,13 +243,13 @@ pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
     Ok(detail(&context, SUBSCRIPTIONS, &title, content))
 }
 
-pub async fn rotate(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn rotate(context: RequestContext) -> Result<Response, Error> {
     ensure_visible(&context).await?;
     let (subscription, secret) = rotate_secret(&context, None, None).await?;
     Ok(secret_page(&context, &subscription, &secret))
 }
 
-pub async fn delete(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn delete(context: RequestContext) -> Result<Response, Error> {
     ensure_visible(&context).await?;
 
     let db = context.connection().await?;

@@ -22,17 +22,17 @@ pub const PREFILLED: [&str; 6] = ["source", "url", "name", "where", "start", "si
 /// How many subscriptions can share a derived name before the API's random one is used.
 const MAX_NAME_NUMBER: u8 = 9;
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     page(&context, &context.query.only(&PREFILLED), None).await
 }
 
 /// Shows the form again with a new preview, and saves nothing.
-pub async fn preview(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn preview(context: RequestContext) -> Result<Response, Error> {
     page(&context, &context.form()?, None).await
 }
 
 /// Renders the form with what was sent, and why that was rejected.
-pub async fn page(
+pub(crate) async fn page(
     context: &RequestContext,
     sent: &Pairs,
     error: Option<Error>,
@@ -76,7 +76,7 @@ async fn likely_source(context: &RequestContext) -> Result<String, Error> {
 }
 
 /// Creates the subscription that the form describes.
-pub async fn create(
+pub(crate) async fn create(
     context: &RequestContext,
     sent: &Pairs,
 ) -> Result<(Subscription, Secret), Error> {

@@ -24,7 +24,7 @@ pub fn button(subscription: &Subscription) -> Markup {
     }
 }
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let (status, content) = match run(&context, &subscription, &context.form()?).await {
         Ok(preview) => (200, events(&subscription.source, &preview)),

@@ -15,13 +15,13 @@ use hooks_inspector_api::push::Subscription;
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     view(&context, &subscription, &Pairs::default(), Ok(Vec::new())).await
 }
 
 /// Shows the form again with a new preview, and saves nothing.
-pub async fn preview(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn preview(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     view(&context, &subscription, &context.form()?, Ok(Vec::new())).await
 }
@@ -95,7 +95,7 @@ fn ensure_exists(subscription: &Subscription) -> Result<(), Error> {
 }
 
 /// Asks before the signing secret is replaced.
-pub async fn confirm_rotation(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_rotation(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     ensure_exists(&subscription)?;
     let name = &subscription.settings.name;
@@ -116,7 +116,7 @@ pub async fn confirm_rotation(context: RequestContext) -> Result<Response, Error
 }
 
 /// Asks before the subscription is deleted.
-pub async fn confirm_deletion(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_deletion(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     ensure_exists(&subscription)?;
     let name = &subscription.settings.name;
@@ -142,7 +142,7 @@ pub async fn confirm_deletion(context: RequestContext) -> Result<Response, Error
 }
 
 /// Saves the form. Shows it again if there is an error, or something to check.
-pub async fn change(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn change(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let form = context.form()?;
     let entered = Entered::editing(&context, &subscription, &form);

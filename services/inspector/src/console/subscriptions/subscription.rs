@@ -37,7 +37,7 @@ pub(super) fn title(subscription: &Subscription) -> String {
     format!("{} · {}", subscription.settings.name, SUBSCRIPTIONS.0)
 }
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let period = period::chosen(&context, Period::Day);
     let db = context.connection().await?;

@@ -104,7 +104,10 @@ pub(super) async fn rejected_contents(
 }
 
 /// Finds an event. Returns `None` if it is missing or erased.
-pub async fn find(db: &Connection, event: &EventKey) -> Result<Option<PlannedEvent>, StoreError> {
+pub(crate) async fn find(
+    db: &Connection,
+    event: &EventKey,
+) -> Result<Option<PlannedEvent>, StoreError> {
     let Some(day) = day_containing(db, &event.source, event.sequence).await? else {
         return Ok(None);
     };

@@ -82,7 +82,7 @@ impl MessageFormat {
     }
 }
 
-pub async fn live(
+pub(crate) async fn live(
     context: RequestContext,
     Query(query): Query<LiveEventQuery>,
 ) -> Result<Response, Error> {
@@ -111,7 +111,7 @@ pub async fn live(
 }
 
 /// Opens the stream; `format` formats each event.
-pub async fn stream_events(
+pub(crate) async fn stream_events(
     context: RequestContext,
     filter: EventFilter,
     format: MessageFormat,

@@ -103,7 +103,7 @@ pub fn parse_cursor_key(key: Option<(i128, String, i64)>) -> Result<Option<ListP
     }))
 }
 
-pub async fn list(
+pub(crate) async fn list(
     context: RequestContext,
     Query(query): Query<SearchQuery>,
 ) -> Result<Json<SearchPage<EventSummary>>, Error> {
@@ -145,7 +145,7 @@ pub async fn list(
 }
 
 /// Suggests event types and fields for the search box.
-pub async fn completions(
+pub(crate) async fn completions(
     context: RequestContext,
     Query(query): Query<CompletionQuery>,
 ) -> Result<Json<Completions>, Error> {
@@ -164,14 +164,17 @@ pub async fn completions(
 }
 
 /// The event of this path, and the size of its body.
-pub async fn find(context: &RequestContext, max_body_bytes: i64) -> Result<(Event, i64), Error> {
+pub(crate) async fn find(
+    context: &RequestContext,
+    max_body_bytes: i64,
+) -> Result<(Event, i64), Error> {
     let source = context.param("source");
     find_one(context, source, context.sequence()?, max_body_bytes).await
 }
 
 /// Returns an event and the size of its body. Events that the caller may not see are reported as
 /// missing.
-pub async fn find_one(
+pub(crate) async fn find_one(
     context: &RequestContext,
     source: &str,
     sequence: i64,
@@ -206,7 +209,7 @@ async fn why_missing(context: &RequestContext, source: &str, sequence: i64) -> E
 ///
 /// It does not check the caller's access. Call it only after [`find_one`] has returned
 /// [`Error::EventErased`].
-pub async fn find_erased(
+pub(crate) async fn find_erased(
     context: &RequestContext,
     source: &str,
     sequence: i64,
@@ -246,7 +249,7 @@ async fn find_even_if_erased(context: &RequestContext) -> Result<StoredEvent, Er
     }
 }
 
-pub async fn show(context: RequestContext) -> Result<Json<EventDetail>, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Json<EventDetail>, Error> {
     let StoredEvent {
         event,
         body_bytes,
@@ -336,7 +339,7 @@ async fn excluding_subscriptions(
 
 /// Serves a body as a download, because the browser must never render it as a page of the
 /// inspector.
-pub async fn body(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn body(context: RequestContext) -> Result<Response, Error> {
     let (event, body_bytes) = find(&context, event_log::store::events::WITHOUT_BODY).await?;
     let Event {
         source,
@@ -375,7 +378,7 @@ fn file_name(source: &str) -> String {
     source.replace(is_unsafe, "_")
 }
 
-pub async fn replay(
+pub(crate) async fn replay(
     context: RequestContext,
     Json(targets): Json<ReplayTargets>,
 ) -> Result<Json<ReplayResult>, Error> {

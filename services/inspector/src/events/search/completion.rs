@@ -34,7 +34,7 @@ const MAX_TESTED_PATHS: usize = 200;
 
 /// The types and fields in recent events of the sources that contain `input`, in any case. Types
 /// come first, and shorter texts before longer ones.
-pub async fn complete(
+pub(crate) async fn complete(
     db: PooledConnection,
     sources: &[String],
     schemes: Arc<Schemes>,
@@ -65,7 +65,10 @@ pub async fn complete(
 }
 
 /// The newest events that are not erased, newest first.
-pub async fn recent(db: &Connection, sources: &[String]) -> Result<Vec<EventRow>, StoreError> {
+pub(crate) async fn recent(
+    db: &Connection,
+    sources: &[String],
+) -> Result<Vec<EventRow>, StoreError> {
     let days = days::days(db, sources, OffsetDateTime::UNIX_EPOCH.date(), Date::MAX).await?;
 
     let mut rows = Vec::new();
@@ -90,7 +93,10 @@ pub async fn recent(db: &Connection, sources: &[String]) -> Result<Vec<EventRow>
 }
 
 /// Reads the headers and bodies of a few events of each type.
-pub async fn samples(db: &Connection, rows: &[EventRow]) -> Result<Vec<SearchHit>, StoreError> {
+pub(crate) async fn samples(
+    db: &Connection,
+    rows: &[EventRow],
+) -> Result<Vec<SearchHit>, StoreError> {
     let mut per_type = HashMap::new();
     let mut bytes = 0;
     let mut sample_rows = Vec::new();

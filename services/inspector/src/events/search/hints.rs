@@ -11,7 +11,7 @@ use hooks_filter::{EventSearch, Hint, RecentEvents};
 use std::sync::Arc;
 
 /// The hints for a search that has found nothing in these sources.
-pub async fn read(
+pub(crate) async fn read(
     db: &Connection,
     sources: &[String],
     schemes: Arc<Schemes>,

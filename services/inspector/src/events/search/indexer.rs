@@ -28,7 +28,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const REST_FACTOR: u32 = 4;
 
 /// Runs until shutdown.
-pub async fn run(state: State, target: Target, shutdown: CancellationToken) {
+pub(crate) async fn run(state: State, target: Target, shutdown: CancellationToken) {
     let mut pause = ReconnectBackoff::default();
     loop {
         let result = tokio::select! {

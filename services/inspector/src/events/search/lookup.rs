@@ -15,7 +15,7 @@ const MAX_BYTES: usize = 8 << 20;
 /// Returns the source and sequence of the events that can match according to the index.
 ///
 /// It stops reading a range once it has its newest `limit` events. The ranges must be indexed.
-pub async fn newest(
+pub(crate) async fn newest(
     db: &Connection,
     mut ranges: Vec<SequenceRange>,
     search: &Search,

@@ -114,7 +114,7 @@ hooks_core::statements! {
 }
 
 /// Takes the indexer's lock for this transaction. False if another process has it.
-pub async fn try_lock(db: &Connection) -> Result<bool, StoreError> {
+pub(crate) async fn try_lock(db: &Connection) -> Result<bool, StoreError> {
     let row = db.one_row(query!(TRY_LOCK { lock_key: LOCK_KEY })).await?;
     Ok(row.try_get("locked")?)
 }
@@ -130,13 +130,16 @@ pub struct IndexBacklog {
 }
 
 /// The sources whose index is behind. Each source costs two index look-ups.
-pub async fn backlogs(db: &Connection) -> Result<Vec<IndexBacklog>, StoreError> {
+pub(crate) async fn backlogs(db: &Connection) -> Result<Vec<IndexBacklog>, StoreError> {
     let source: Option<&str> = None;
     Ok(db.poll_list(query!(BEHIND { source })).await?)
 }
 
 /// How far the index of one source is behind. None if it is complete.
-pub async fn backlog(db: &Connection, source: &str) -> Result<Option<IndexBacklog>, StoreError> {
+pub(crate) async fn backlog(
+    db: &Connection,
+    source: &str,
+) -> Result<Option<IndexBacklog>, StoreError> {
     Ok(db.find(query!(BEHIND { source })).await?)
 }
 
@@ -157,7 +160,7 @@ pub struct IndexInput {
 }
 
 /// The next events of the source, oldest first. Empty if there are none.
-pub async fn page(
+pub(crate) async fn page(
     db: &Connection,
     source: &str,
     after: i64,
@@ -243,7 +246,7 @@ async fn insert(
 ///
 /// It holds the indexer's lock until the commit. So the indexer has either written their entries
 /// before, or reads them when they are erased.
-pub async fn remove(db: &Connection, events: &[EventKey]) -> Result<(), StoreError> {
+pub(crate) async fn remove(db: &Connection, events: &[EventKey]) -> Result<(), StoreError> {
     let mut blocks: BTreeMap<(&str, i64), EventSet> = BTreeMap::new();
     for EventKey { source, sequence } in events {
         blocks
@@ -318,7 +321,7 @@ async fn lock(db: &Connection) -> Result<(), StoreError> {
 
 /// Ends each range where its indexed events end, and returns the rest of it. Omits empty ranges
 /// from both.
-pub async fn split_off_unindexed(
+pub(crate) async fn split_off_unindexed(
     db: &Connection,
     ranges: &mut Vec<SequenceRange>,
 ) -> Result<Vec<SequenceRange>, StoreError> {
@@ -358,7 +361,7 @@ pub struct IndexRow {
 }
 
 /// The rows with these slice numbers of the blocks that overlap the ranges.
-pub async fn read(
+pub(crate) async fn read(
     db: &Connection,
     ranges: &[SequenceRange],
     slices: &[i16],

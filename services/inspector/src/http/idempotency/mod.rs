@@ -26,7 +26,7 @@ const LOCATION: Location<'static> = Location {
 };
 
 /// Runs `work`, or returns the stored response if the same caller used this key before.
-pub async fn once<F>(context: &RequestContext, work: F) -> Result<Response, Error>
+pub(crate) async fn once<F>(context: &RequestContext, work: F) -> Result<Response, Error>
 where
     F: Future<Output = Result<Response, Error>>,
 {

@@ -38,7 +38,7 @@ pub struct StoredResponse {
 }
 
 /// Claims a key. Returns true for the first request with it, and if the first one never finished.
-pub async fn begin(
+pub(crate) async fn begin(
     db: &Connection,
     key_hash: &[u8],
     request_hash: &[u8],
@@ -50,11 +50,14 @@ pub async fn begin(
     Ok(db.run(query).await? == 1)
 }
 
-pub async fn find(db: &Connection, key_hash: &[u8]) -> Result<Option<StoredResponse>, StoreError> {
+pub(crate) async fn find(
+    db: &Connection,
+    key_hash: &[u8],
+) -> Result<Option<StoredResponse>, StoreError> {
     Ok(db.find(query!(FIND { key_hash })).await?)
 }
 
-pub async fn finish(
+pub(crate) async fn finish(
     db: &Connection,
     key_hash: &[u8],
     status: i32,
@@ -69,7 +72,7 @@ pub async fn finish(
     Ok(())
 }
 
-pub async fn forget(db: &Connection, key_hash: &[u8]) -> Result<(), StoreError> {
+pub(crate) async fn forget(db: &Connection, key_hash: &[u8]) -> Result<(), StoreError> {
     db.run(query!(FORGET { key_hash })).await?;
     Ok(())
 }

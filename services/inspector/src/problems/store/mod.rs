@@ -205,7 +205,7 @@ fn short_lived_sources(state: &State) -> Vec<&str> {
 /// Reads the subscriptions of the `visible` sources, or of all, that match the query.
 ///
 /// Leaves out idle ones to which no rule can apply.
-pub async fn subscriptions(
+pub(crate) async fn subscriptions(
     state: &State,
     db: &Connection,
     query: &ProblemQuery,
@@ -232,7 +232,7 @@ pub async fn subscriptions(
 }
 
 /// Whether one of the `visible` sources, or any source, has a subscription.
-pub async fn has_subscriptions(
+pub(crate) async fn has_subscriptions(
     db: &Connection,
     visible: Option<&[String]>,
 ) -> Result<bool, StoreError> {
@@ -282,7 +282,7 @@ pub struct SourceFacts {
 }
 
 /// Reads one source or all, by name.
-pub async fn sources(
+pub(crate) async fn sources(
     db: &Connection,
     source: Option<&str>,
 ) -> Result<HashMap<String, SourceFacts>, StoreError> {
@@ -294,7 +294,7 @@ pub async fn sources(
 }
 
 /// The sources that have rejected requests since then, sorted by name.
-pub async fn rejections(
+pub(crate) async fn rejections(
     db: &Connection,
     since: OffsetDateTime,
 ) -> Result<Vec<Rejections>, StoreError> {
@@ -313,12 +313,15 @@ pub struct ServiceFacts {
     pub config_hashes: Vec<String>,
 }
 
-pub async fn services(db: &Connection) -> Result<Vec<ServiceFacts>, StoreError> {
+pub(crate) async fn services(db: &Connection) -> Result<Vec<ServiceFacts>, StoreError> {
     Ok(db.list(query!(SERVICE_FACTS)).await?)
 }
 
 /// Forgets the stopped processes of this process's service. Returns its name, if there were any.
-pub async fn forget_processes(db: &Connection, id: Uuid) -> Result<Option<String>, StoreError> {
+pub(crate) async fn forget_processes(
+    db: &Connection,
+    id: Uuid,
+) -> Result<Option<String>, StoreError> {
     let rows = db.rows(query!(FORGET_PROCESSES { id })).await?;
     Ok(rows.first().map(|row| row.get("service")))
 }
@@ -331,7 +334,7 @@ pub struct OutboxFacts {
     pub healthy_at: Option<OffsetDateTime>,
 }
 
-pub async fn outboxes(
+pub(crate) async fn outboxes(
     db: &Connection,
     configured: &[&String],
 ) -> Result<Vec<OutboxFacts>, StoreError> {
@@ -339,7 +342,7 @@ pub async fn outboxes(
 }
 
 /// Whether the database is a restored dump for which nobody has run `doctor --after-restore`.
-pub async fn is_restored(db: &Connection) -> Result<bool, StoreError> {
+pub(crate) async fn is_restored(db: &Connection) -> Result<bool, StoreError> {
     Ok(db.row(query!(RESTORED)).await?.is_some())
 }
 
@@ -351,7 +354,7 @@ pub struct MaintenanceFacts {
     pub is_late: bool,
 }
 
-pub async fn maintenance(db: &Connection) -> Result<MaintenanceFacts, StoreError> {
+pub(crate) async fn maintenance(db: &Connection) -> Result<MaintenanceFacts, StoreError> {
     Ok(db.one(query!(MAINTENANCE_FACTS)).await?)
 }
 
@@ -363,6 +366,6 @@ pub struct UnknownSource {
 }
 
 /// Reads the most frequent names of the last hour.
-pub async fn unknown_sources(db: &Connection) -> Result<Vec<UnknownSource>, StoreError> {
+pub(crate) async fn unknown_sources(db: &Connection) -> Result<Vec<UnknownSource>, StoreError> {
     Ok(db.list(query!(UNKNOWN_SOURCES)).await?)
 }

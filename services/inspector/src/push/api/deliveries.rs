@@ -48,7 +48,7 @@ fn source_filter(requested: Option<String>, visible: VisibleSources) -> Option<V
 }
 
 /// Lists the matching deliveries that the caller may see.
-pub async fn list(
+pub(crate) async fn list(
     context: RequestContext,
     Query(query): Query<DeliveryQuery>,
 ) -> Result<Json<Page<Delivery>>, Error> {
@@ -98,7 +98,7 @@ pub async fn list(
 }
 
 /// Returns the delivery if the caller may see it.
-pub async fn find(context: &RequestContext) -> Result<DeliveryDetail, Error> {
+pub(crate) async fn find(context: &RequestContext) -> Result<DeliveryDetail, Error> {
     let id: DeliveryId = context.id();
     // PostgreSQL rejects text with NUL.
     if id.contains('\0') {
@@ -124,7 +124,7 @@ async fn ensure_visible(context: &RequestContext) -> Result<(), Error> {
 
 /// Reads these deliveries with their status and their attempts, in this order. Missing ones are
 /// left out.
-pub async fn details(
+pub(crate) async fn details(
     context: &RequestContext,
     db: &Connection,
     ids: &[DeliveryId],
@@ -293,11 +293,11 @@ async fn weak_signatures(
     Ok(signatures)
 }
 
-pub async fn show(context: RequestContext) -> Result<Json<DeliveryDetail>, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Json<DeliveryDetail>, Error> {
     Ok(Json(find(&context).await?))
 }
 
-pub async fn retry(context: RequestContext) -> Result<NoContent, Error> {
+pub(crate) async fn retry(context: RequestContext) -> Result<NoContent, Error> {
     ensure_visible(&context).await?;
 
     let db = context.connection().await?;
@@ -305,7 +305,7 @@ pub async fn retry(context: RequestContext) -> Result<NoContent, Error> {
     Ok(NoContent)
 }
 
-pub async fn cancel(context: RequestContext) -> Result<NoContent, Error> {
+pub(crate) async fn cancel(context: RequestContext) -> Result<NoContent, Error> {
     ensure_visible(&context).await?;
 
     let db = context.connection().await?;
@@ -323,7 +323,7 @@ pub enum BulkMode {
 /// How many ids one request may name.
 const MAX_IDS: usize = 1_000;
 
-pub async fn bulk_retry(
+pub(crate) async fn bulk_retry(
     context: RequestContext,
     Json(input): Json<BulkRetry>,
 ) -> Result<Json<BulkRetryResult>, Error> {
@@ -358,7 +358,7 @@ pub async fn bulk_retry(
 }
 
 /// Retries the matching deliveries that the caller may change, or only counts them.
-pub async fn retry_matching(
+pub(crate) async fn retry_matching(
     context: &RequestContext,
     filter: &BulkFilter,
     mode: BulkMode,
@@ -385,7 +385,7 @@ pub async fn retry_matching(
 }
 
 /// [`retry_matching`], with the result as the API has it.
-pub async fn run_retry(
+pub(crate) async fn run_retry(
     context: &RequestContext,
     filter: &BulkFilter,
     mode: BulkMode,
@@ -428,7 +428,7 @@ pub(crate) fn state_to_cancel(requested: Option<DeliveryState>) -> Result<Delive
     Ok(state)
 }
 
-pub async fn bulk_cancel(
+pub(crate) async fn bulk_cancel(
     context: RequestContext,
     Json(input): Json<BulkCancel>,
 ) -> Result<Json<BulkCancelResult>, Error> {

@@ -11,7 +11,7 @@ use hooks_inspector_api::push::{FilterPreview, FilterPreviewQuery};
 ///
 /// Only for administrators, because a filter could find out the credentials in headers, which
 /// others do not see.
-pub async fn preview(
+pub(crate) async fn preview(
     context: RequestContext,
     Query(query): Query<FilterPreviewQuery>,
 ) -> Result<Json<FilterPreview>, Error> {

@@ -9,7 +9,7 @@ use hooks_inspector_api::push::{ScriptPreview, ScriptPreviewRequest};
 /// Shows what a script does with the newest events.
 ///
 /// Only for administrators, because all scripts share the same child processes.
-pub async fn script(
+pub(crate) async fn script(
     context: RequestContext,
     OptionalJson(request): OptionalJson<ScriptPreviewRequest>,
 ) -> Result<Json<ScriptPreview>, Error> {

@@ -8,7 +8,7 @@ use hooks_actions::push::ordering::blocked_keys;
 use hooks_core::Timestamp;
 use hooks_inspector_api::push::SubscriptionStatus;
 
-pub async fn show(context: RequestContext) -> Result<Json<SubscriptionStatus>, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Json<SubscriptionStatus>, Error> {
     let subscription = find(&context).await?;
 
     let db = context.connection().await?;

@@ -277,7 +277,7 @@ async fn with_encrypted(
 
 /// Lists the subscriptions that the caller may see, sorted by name, without their encrypted
 /// settings.
-pub async fn visible(
+pub(crate) async fn visible(
     context: &RequestContext,
     source: Option<&str>,
 ) -> Result<Vec<Subscription>, Error> {
@@ -335,7 +335,7 @@ fn redact_url(context: &RequestContext, mut subscription: Subscription) -> Subsc
     subscription
 }
 
-pub async fn list(
+pub(crate) async fn list(
     context: RequestContext,
     Query(query): Query<SubscriptionQuery>,
 ) -> Result<Json<Page<Subscription>>, Error> {
@@ -403,7 +403,7 @@ fn default_name(source: &str, url: &str) -> String {
 }
 
 /// Creates a subscription to a source that is configured.
-pub async fn create_subscription(
+pub(crate) async fn create_subscription(
     context: &RequestContext,
     new: &NewSubscription,
 ) -> Result<(Subscription, Secret), Error> {
@@ -425,7 +425,7 @@ pub async fn create_subscription(
     Ok((subscription, created.secret))
 }
 
-pub async fn create(
+pub(crate) async fn create(
     context: RequestContext,
     Members(fields, _): Members<NewSubscription>,
 ) -> Result<Created<SubscriptionWithSecret>, Error> {
@@ -442,7 +442,7 @@ pub async fn create(
 
 /// Tries the ordering key and the script of a new subscription on recent events. Returns the
 /// warnings of both.
-pub async fn try_new(
+pub(crate) async fn try_new(
     context: &RequestContext,
     subscription: &Subscription,
 ) -> (Option<KeyPreview>, Vec<String>) {
@@ -470,13 +470,13 @@ fn with_secret(
 }
 
 /// Fails with "not found" unless the caller may see the subscription in the path.
-pub async fn ensure_visible(context: &RequestContext) -> Result<(), Error> {
+pub(crate) async fn ensure_visible(context: &RequestContext) -> Result<(), Error> {
     find(context).await?;
     Ok(())
 }
 
 /// Returns the subscription if the caller may see it.
-pub async fn find(context: &RequestContext) -> Result<Subscription, Error> {
+pub(crate) async fn find(context: &RequestContext) -> Result<Subscription, Error> {
     let id = &context.id::<SubscriptionId>();
     // PostgreSQL rejects text with NUL.
     if id.contains('\0') {
@@ -492,13 +492,13 @@ pub async fn find(context: &RequestContext) -> Result<Subscription, Error> {
     with_encrypted(context, redact_url(context, subscription)).await
 }
 
-pub async fn show(context: RequestContext) -> Result<Json<Subscription>, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Json<Subscription>, Error> {
     let subscription = find(&context).await?;
     Ok(Json(with_notes(&context, subscription)))
 }
 
 /// Changes settings of a subscription if the caller may see it.
-pub async fn change(
+pub(crate) async fn change(
     context: &RequestContext,
     settings: &Map<String, Value>,
 ) -> Result<UpdatedSubscription, Error> {
@@ -506,7 +506,10 @@ pub async fn change(
 }
 
 /// Fails if [`change`] would reject the settings. Saves nothing.
-pub async fn check(context: &RequestContext, settings: &Map<String, Value>) -> Result<(), Error> {
+pub(crate) async fn check(
+    context: &RequestContext,
+    settings: &Map<String, Value>,
+) -> Result<(), Error> {
     change_or_check(
         context,
         settings,
@@ -587,7 +590,7 @@ async fn change_or_check(
     Ok(updated)
 }
 
-pub async fn update(
+pub(crate) async fn update(
     context: RequestContext,
     (Query(query), Members(fields, _)): (
         Query<UpdateSubscriptionQuery>,
@@ -611,7 +614,7 @@ pub fn parse_reason(text: Option<&str>) -> Result<Option<String>, Error> {
     Ok(Some(text.chars().take(MAX_REASON_CHARS).collect()))
 }
 
-pub async fn pause(
+pub(crate) async fn pause(
     context: RequestContext,
     OptionalJson(input): OptionalJson<PauseRequest>,
 ) -> Result<NoContent, Error> {
@@ -623,7 +626,7 @@ pub async fn pause(
     Ok(NoContent)
 }
 
-pub async fn resume(context: RequestContext) -> Result<NoContent, Error> {
+pub(crate) async fn resume(context: RequestContext) -> Result<NoContent, Error> {
     ensure_visible(&context).await?;
 
     let db = context.connection().await?;
@@ -631,7 +634,7 @@ pub async fn resume(context: RequestContext) -> Result<NoContent, Error> {
     Ok(NoContent)
 }
 
-pub async fn remove(context: RequestContext) -> Result<NoContent, Error> {
+pub(crate) async fn remove(context: RequestContext) -> Result<NoContent, Error> {
     ensure_visible(&context).await?;
 
     let db = context.connection().await?;
@@ -643,7 +646,7 @@ const DEFAULT_OVERLAP_SECONDS: u64 = 86_400;
 const MAX_OVERLAP_SECONDS: u64 = 30 * 86_400;
 
 /// Rotates the secret of the subscription that the path names. Returns the new secret with it.
-pub async fn rotate(
+pub(crate) async fn rotate(
     context: &RequestContext,
     secret: Option<Secret>,
     overlap_seconds: Option<u64>,
@@ -667,7 +670,7 @@ pub async fn rotate(
     Ok((with_encrypted(context, subscription).await?, secret))
 }
 
-pub async fn rotate_secret(
+pub(crate) async fn rotate_secret(
     context: RequestContext,
     OptionalJson(input): OptionalJson<RotateSecretRequest>,
 ) -> Result<Json<SubscriptionWithSecret>, Error> {
@@ -679,7 +682,7 @@ pub async fn rotate_secret(
 }
 
 /// Requests a test. `Location` is the path of its result.
-pub async fn test(context: RequestContext) -> Result<WithHeader<NoContent>, Error> {
+pub(crate) async fn test(context: RequestContext) -> Result<WithHeader<NoContent>, Error> {
     let subscription = find(&context).await?;
 
     let db = context.connection().await?;
@@ -695,7 +698,7 @@ const UNCONFIRMED_TEST: &str = "Teams responds before it runs the workflow, so c
                                 message has appeared. If not, the workflow's run history says why.";
 
 /// Reads the test that the path names.
-pub async fn find_test(
+pub(crate) async fn find_test(
     context: &RequestContext,
     subscription: &Subscription,
 ) -> Result<TestResult, Error> {
@@ -785,7 +788,7 @@ fn test_note(
     None
 }
 
-pub async fn show_test(context: RequestContext) -> Result<Json<TestResult>, Error> {
+pub(crate) async fn show_test(context: RequestContext) -> Result<Json<TestResult>, Error> {
     let subscription = find(&context).await?;
     Ok(Json(find_test(&context, &subscription).await?))
 }

@@ -5,7 +5,7 @@ use crate::http::{Created, Json, Members, RequestContext};
 use crate::sources::managed;
 use hooks_inspector_api::sources::{ChangedSource, NewSource, NewSourceSecret, SourceChange};
 
-pub async fn create(
+pub(crate) async fn create(
     context: RequestContext,
     Members(members, _): Members<NewSource>,
 ) -> Result<Created<ChangedSource>, Error> {
@@ -13,7 +13,7 @@ pub async fn create(
     Ok(Created(managed::create(&context, source).await?))
 }
 
-pub async fn update(
+pub(crate) async fn update(
     context: RequestContext,
     Members(members, _): Members<SourceChange>,
 ) -> Result<Json<ChangedSource>, Error> {
@@ -28,7 +28,7 @@ pub async fn update(
     Ok(Json(managed::update(&context, name, change).await?))
 }
 
-pub async fn set_secret(
+pub(crate) async fn set_secret(
     context: RequestContext,
     Members(members, _): Members<NewSourceSecret>,
 ) -> Result<Json<ChangedSource>, Error> {
@@ -37,7 +37,7 @@ pub async fn set_secret(
     Ok(Json(managed::set_secret(&context, name, secret).await?))
 }
 
-pub async fn delete(context: RequestContext) -> Result<Json<ChangedSource>, Error> {
+pub(crate) async fn delete(context: RequestContext) -> Result<Json<ChangedSource>, Error> {
     let name = context.param("name");
     Ok(Json(managed::delete(&context, name).await?))
 }

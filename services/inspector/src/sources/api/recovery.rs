@@ -8,7 +8,7 @@ use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::sources::SourceStatus;
 use hooks_inspector_api::store::recovery;
 
-pub async fn request(
+pub(crate) async fn request(
     context: RequestContext,
     OptionalJson(request): OptionalJson<RecoveryRequest>,
 ) -> Result<Json<RequestedRecovery>, Error> {

@@ -9,14 +9,14 @@ use base64::engine::general_purpose::STANDARD;
 use hooks_core::api::Page;
 use hooks_inspector_api::sources::{RejectedRequest, RejectedRequestDetail};
 
-pub async fn list(context: RequestContext) -> Result<Json<Page<RejectedRequest>>, Error> {
+pub(crate) async fn list(context: RequestContext) -> Result<Json<Page<RejectedRequest>>, Error> {
     let db = context.connection().await?;
     let rejected = store::rejected::list(&db, Some(context.param("source")), None, None).await?;
     Ok(Json(rejected.into()))
 }
 
 /// Shows one rejected request; `latest` is the newest.
-pub async fn show(context: RequestContext) -> Result<Json<RejectedRequestDetail>, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Json<RejectedRequestDetail>, Error> {
     let id = match context.param("id") {
         "latest" => None,
         text => Some(

@@ -148,7 +148,7 @@ const MAX_SAMPLE_DELAY: Duration = Duration::minutes(2);
 /// The number of events that each source has received since then. Also returns the sources that may
 /// have received more, because their samples do not go back so far. One without any samples has no
 /// number, unless all its events are newer.
-pub async fn count_received(
+pub(crate) async fn count_received(
     db: &Connection,
     heads: &[Head],
     since: OffsetDateTime,
@@ -197,12 +197,12 @@ fn covers(first_sample: Option<&samples::Sample>, since: OffsetDateTime) -> bool
 }
 
 /// All sources that the caller may see, including deleted ones, sorted by name.
-pub async fn visible(context: &RequestContext) -> Result<Vec<Source>, Error> {
+pub(crate) async fn visible(context: &RequestContext) -> Result<Vec<Source>, Error> {
     select(context, None).await
 }
 
 /// One source, if the caller may see it.
-pub async fn describe(context: &RequestContext, name: &str) -> Result<Source, Error> {
+pub(crate) async fn describe(context: &RequestContext, name: &str) -> Result<Source, Error> {
     // PostgreSQL rejects text with NUL.
     if name.contains('\0') {
         return Err(Error::NotFound("source"));
@@ -214,7 +214,7 @@ pub async fn describe(context: &RequestContext, name: &str) -> Result<Source, Er
 
 /// A source as the current transaction has saved it. The snapshot does not have that change, so the
 /// row decides the status. `takes_secret` says whether a verifier needs a secret.
-pub async fn describe_saved(
+pub(crate) async fn describe_saved(
     context: &RequestContext,
     db: &Connection,
     name: &str,
@@ -253,7 +253,10 @@ pub async fn describe_saved(
 }
 
 /// The sources that the caller may see, or only the one with this name.
-pub async fn select(context: &RequestContext, only: Option<&str>) -> Result<Vec<Source>, Error> {
+pub(crate) async fn select(
+    context: &RequestContext,
+    only: Option<&str>,
+) -> Result<Vec<Source>, Error> {
     let db = context.connection().await?;
     let mut sources = read(&context.state, &db, context.caller.is_admin(), only).await?;
 
@@ -263,7 +266,7 @@ pub async fn select(context: &RequestContext, only: Option<&str>) -> Result<Vec<
 }
 
 /// All sources, or only the one with this name, whoever may see them.
-pub async fn read(
+pub(crate) async fn read(
     state: &State,
     db: &Connection,
     is_admin: bool,
@@ -307,11 +310,11 @@ pub async fn read(
     Ok(sources)
 }
 
-pub async fn list(context: RequestContext) -> Result<Json<Page<Source>>, Error> {
+pub(crate) async fn list(context: RequestContext) -> Result<Json<Page<Source>>, Error> {
     Ok(Json(visible(&context).await?.into()))
 }
 
-pub async fn show(context: RequestContext) -> Result<Json<SourceDetail>, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Json<SourceDetail>, Error> {
     let name = context.param("name");
     let source = describe(&context, name).await?;
 
@@ -330,7 +333,7 @@ pub async fn show(context: RequestContext) -> Result<Json<SourceDetail>, Error> 
 }
 
 /// The last runs of a source's recovery. None without `recover`, and for members.
-pub async fn last_runs(
+pub(crate) async fn last_runs(
     context: &RequestContext,
     db: &Connection,
     name: &str,
@@ -344,7 +347,7 @@ pub async fn last_runs(
 }
 
 /// Lets the provider set or replace its secret for a while.
-pub async fn open_renewal(context: &RequestContext) -> Result<OffsetDateTime, Error> {
+pub(crate) async fn open_renewal(context: &RequestContext) -> Result<OffsetDateTime, Error> {
     let source = context.param("source");
     // PostgreSQL rejects text with NUL.
     if source.contains('\0') {
@@ -358,7 +361,7 @@ pub async fn open_renewal(context: &RequestContext) -> Result<OffsetDateTime, Er
     ))
 }
 
-pub async fn renew_secret(context: RequestContext) -> Result<Json<SecretRenewal>, Error> {
+pub(crate) async fn renew_secret(context: RequestContext) -> Result<Json<SecretRenewal>, Error> {
     let until = open_renewal(&context).await?;
     let view = SecretRenewal {
         source: context.param("source").to_owned(),
@@ -368,7 +371,7 @@ pub async fn renew_secret(context: RequestContext) -> Result<Json<SecretRenewal>
 }
 
 /// The connected listeners of sources that the caller may see.
-pub async fn visible_listeners(
+pub(crate) async fn visible_listeners(
     context: &RequestContext,
     source: Option<&str>,
 ) -> Result<Vec<Listener>, Error> {
@@ -378,7 +381,7 @@ pub async fn visible_listeners(
     Ok(listeners)
 }
 
-pub async fn listeners(
+pub(crate) async fn listeners(
     context: RequestContext,
     Query(query): Query<ListenerQuery>,
 ) -> Result<Json<Page<Listener>>, Error> {

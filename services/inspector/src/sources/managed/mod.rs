@@ -68,7 +68,10 @@ impl ChangeSummary {
 /// # Errors
 /// [`Error::Invalid`] names the field. [`Error::Conflict`] if the name is not free, there are too
 /// many sources, or managed sources are turned off.
-pub async fn create(context: &RequestContext, mut new: NewSource) -> Result<ChangedSource, Error> {
+pub(crate) async fn create(
+    context: &RequestContext,
+    mut new: NewSource,
+) -> Result<ChangedSource, Error> {
     let config = &context.state.config;
     let name = new.name.as_str();
     check_enabled(context)?;
@@ -125,7 +128,7 @@ pub async fn create(context: &RequestContext, mut new: NewSource) -> Result<Chan
 /// # Errors
 /// [`Error::Invalid`] names the field. [`Error::Conflict`] if the source is in hooks.yaml or
 /// deleted, or would change to or from `publish`.
-pub async fn update(
+pub(crate) async fn update(
     context: &RequestContext,
     name: &str,
     SourceChange {
@@ -250,7 +253,7 @@ async fn check_current_secret(
 /// # Errors
 /// [`Error::Invalid`] if the scheme cannot use the secret. [`Error::Conflict`] if the source is in
 /// hooks.yaml or deleted, or has ten valid secrets.
-pub async fn set_secret(
+pub(crate) async fn set_secret(
     context: &RequestContext,
     name: &str,
     new: NewSourceSecret,
@@ -295,7 +298,7 @@ pub async fn set_secret(
 ///
 /// # Errors
 /// [`Error::Conflict`] if the source is only in hooks.yaml, or already deleted.
-pub async fn delete(context: &RequestContext, name: &str) -> Result<ChangedSource, Error> {
+pub(crate) async fn delete(context: &RequestContext, name: &str) -> Result<ChangedSource, Error> {
     commit(context, name, async |db| {
         let summary = ChangeSummary::of(AuditAction::SourceDelete);
 

@@ -73,7 +73,7 @@ pub struct ForwardRequest {
     pub age_seconds: f64,
 }
 
-pub async fn results(
+pub(crate) async fn results(
     db: &Connection,
     source: &str,
     sequence: i64,
@@ -84,7 +84,7 @@ pub async fn results(
 }
 
 /// Looks up a user's results for those of the events whose source has no subscription.
-pub async fn own_results(
+pub(crate) async fn own_results(
     db: &Connection,
     events: &[(&str, i64)],
     user_id: Option<Uuid>,
@@ -104,7 +104,7 @@ pub async fn own_results(
     Ok(db.list(query).await?)
 }
 
-pub async fn newest_request(
+pub(crate) async fn newest_request(
     db: &Connection,
     source: &str,
     sequence: i64,

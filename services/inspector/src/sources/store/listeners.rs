@@ -28,13 +28,16 @@ hooks_core::statements! {
 }
 
 /// The listeners that are connected now, of one source or all.
-pub async fn listeners(db: &Connection, source: Option<&str>) -> Result<Vec<Listener>, StoreError> {
+pub(crate) async fn listeners(
+    db: &Connection,
+    source: Option<&str>,
+) -> Result<Vec<Listener>, StoreError> {
     Ok(db.list(query!(LISTENERS { source })).await?)
 }
 
 /// Whether the source had a listener around that time. Samples miss short connections, and old
 /// samples are deleted.
-pub async fn had_listener(
+pub(crate) async fn had_listener(
     db: &Connection,
     source: &str,
     at: OffsetDateTime,
@@ -44,6 +47,6 @@ pub async fn had_listener(
 }
 
 /// The processes of all services that have reported within the last hour.
-pub async fn processes(db: &Connection) -> Result<Vec<Process>, StoreError> {
+pub(crate) async fn processes(db: &Connection) -> Result<Vec<Process>, StoreError> {
     Ok(db.list(query!(PROCESSES)).await?)
 }

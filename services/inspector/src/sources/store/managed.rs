@@ -118,34 +118,37 @@ impl StoredSource {
 }
 
 /// Waits for other changes of sources, and blocks them until the transaction ends.
-pub async fn lock(db: &Connection) -> Result<(), StoreError> {
+pub(crate) async fn lock(db: &Connection) -> Result<(), StoreError> {
     db.run(query!(LOCK)).await?;
     Ok(())
 }
 
 /// All managed sources, including deleted ones, or only the one with this name.
-pub async fn list(db: &Connection, only: Option<&str>) -> Result<Vec<StoredSource>, StoreError> {
+pub(crate) async fn list(
+    db: &Connection,
+    only: Option<&str>,
+) -> Result<Vec<StoredSource>, StoreError> {
     Ok(db.list(query!(LIST { only })).await?)
 }
 
 /// A managed source that is not deleted.
-pub async fn find(db: &Connection, name: &str) -> Result<Option<StoredSource>, StoreError> {
+pub(crate) async fn find(db: &Connection, name: &str) -> Result<Option<StoredSource>, StoreError> {
     let source = list(db, Some(name)).await?.pop();
     Ok(source.filter(|source| !source.is_deleted))
 }
 
 /// Whether a managed source, or one in hooks.yaml, has ever had this name.
-pub async fn was_used(db: &Connection, name: &str) -> Result<bool, StoreError> {
+pub(crate) async fn was_used(db: &Connection, name: &str) -> Result<bool, StoreError> {
     value(db, query!(WAS_USED { name })).await
 }
 
 /// The number of managed sources that are not deleted.
-pub async fn count(db: &Connection) -> Result<i64, StoreError> {
+pub(crate) async fn count(db: &Connection) -> Result<i64, StoreError> {
     value(db, query!(COUNT)).await
 }
 
 /// Stores a source, which was read from `verifier` and `settings`.
-pub async fn save(
+pub(crate) async fn save(
     db: &Connection,
     source: &Source,
     verifier: &str,
@@ -177,7 +180,7 @@ pub async fn save(
 
 /// Sets the retention of a deleted source. `retention_text` is the setting, or None for the
 /// default.
-pub async fn set_retention(
+pub(crate) async fn set_retention(
     db: &Connection,
     name: &str,
     retention: Retention,
@@ -195,7 +198,7 @@ pub async fn set_retention(
 
 /// The retention that an earlier source of either kind had, as a setting. None if it had the
 /// default.
-pub async fn last_retention(
+pub(crate) async fn last_retention(
     db: &Connection,
     name: &str,
     default: Retention,
@@ -209,19 +212,19 @@ pub async fn last_retention(
     Ok(rows.pop().map(|row| row.value))
 }
 
-pub async fn delete(db: &Connection, name: &str) -> Result<(), StoreError> {
+pub(crate) async fn delete(db: &Connection, name: &str) -> Result<(), StoreError> {
     db.run(query!(DELETE { name })).await?;
     Ok(())
 }
 
-pub async fn delete_overridden(db: &Connection, name: &str) -> Result<(), StoreError> {
+pub(crate) async fn delete_overridden(db: &Connection, name: &str) -> Result<(), StoreError> {
     db.run(query!(DELETE_OVERRIDDEN { name })).await?;
     Ok(())
 }
 
 /// Adds an encrypted secret and limits the earlier ones to the overlap. False if it would be the
 /// eleventh valid one.
-pub async fn add_secret(
+pub(crate) async fn add_secret(
     db: &Connection,
     name: &str,
     sealed: &[u8],
@@ -237,7 +240,7 @@ pub async fn add_secret(
 }
 
 /// The digest of the source's newest secret, if it has one.
-pub async fn secret_digest(
+pub(crate) async fn secret_digest(
     db: &Connection,
     name: &str,
 ) -> Result<Option<SealedDigest>, StoreError> {
@@ -251,7 +254,7 @@ pub async fn secret_digest(
 }
 
 /// Stores the encrypted verify token, or erases it.
-pub async fn set_verify_token(
+pub(crate) async fn set_verify_token(
     db: &Connection,
     name: &str,
     sealed: Option<&[u8]>,
@@ -261,7 +264,7 @@ pub async fn set_verify_token(
 }
 
 /// Stores the encrypted key of `recover`, or erases it.
-pub async fn set_recover_key(
+pub(crate) async fn set_recover_key(
     db: &Connection,
     name: &str,
     sealed: Option<&[u8]>,
@@ -270,18 +273,18 @@ pub async fn set_recover_key(
     Ok(())
 }
 
-pub async fn erase_secrets(db: &Connection, name: &str) -> Result<(), StoreError> {
+pub(crate) async fn erase_secrets(db: &Connection, name: &str) -> Result<(), StoreError> {
     db.run(query!(ERASE_SECRETS { name })).await?;
     Ok(())
 }
 
 /// The revision that includes the changes of this transaction.
-pub async fn revision(db: &Connection) -> Result<i64, StoreError> {
+pub(crate) async fn revision(db: &Connection) -> Result<i64, StoreError> {
     value(db, query!(REVISION)).await
 }
 
 /// Whether all running processes use this revision or a later one.
-pub async fn is_applied(db: &Connection, revision: i64) -> Result<bool, StoreError> {
+pub(crate) async fn is_applied(db: &Connection, revision: i64) -> Result<bool, StoreError> {
     value(db, query!(IS_APPLIED { revision })).await
 }
 

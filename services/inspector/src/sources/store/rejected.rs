@@ -51,7 +51,7 @@ pub const MAX_STORED: i64 = 100;
 
 /// Lists the rejected requests of one source or of all, newest first. `before` is the last id of
 /// the previous page.
-pub async fn list(
+pub(crate) async fn list(
     db: &Connection,
     source: Option<&str>,
     verdict: Option<&str>,
@@ -77,7 +77,7 @@ pub struct Cause {
 
 /// Lists the causes of one source or of all, the most recent first. `before` is the id of the
 /// newest request in the last row of the previous page.
-pub async fn causes(
+pub(crate) async fn causes(
     db: &Connection,
     source: Option<&str>,
     before: Option<i64>,
@@ -86,7 +86,7 @@ pub async fn causes(
 }
 
 /// The request with this id, or the newest one.
-pub async fn show(
+pub(crate) async fn show(
     db: &Connection,
     source: &str,
     id: Option<i64>,
@@ -106,7 +106,7 @@ pub async fn show(
 }
 
 /// The newest request that is neither our own sample nor a provider's deliberately wrong signature.
-pub async fn newest_unexpected(
+pub(crate) async fn newest_unexpected(
     db: &Connection,
     source: &Source,
 ) -> Result<Option<RejectedRequest>, StoreError> {
@@ -123,7 +123,7 @@ pub async fn newest_unexpected(
 }
 
 /// Counts the requests that one source or all have rejected in the last 24 hours.
-pub async fn count_of_day(db: &Connection, source: Option<&str>) -> Result<i64, StoreError> {
+pub(crate) async fn count_of_day(db: &Connection, source: Option<&str>) -> Result<i64, StoreError> {
     let row = db.row(query!(COUNT_OF_DAY { source })).await?;
     Ok(row.map_or(0, |row| row.get("count")))
 }

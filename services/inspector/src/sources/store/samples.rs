@@ -16,7 +16,7 @@ hooks_core::statements! {
 }
 
 /// Takes this minute's samples, unless another process has.
-pub async fn take(db: &Connection) -> Result<(), StoreError> {
+pub(crate) async fn take(db: &Connection) -> Result<(), StoreError> {
     db.run(query!(TAKE)).await?;
     Ok(())
 }
@@ -30,7 +30,7 @@ pub struct Sample {
 }
 
 /// The values of a series for one subject since `since`, oldest first.
-pub async fn read(
+pub(crate) async fn read(
     db: &Connection,
     series: &str,
     subject: &str,
@@ -45,7 +45,7 @@ pub async fn read(
 }
 
 /// For each subject, the newest sample of every step between two times, oldest first.
-pub async fn steps(
+pub(crate) async fn steps(
     db: &Connection,
     series: &str,
     subjects: &[&str],
@@ -71,7 +71,7 @@ struct Beginning {
 }
 
 /// The first sampled minute since `since` in which one of the subjects existed.
-pub async fn beginning(
+pub(crate) async fn beginning(
     db: &Connection,
     series: &str,
     subjects: &[&str],
@@ -87,7 +87,7 @@ pub async fn beginning(
 }
 
 /// The first known sequence of each of these sources since then.
-pub async fn first_sequences(
+pub(crate) async fn first_sequences(
     db: &Connection,
     sources: &[&str],
     since: OffsetDateTime,
@@ -105,6 +105,6 @@ pub struct Backlog {
     pub failed: i64,
 }
 
-pub async fn backlog(db: &Connection) -> Result<Backlog, StoreError> {
+pub(crate) async fn backlog(db: &Connection) -> Result<Backlog, StoreError> {
     Ok(db.one(query!(BACKLOG)).await?)
 }

@@ -63,17 +63,20 @@ pub struct Head {
 }
 
 /// The heads of all sources, sorted by name.
-pub async fn heads(db: &Connection) -> Result<Vec<Head>, StoreError> {
+pub(crate) async fn heads(db: &Connection) -> Result<Vec<Head>, StoreError> {
     select_heads(db, None).await
 }
 
 /// The heads of all sources, or only of the one with this name.
-pub async fn select_heads(db: &Connection, only: Option<&str>) -> Result<Vec<Head>, StoreError> {
+pub(crate) async fn select_heads(
+    db: &Connection,
+    only: Option<&str>,
+) -> Result<Vec<Head>, StoreError> {
     Ok(db.list(query!(HEADS { source: only })).await?)
 }
 
 /// Those of these sources whose first event was received since then.
-pub async fn young(
+pub(crate) async fn young(
     db: &Connection,
     sources: &[String],
     since: OffsetDateTime,
@@ -105,7 +108,10 @@ pub async fn young(
 }
 
 /// The newest handshakes of a source.
-pub async fn handshakes(db: &Connection, source: &str) -> Result<Vec<Handshake>, StoreError> {
+pub(crate) async fn handshakes(
+    db: &Connection,
+    source: &str,
+) -> Result<Vec<Handshake>, StoreError> {
     Ok(db.list(query!(HANDSHAKES { source })).await?)
 }
 
@@ -118,7 +124,7 @@ pub struct CapturedSecret {
 }
 
 /// Information about the secret that a source's provider sent.
-pub async fn captured_secret(
+pub(crate) async fn captured_secret(
     db: &Connection,
     source: &str,
 ) -> Result<Option<CapturedSecret>, StoreError> {
@@ -126,7 +132,7 @@ pub async fn captured_secret(
 }
 
 /// Until when the source accepts its first handshake. None if it does not wait for one.
-pub async fn first_handshake_until(
+pub(crate) async fn first_handshake_until(
     db: &Connection,
     source: &str,
 ) -> Result<Option<OffsetDateTime>, StoreError> {
@@ -139,13 +145,16 @@ pub async fn first_handshake_until(
 }
 
 /// Where each source has or had its credentials.
-pub async fn locations(db: &Connection) -> Result<BTreeMap<String, Locations>, StoreError> {
+pub(crate) async fn locations(db: &Connection) -> Result<BTreeMap<String, Locations>, StoreError> {
     let read = |row: &tokio_postgres::Row| Ok((row.try_get("name")?, read_locations(row)?));
     db.rows(query!(LOCATIONS)).await?.iter().map(read).collect()
 }
 
 /// As [`locations`], for one source. Empty if the table does not have it.
-pub async fn source_locations(db: &Connection, source: &str) -> Result<Locations, StoreError> {
+pub(crate) async fn source_locations(
+    db: &Connection,
+    source: &str,
+) -> Result<Locations, StoreError> {
     match db.row(query!(SOURCE_LOCATIONS { source })).await? {
         Some(row) => read_locations(&row),
         None => Ok(Locations::default()),

@@ -72,7 +72,7 @@ impl ExportArgs {
     }
 }
 
-pub async fn run(global: &Global, args: ExportArgs) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: ExportArgs) -> Result<()> {
     let selection = args.search.read()?;
     let endpoint = global.subscribe()?;
     let target = open_target(&args, &selection)?;

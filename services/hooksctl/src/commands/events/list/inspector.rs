@@ -22,7 +22,7 @@ pub struct IndexMatches {
 ///
 /// Returns `None` if subscribe has to scan instead: the inspector lacks an option, rejects a
 /// listener's token, does not show the source, or cannot be reached.
-pub async fn search_index(
+pub(crate) async fn search_index(
     global: &Global,
     args: &ListArgs,
     selection: &Selection,
@@ -77,7 +77,7 @@ pub async fn search_index(
 
 /// Finds events by their subscription or state. The inspector lists the newest first, so `--asc`
 /// reads the whole period.
-pub async fn search_by_delivery(
+pub(crate) async fn search_by_delivery(
     global: &Global,
     args: &ListArgs,
     selection: &Selection,
@@ -119,7 +119,7 @@ pub async fn search_by_delivery(
 }
 
 /// Reads `rows`, which are oldest first, from the inspector. `None` unless it shows all of them.
-pub async fn look_up(
+pub(crate) async fn look_up(
     global: &Global,
     mut query: SearchQuery,
     rows: &[ListedEvent],

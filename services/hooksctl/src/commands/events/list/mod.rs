@@ -145,7 +145,7 @@ impl ListArgs {
     }
 }
 
-pub async fn run(global: &Global, args: ListArgs) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: ListArgs) -> Result<()> {
     let selection = args.search.read()?;
     if selection.source.is_none() && args.has_number_range() {
         return Err(CommandError::usage(

@@ -13,7 +13,7 @@ use hooks_subscribe_api::{ListQuery, Order};
 const MAX_FILTERED_PAGES: u32 = 20;
 
 /// Passes on the matching events of the selected source, or of all sources.
-pub async fn list_selection(
+pub(crate) async fn list_selection(
     endpoint: &Endpoint,
     args: &ListArgs,
     selection: &Selection,

@@ -19,7 +19,7 @@ use std::path::Path;
 /// How many masked headers are named. A file can have new ones in every line.
 const MAX_MASK_WARNINGS: usize = 10;
 
-pub async fn run(global: &Global, args: &Args, path: &Path, to: &str) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: &Args, path: &Path, to: &str) -> Result<()> {
     let signing = args.sending.explicit_signing()?;
     let mut replay = FileReplay {
         args,

@@ -64,7 +64,7 @@ pub struct Args {
     now: Option<i64>,
 }
 
-pub async fn run(global: &Global, args: Args) -> Result<()> {
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     match source(&args) {
         Some(source) => explain_rejected(global, &args, source).await,
         None if args.secret_file.is_some() => Err(CommandError::usage(

@@ -18,7 +18,7 @@ use serde_json::json;
 use std::path::Path;
 
 /// Shows the request with this id, or the newest one. `secret` replaces the source's own secrets.
-pub async fn explain(
+pub(crate) async fn explain(
     global: &Global,
     source: &str,
     id: Option<i64>,

@@ -39,7 +39,7 @@ struct Pick {
     request: Option<ScriptResult>,
 }
 
-pub async fn create(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn create(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     if context.query.raw("alerts").is_some() {
         return alerts::create(&context, &form).await;

@@ -23,7 +23,7 @@ const MAX_BODY_BYTES: i64 = 1 << 20;
 const MIN_SIGNATURE_LENGTH: usize = 40;
 
 /// Builds the request for the event with this sequence, unless its body is too large.
-pub async fn build(
+pub(crate) async fn build(
     context: &RequestContext,
     subscription: &Subscription,
     sequence: i64,

@@ -30,7 +30,7 @@ pub const PART_IDS: &str = "trial-result trial-response";
 const REFRESH_SECONDS: u8 = 1;
 
 /// Replays the chosen event to the subscription, and leads to the result.
-pub async fn start(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn start(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let sequence = context.form()?.number("sequence", 1, i64::MAX)?;
     let sequence = sequence.ok_or(Error::invalid("choose an event to deliver"))?;
@@ -46,7 +46,7 @@ pub async fn start(context: RequestContext) -> Result<Response, Error> {
     Ok(Response::see_other(trial_path(&subscription.id, delivery)))
 }
 
-pub async fn show(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let id = DeliveryId::from(context.query.text("delivery")?.unwrap_or_default());
 

@@ -27,7 +27,7 @@ struct Line {
 }
 
 /// Reads the events that match a query, shows the progress, and says what it could not compare.
-pub async fn choose(
+pub(crate) async fn choose(
     endpoint: &Endpoint,
     source: &str,
     query: &ListQuery,
