@@ -171,7 +171,7 @@ fn commands_reference_is_current() {
     assert_section_current(PAGE, "commands", &sections);
 }
 
-/// These names are assembled at run time, so the suite's search of the sources cannot find them.
+/// These names are assembled at run time, so `cargo lint` cannot find them in the source code.
 #[test]
 fn password_variable_of_every_role_is_documented() {
     let page = std::fs::read_to_string(reference_page("environment.md")).expect("the page");

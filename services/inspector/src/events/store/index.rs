@@ -185,6 +185,8 @@ pub(crate) async fn page(
 }
 
 /// Adds the entries of events up to sequence `last`. Call this in a transaction.
+///
+/// It is public because the tests at scale fill the index with it.
 pub async fn add(
     db: &Connection,
     source: &str,
