@@ -13,6 +13,7 @@ fn main() -> std::process::ExitCode {
 #[tokio::main]
 async fn run_parent() -> std::process::ExitCode {
     let about = "Serves the console and the JSON API";
+    // `app::start` is not async, so that compiling the unit tests skips the code that it calls.
     let start = async |config, addresses: &Addresses| app::start(config, addresses);
     service::run(Service::Inspector, about, start).await
 }

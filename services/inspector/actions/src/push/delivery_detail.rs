@@ -82,7 +82,7 @@ pub async fn show_all(
     schedule: &RetrySchedule,
     schemes: Option<&Schemes>,
 ) -> Result<Vec<DeliveryDetail>, OperatorError> {
-    // Otherwise a delivery could still be "Sending" above the result of that very attempt.
+    // Without one snapshot, the status could say "Sending" above the result of that attempt.
     let (mut all_conditions, deliveries, mut attempts) = in_one_snapshot(db, async {
         let conditions: Vec<SendConditions> = db.list(query!(SHOW_DELIVERY { ids })).await?;
         let deliveries = by_ids(db, ids).await?;
