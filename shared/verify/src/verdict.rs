@@ -337,6 +337,8 @@ pub struct SchemeSummary {
     /// The event type's selectors, if events with the same id but different types are different
     /// events.
     pub id_event_type: Vec<String>,
+    /// Where the event's version is, if requests with one id can differ in that.
+    pub version: Vec<String>,
     /// How to treat another request with the same id.
     pub duplicate_policy: DuplicatePolicy,
     /// Whether equal bodies are duplicates if there is no id.

@@ -111,7 +111,7 @@ async fn check_lists_what_each_source_protects_and_what_not() {
                 "preset stripe",
                 "checked HMAC-SHA256 in header Stripe-Signature, at most 5 minutes old",
                 "not protected nothing",
-                "duplicates the same id within 1 day, read from json:/id",
+                "duplicates the same id and version within 1 day, read from json:/id, json:/api_version",
                 "handshakes none",
                 "masked nothing",
                 "response 200, empty",

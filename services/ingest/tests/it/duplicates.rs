@@ -557,3 +557,57 @@ async fn structured_cloud_event_is_identified_by_its_source_and_id() {
 
     assert_eq!(numbers, [1, 2, 1, 3, 4]);
 }
+
+/// To upgrade its API, Stripe has you add a second endpoint with the same URL and its own secret.
+#[tokio::test]
+async fn event_in_two_api_versions_is_stored_once_for_each() {
+    let secrets = ["whsec_of-the-old-endpoint", "whsec_of-the-new-endpoint"];
+    let yaml = format!("sources: {{pay: {{verifier: stripe, secrets: {secrets:?}}}}}");
+    let relay = ingest_with(&yaml).await;
+
+    let mut sequences = Vec::new();
+    // The second round is a retry, whose body differs.
+    for pending_webhooks in [2, 1] {
+        for id in ["evt_1", "evt_2", "evt_3", "evt_4"] {
+            for (secret, version) in secrets.into_iter().zip(["2024-06-20", "2026-11-18.endive"]) {
+                let event = serde_json::json!({
+                    "id": id, "api_version": version, "pending_webhooks": pending_webhooks
+                });
+                let body = event.to_string().into_bytes();
+                let headers = sign::stripe(secret, now(), &body);
+                sequences.push(relay.post_signed("pay", &headers, &body).await.sequence());
+            }
+        }
+    }
+
+    assert_eq!(sequences, [[1, 2, 3, 4, 5, 6, 7, 8]; 2].concat());
+    // Recovery and `--provider-id` find events by Stripe's own id.
+    let copies = "select count(*) from events where provider_id = 'evt_1'";
+    relay.db.wait_for(copies, "2").await;
+}
+
+#[tokio::test]
+async fn chargebee_and_notion_also_tell_api_versions_apart() {
+    let yaml = format!(
+        "sources:
+  bee: {{verifier: chargebee, secret: 'user:{SECRET}'}}
+  notes: {{verifier: notion, secret: {SECRET}}}"
+    );
+    let relay = ingest_with(&yaml).await;
+
+    for (version, attempt, expected) in [("v1", 1, 1), ("v2", 1, 2), ("v1", 2, 1)] {
+        let event = serde_json::json!({"id": "ev_1", "api_version": version, "attempt": attempt});
+        let body = event.to_string().into_bytes();
+        let digest = hex::encode(sign::hmac_sha256(SECRET.as_bytes(), &body));
+        let signature = format!("sha256={digest}");
+        let headers = [
+            ("Authorization", "Basic dXNlcjpzM2NyZXQtb2YtdGhlLXRlc3Rz"),
+            ("X-Notion-Signature", &signature),
+        ];
+
+        for source in ["bee", "notes"] {
+            let response = relay.post(source, &headers, &body).await;
+            assert_eq!(response.sequence(), expected, "{source}: {event}");
+        }
+    }
+}

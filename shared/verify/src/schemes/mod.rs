@@ -65,6 +65,8 @@ pub(crate) struct Scheme {
     id_join: Vec<Selector>,
     id_join_fallback: Vec<Selector>,
     id_with_event_type: bool,
+    /// Where a request says which version of the event it contains.
+    version: Vec<Selector>,
     duplicate_policy: DuplicatePolicy,
     has_one_time_token: bool,
     accepts_late_retries: bool,
@@ -151,6 +153,7 @@ impl Scheme {
             id: id.clone(),
             id_join: fields.parsed("id_join", Selector::parse),
             id_join_fallback: fields.parsed("id_join_fallback", Selector::parse),
+            version: fields.parsed("version", Selector::parse),
             id_with_event_type: fields.flag("id_with_event_type", false),
             duplicate_policy: duplicate_policy.unwrap_or_default(),
             unique_bodies: fields.flag("unique_bodies", false),
@@ -461,6 +464,11 @@ impl Scheme {
             ids.push(event_type.unwrap_or_default().to_owned());
         }
 
+        // Two endpoints can get the same event in two versions, and a handler may ignore either.
+        if let Some(version) = self.version.iter().find_map(|place| place.peek(view)) {
+            ids.push(id_text(&version));
+        }
+
         if view.is_query_only() && self.duplicate_policy.compares_content() {
             // Contentful signs neither an empty query nor what follows a second `?`.
             let query = view.request.target.split('?').nth(1).unwrap_or_default();
@@ -519,6 +527,7 @@ impl Scheme {
             max_age,
             id: id.iter().map(Selector::spelling).collect(),
             id_event_type,
+            version: self.version.iter().map(Selector::spelling).collect(),
             duplicate_policy: self.duplicate_policy,
             unique_bodies: self.unique_bodies,
             has_one_time_token: self.has_one_time_token,

@@ -172,6 +172,7 @@ fn configuration() -> impl Strategy<Value = Value> {
         "id",
         "id_join",
         "id_join_fallback",
+        "version",
         "duplicates",
         "event_type",
         "require",

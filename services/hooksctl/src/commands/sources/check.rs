@@ -435,11 +435,14 @@ fn describe_duplicates_by_id(method: &SchemeSummary, window: &str) -> String {
     if !method.id_event_type.is_empty() {
         text += ", event type";
     }
+    if !method.version.is_empty() {
+        text += " and version";
+    }
     if method.duplicate_policy != DuplicatePolicy::AnyBody {
         text += " and body";
     }
 
-    let fields = [method.id.as_slice(), &method.id_event_type].concat();
+    let fields = [method.id.as_slice(), &method.id_event_type, &method.version].concat();
     text += &format!(" {window}, read from {}", fields.join(", "));
 
     if method.duplicate_policy == DuplicatePolicy::Redelivery {

@@ -913,6 +913,7 @@ sections:
       id_join: {type: locations, about: Several values that together form the id.}
       id_join_fallback: {type: locations, about: The values that form the id if `id` or `id_join` finds none.}
       id_with_event_type: {type: literal_boolean, default: false, about: Makes the event type part of the id.}
+      version: {type: locations, about: "Where the event's API version is. Requests that [differ in it](deduplication.md#one-event-in-two-versions) are not duplicates."}
       event_type: {type: locations, about: "Where the [event's type](verifiers.md#event-types) is."}
       duplicates:
         values: [same_body, any_body, redelivery, signed_body]
