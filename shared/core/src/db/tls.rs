@@ -2,10 +2,12 @@
 
 use crate::FieldError;
 use crate::net::lenient::{Checks, LenientVerifier, TrustedCertificates};
-use rustls::RootCertStore;
-use rustls_pki_types::CertificateDer;
+use parking_lot::Mutex;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_pki_types::pem::PemObject as _;
-use std::path::PathBuf;
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// What to check in the certificate of the server.
@@ -26,24 +28,88 @@ pub fn config(
         .with_safe_default_protocol_versions()
         .map_err(|error| format!("cannot set up TLS: {error}"))?;
 
-    let verifier = match trust {
-        Trust::Anything => LenientVerifier::accepting_all(),
-        Trust::Chain => {
-            LenientVerifier::trusting(load_trusted_certificates(root_cert, Checks::Dates)?)
-        }
-        Trust::ChainAndName => {
-            LenientVerifier::trusting(load_trusted_certificates(root_cert, Checks::DatesAndName)?)
-        }
+    let verifier: Arc<dyn ServerCertVerifier> = match trust {
+        Trust::Anything => Arc::new(LenientVerifier::accepting_all()),
+        Trust::Chain => Arc::new(ReloadingVerifier::new(root_cert, Checks::Dates)?),
+        Trust::ChainAndName => Arc::new(ReloadingVerifier::new(root_cert, Checks::DatesAndName)?),
     };
     Ok(builder
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
+        .with_custom_certificate_verifier(verifier)
         .with_no_client_auth())
+}
+
+/// Reads the trusted certificates again for every new connection, as libpq does. A new authority
+/// then needs no restart, in which ingest would lose the webhooks that it holds.
+#[derive(Debug)]
+struct ReloadingVerifier {
+    /// None for the system's trust store.
+    file: Option<PathBuf>,
+    checks: Checks,
+    /// Stays in use while the file cannot be read, as in the middle of an edit.
+    last_loaded: Mutex<LenientVerifier>,
+}
+
+impl ReloadingVerifier {
+    fn new(file: Option<PathBuf>, checks: Checks) -> Result<Self, FieldError> {
+        let trusted = load_trusted_certificates(file.as_deref(), checks)?;
+        Ok(Self {
+            file,
+            checks,
+            last_loaded: Mutex::new(LenientVerifier::trusting(trusted)),
+        })
+    }
+
+    fn reload(&self) {
+        match load_trusted_certificates(self.file.as_deref(), self.checks) {
+            Ok(trusted) => *self.last_loaded.lock() = LenientVerifier::trusting(trusted),
+            Err(error) => log::warn!("{error}; the earlier certificates stay in use"),
+        }
+    }
+}
+
+impl ServerCertVerifier for ReloadingVerifier {
+    fn verify_server_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        self.reload();
+        let verifier = self.last_loaded.lock();
+        verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now)
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let verifier = self.last_loaded.lock();
+        verifier.verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let verifier = self.last_loaded.lock();
+        verifier.verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.last_loaded.lock().supported_verify_schemes()
+    }
 }
 
 /// Loads the CA certificates in `file`, or the system's trust store if there is no file.
 fn load_trusted_certificates(
-    file: Option<PathBuf>,
+    file: Option<&Path>,
     checks: Checks,
 ) -> Result<TrustedCertificates, FieldError> {
     let mut authorities = RootCertStore::empty();
@@ -57,7 +123,7 @@ fn load_trusted_certificates(
     };
 
     let explain = |why: &dyn std::fmt::Display| format!("sslrootcert `{}`: {why}", path.display());
-    let pem = std::fs::read(&path).map_err(|error| explain(&error))?;
+    let pem = std::fs::read(path).map_err(|error| explain(&error))?;
     let listed: Vec<_> = CertificateDer::pem_slice_iter(&pem)
         .collect::<Result<_, _>>()
         .map_err(|error| explain(&error))?;

@@ -1,9 +1,12 @@
-//! Gives psql and hooksctl the same URLs.
+//! Gives psql and hooksctl the same URLs, and changes the server's certificate while ingest runs.
 
 use super::{Expected, Files, assert_outcome};
+use crate::support::{post_with_key, with_sources};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, ClusterOptions, StopMode, bindir};
 use hooks_testkit::process::run;
+use hooks_testkit::relay::{Program, Relay};
+use std::fs;
 
 const UNTRUSTED: Expected<'_> = Err("not signed by a trusted authority");
 
@@ -141,4 +144,37 @@ async fn every_sslmode_is_compared_with_psql() {
             assert_outcome(&ours, expected, &case);
         }
     }
+}
+
+#[tokio::test]
+async fn new_authority_in_sslrootcert_releases_held_webhooks_without_a_restart() {
+    let (files, cluster) = tokio::join!(Files::create(), Cluster::start(ClusterOptions::default()));
+    present(&cluster, &files.path("good.pem")).await;
+    let read = |name: &str| fs::read_to_string(files.path(name)).expect(name);
+    let trusted = files.path("trusted.crt");
+    fs::write(&trusted, read("ca.crt")).expect("the first authority");
+
+    let yaml = with_sources("  shop: {verifier: generic_api_key, secret: KEY}");
+    let db = TestDb::on(&cluster).await;
+    let relay = Relay::builder(&yaml)
+        .database_via(db, |url| {
+            format!("{url}?sslmode=verify-ca&sslrootcert={trusted}")
+        })
+        .start(&[Program::Ingest])
+        .await;
+
+    present(&cluster, &files.path("self.pem")).await;
+    let send = async |key: &str| {
+        let headers = [("Idempotency-Key", key)];
+        post_with_key(&relay, "shop", &headers, b"{}").await.status
+    };
+    let statuses = tokio::join!(send("1"), send("2"), send("3"), send("4"));
+    assert_eq!(statuses, (503, 503, 503, 503));
+
+    fs::write(&trusted, read("ca.crt") + &read("self.crt")).expect("both authorities");
+
+    relay
+        .db
+        .wait_for("select count(*) from events where source = 'shop'", "4")
+        .await;
 }
