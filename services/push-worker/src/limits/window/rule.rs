@@ -3,7 +3,7 @@
 
 use crate::work::window::{Baseline, START_SIZE, Window};
 use hooks_push_api::WindowReason;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
 /// The fewest requests in a round, from a window of [`START_SIZE`] on.
@@ -31,6 +31,9 @@ const LONG_TIMEOUT_SHARE: f64 = 1.0 / 3.0;
 /// Behind a queue, the mean response time should stay below this share of the timeout, because
 /// single requests take longer.
 const QUEUE_TIMEOUT_SHARE: f64 = 2.0 / 3.0;
+/// Behind one thread, the response time grows as much as the window, and without a queue it doesn't
+/// grow at all. More than this share of the window's growth shows a queue.
+const QUEUE_GROWTH_SHARE: f64 = 1.0 / 3.0;
 /// How many timeouts behind a queue halve the window. Fewer may be due to their events.
 const QUEUE_TIMEOUTS: usize = 3;
 /// How long the quickest success is valid. A receiver may have become slower since, but finding
@@ -89,6 +92,8 @@ pub struct Controller {
     /// The subscription's timeout, as of its newest request.
     timeout: Duration,
     quickest: Option<QuickestSuccess>,
+    /// The mean response time at each size that the window has had since it became small.
+    seconds_by_size: BTreeMap<usize, f64>,
     /// The unfinished rounds, by number.
     rounds: HashMap<u64, Round>,
     newest_round: u64,
@@ -104,6 +109,7 @@ impl Default for Controller {
             max_in_flight: START_SIZE,
             timeout: Duration::MAX,
             quickest: None,
+            seconds_by_size: BTreeMap::new(),
             rounds: HashMap::new(),
             newest_round: 0,
             judged_round: 0,
@@ -244,8 +250,22 @@ impl Controller {
     }
 
     /// Whether a round's successes took long because they waited for one another. A receiver that
-    /// is merely slow takes about as long for each request.
+    /// is merely slow takes as long as it did at the previous size of the window.
     fn shows_queue(&self, round: &Round) -> bool {
+        let size = self.window.size;
+        let previous = self.seconds_by_size.range(..size).next_back();
+        let Some((&previous_size, &previous_seconds)) = previous else {
+            return self.may_have_queue(round);
+        };
+
+        let window_growth = size as f64 / previous_size as f64 - 1.0;
+        let time_growth = self.seconds_by_size[&size] / previous_seconds - 1.0;
+        time_growth > QUEUE_GROWTH_SHARE * window_growth
+    }
+
+    /// Whether a round took much longer than the quickest success. That is only a weak sign of a
+    /// queue, because some events are less work than others.
+    fn may_have_queue(&self, round: &Round) -> bool {
         let Some(quickest) = self.quickest else {
             return false;
         };
@@ -269,7 +289,7 @@ impl Controller {
         if round.timeouts == round.length {
             return round.errors > 0 || size / 2 > 1;
         }
-        round.timeouts >= QUEUE_TIMEOUTS && self.shows_queue(round)
+        round.timeouts >= QUEUE_TIMEOUTS && self.may_have_queue(round)
     }
 
     fn remove_if_complete(&mut self, number: u64) -> Option<Round> {
@@ -340,6 +360,7 @@ impl Controller {
             self.recover_by_one(round);
             return;
         }
+        self.seconds_by_size.clear();
 
         let measurement = round.measure(now);
         match self.update_baseline(measurement) {
@@ -356,17 +377,28 @@ impl Controller {
         let size = self.window.size;
         let new_size = size + 1;
 
-        let expected_seconds = round.mean_seconds() * new_size as f64 / size as f64;
+        let seconds = round.mean_seconds();
+        let average = self.seconds_by_size.entry(size).or_insert(seconds);
+        *average = (*average + seconds) / 2.0;
+
+        let was_slow = self.window.reason == Some(WindowReason::Slow);
+        let expected_seconds = seconds * new_size as f64 / size as f64;
         let max_seconds = self.timeout.as_secs_f64() * QUEUE_TIMEOUT_SHARE;
-        if self.shows_queue(round) && expected_seconds > max_seconds {
-            self.resize(size, Some(WindowReason::Slow));
+        if expected_seconds > max_seconds && self.shows_queue(round) {
+            // The first sign may be noise. After that, stepping back costs a server with a queue
+            // nothing, and measures the previous size again. If the window only stayed, one
+            // unusually quick event could keep it small for ever.
+            let next_size = if was_slow { size - 1 } else { size };
+            self.resize(next_size, Some(WindowReason::Slow));
             return;
         }
 
-        if new_size < START_SIZE.min(self.max_in_flight) {
-            self.resize(new_size, Some(WindowReason::Recovering));
-        } else {
+        if new_size >= START_SIZE.min(self.max_in_flight) {
             self.resize(new_size, None);
+        } else if was_slow {
+            self.resize(new_size, Some(WindowReason::Slow));
+        } else {
+            self.resize(new_size, Some(WindowReason::Recovering));
         }
     }
 

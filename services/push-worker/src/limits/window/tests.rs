@@ -474,6 +474,42 @@ fn slow_parallel_receiver_regains_its_window_after_an_outage() {
     }
 }
 
+/// The receiver needs 55 % of the timeout, so a queue would reach the timeout at a window of 2.
+#[test]
+fn one_quick_event_does_not_keep_a_slow_parallel_receiver_at_a_small_window() {
+    let unavailable = Reply {
+        seconds: 0.1,
+        status: Some(503),
+    };
+    let quick = Reply {
+        seconds: 4.0,
+        status: Some(200),
+    };
+
+    // The first event is quick. In the second case, so is the first one after the outage.
+    for mut quick_events_after_outage in [0, 1] {
+        let mut slow = server_with_spread(300, 0.01, |_| 16.5);
+        let receiver: Receiver = Box::new(move |now, event| {
+            if event == 1 {
+                return quick;
+            }
+            if (1.0..30.0).contains(&now) {
+                return unavailable;
+            }
+            if now >= 30.0 && quick_events_after_outage > 0 {
+                quick_events_after_outage -= 1;
+                return quick;
+            }
+            slow(now, event)
+        });
+
+        let run = Simulation::new(1, receiver).deliver(200);
+
+        // Two requests at a time give 0.12, and ten give 0.6.
+        assert!(run.per_second > 0.33, "{run:?}");
+    }
+}
+
 #[test]
 fn retries_that_all_time_out_shrink_the_window_but_not_to_one() {
     let mut controller = at_size(START_SIZE);
