@@ -1,10 +1,10 @@
 //! Takes the message out of a body in any format.
 
-use super::json;
 use super::lines::{self, BlockKind, Line};
 use super::markup::Page;
 use super::text::{one_line, trimmed};
 use super::traceback::reversed_traceback;
+use super::{dumps, json};
 
 /// How a body is written. Only its text can tell, because no content type is stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -24,6 +24,17 @@ impl Format {
             (Some('<'), _) if body.contains("</") || body.contains("<!") => Self::Markup,
             _ => Self::Plain,
         }
+    }
+}
+
+/// The beginning of a body that lists neither variables nor headers. Nothing is left of a page that
+/// has such a list, because only its extract can be stored.
+pub(super) fn before_dump(body: &str) -> &str {
+    match Format::of(body) {
+        Format::Json => json::before_dump(body),
+        Format::Markup if Page::read(body).has_dump => "",
+        Format::Markup => body,
+        Format::Plain => dumps::before_dump(body),
     }
 }
 
@@ -85,7 +96,9 @@ impl Extract {
     }
 
     fn read_plain(body: &str) -> Self {
-        let texts = body.lines().filter(|text| !text.trim().is_empty());
+        let texts = dumps::before_dump(body)
+            .lines()
+            .filter(|text| !text.trim().is_empty());
         let lines: Vec<Line> = texts
             .map(|text| Line::new(text, 0, BlockKind::Other))
             .collect();

@@ -1,6 +1,6 @@
 //! Finds the message in JSON. It scans the strings instead of parsing, because the body may be cut off.
 
-use super::dumps::is_dump_name;
+use super::dumps::{begins_dump, is_dump_name};
 use super::pattern::is_filler;
 
 /// The members in which frameworks say what went wrong, and where.
@@ -69,6 +69,25 @@ pub(super) fn message(json: &str) -> Option<String> {
         return first_filler;
     }
     Some(parts.join(": "))
+}
+
+/// The text before the first member that lists the environment or the request.
+pub(super) fn before_dump(json: &str) -> &str {
+    let mut rest = json;
+    while let Some((escaped, after)) = next_string(rest) {
+        let value = after.trim_start().strip_prefix(':').unwrap_or_default();
+        let names_dump = value.trim_start().starts_with(['{', '[']) && is_dump_name(escaped);
+        // A string can hold a whole error in plain text.
+        let mut later_lines = escaped.split("\\n").skip(1);
+        let contains_dump = later_lines.any(|line| begins_dump(line.trim_end_matches("\\r")));
+
+        if names_dump || contains_dump {
+            let (gap, _) = rest.split_once('"').unwrap_or_default();
+            return &json[..json.len() - rest.len() + gap.len()];
+        }
+        rest = after;
+    }
+    json
 }
 
 /// Turns a leading `["items", 0, "id"]` into `items.id`. Indexes would split one bug into several.

@@ -39,9 +39,9 @@ impl Line {
 
     /// Whether the line only announces the message, as the first cell of a row does.
     pub fn is_message_label(&self) -> bool {
-        self.text
-            .trim_end_matches(':')
-            .eq_ignore_ascii_case("message")
+        // This runs for every later tag, so it must not read a long line.
+        let label = self.text.strip_suffix(':').unwrap_or(&self.text);
+        label.eq_ignore_ascii_case("message")
     }
 
     fn is_candidate(&self) -> bool {

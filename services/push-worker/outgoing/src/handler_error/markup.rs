@@ -1,6 +1,6 @@
 //! Reads the visible text of a page, up to where it begins to list data.
 
-use super::dumps::is_dump_name;
+use super::dumps::{before_dump, begins_dump, is_dump_name};
 use super::lines::{BlockKind, Line};
 use super::pattern::is_filler;
 use super::text::one_line;
@@ -23,6 +23,8 @@ pub(super) struct Page {
     pub title: String,
     /// The content of the scripts whose type is `application/json`.
     pub json: String,
+    /// Whether the page goes on to list data.
+    pub has_dump: bool,
 }
 
 impl Page {
@@ -39,7 +41,7 @@ impl Page {
                 Token::String(text) => reader.add_text(&String::from_utf8_lossy(&text.value)),
                 _ => {}
             }
-            if reader.is_done {
+            if reader.page.has_dump {
                 break;
             }
         }
@@ -68,7 +70,6 @@ struct Reader {
     has_content: bool,
     /// Whether the current row of a table has a cell already.
     row_has_cell: bool,
-    is_done: bool,
 }
 
 impl Reader {
@@ -98,7 +99,9 @@ impl Reader {
         } else if !INLINE_ELEMENTS.contains(&name.as_str()) {
             self.end_block();
             self.block_kind = block_kind(&name);
-            self.is_done |= self.has_content && self.begins_data(&name);
+            self.page.has_dump |= self.has_content && self.begins_data(&name);
+            // XML names its lists in its tags.
+            self.page.has_dump |= is_dump_name(&name);
 
             if matches!(name.as_str(), "tr" | "th" | "td") {
                 self.row_has_cell = name != "tr";
@@ -142,12 +145,20 @@ impl Reader {
         let kind = std::mem::take(&mut self.block_kind);
         let block = self.page.lines.len();
 
-        if is_dump_name(&text) && (self.has_content || kind == BlockKind::Heading) {
-            self.is_done = true;
+        // Before the message, a word such as "Headers" is mostly the label of a tab.
+        let is_dump = is_dump_name(&text) || begins_dump(&text);
+        if is_dump && (self.has_content || kind == BlockKind::Heading) {
+            self.page.has_dump = true;
             return;
         }
 
-        for line in block_lines(&text, kind) {
+        let mut visible = text.as_str();
+        if self.has_content || kind != BlockKind::Other {
+            visible = before_dump(&text);
+            self.page.has_dump |= visible.len() < text.len();
+        }
+
+        for line in block_lines(visible, kind) {
             if !line.trim().is_empty() {
                 self.has_content = self.has_content || !is_filler(&line);
                 self.page.lines.push(Line::new(&line, block, kind));

@@ -14,7 +14,7 @@ mod traceback;
 
 pub use traceback::reversed_traceback;
 
-use extract::{Extract, Format};
+use extract::{Extract, Format, before_dump};
 use hooks_verify::mask::Secrets;
 use text::{cut, cut_between_words, indented, one_line, without_last_word};
 
@@ -28,7 +28,8 @@ pub const MAX_HEADLINE_BYTES: usize = 300;
 pub struct HandlerError {
     /// The error in one line, as [`headline`] finds it in `stored`. Empty if there is no text.
     pub headline: String,
-    /// The text to store: the body if it fits, and otherwise an extract.
+    /// The text to store: the body if it fits and lists no variables or headers, and otherwise an
+    /// extract.
     pub stored: String,
     /// The headline before it was cut.
     message: String,
@@ -127,7 +128,9 @@ fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) ->
     let has_headline = |text: &str| headline(text) == expected;
 
     let is_page = Format::of(body) == Format::Markup;
-    let beginning = cut(body, max_bytes);
+    let storable = before_dump(body);
+    let fits = fits && storable.len() == body.len();
+    let beginning = cut(storable, max_bytes);
     let begins_with_headline = !is_page && one_line(beginning).starts_with(expected);
     // If masking has changed the extract, the page itself still has a secret.
     let has_secret = fits && is_page && Extract::of(body) != *extract;
@@ -135,7 +138,7 @@ fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) ->
         return beginning.to_owned();
     }
 
-    if let Some(traceback) = reversed_traceback(body) {
+    if let Some(traceback) = reversed_traceback(storable) {
         let stored = cut(&traceback, max_bytes);
         if has_headline(stored) {
             return stored.to_owned();

@@ -51,7 +51,9 @@ fn headline_is_the_same_whether_or_not_the_body_fits() {
         ("\u{feff}<!DOCTYPE html>\n<p>no id", "no id"),
         ("<table><tr><th>Message:<td>no id</table>", "no id"),
         ("<h1>Missing headers</h1>", "Missing headers"),
-        (r#"{"env":{"path":["}"]},"msg":"odd"}"#, "odd"),
+        ("Oops\nSession: expired", "Oops"),
+        ("Headers", "Headers"),
+        ("Session: no user [42]\nsign in", "Session: no user [42]"),
         ("<h1>KeyError</h1><p>KeyError: 'a'", "KeyError: 'a'"),
         ("<svg><svg></svg>icon</svg><svg/><!-- c --><p>odd", "odd"),
         (
@@ -109,17 +111,105 @@ fn debug_page_is_reduced_to_its_message() {
 }
 
 #[test]
-fn variables_beyond_the_limit_are_not_stored() {
-    for body in [
-        "<!x>PADDING<h1>Internal Server Error</h1><table><tr><td>DB_PASS<td>MARKED",
-        "<!x>PADDING<h1>Could not save</h1><dl><dt>DB_PASS<dd>MARKED",
-        "<!x>PADDING<h1>Server Error</h1><h2>Environment variables</h2><pre>DB_PASS=MARKED",
-        "<!x>PADDING<p>Could not save<p>Request headers:<ul><li>Cookie: MARKED",
-        r#"{"message":"down",PADDING"request":{"env":{"PATH":"MARKED"}}}"#,
+fn lists_of_variables_and_headers_are_not_stored_in_any_format() {
+    for (body, expected) in [
+        (
+            "<!x>PADDING<h1>Internal Server Error</h1><table><tr><td>DB_PASS<td>MARKED",
+            None,
+        ),
+        (
+            "<!x>PADDING<h1>Could not save</h1><dl><dt>DB_PASS<dd>MARKED",
+            None,
+        ),
+        (
+            "<!x>PADDING<h1>Server Error</h1><h2>Environment variables</h2><pre>DB_PASS=MARKED",
+            None,
+        ),
+        (
+            "<!x>PADDING<p>Could not save<p>Request headers:<ul><li>Cookie: MARKED",
+            None,
+        ),
+        (
+            "<!x><pre>no id\nHEADERS\nX-Gateway: MARKED</pre>PADDING",
+            Some("no id"),
+        ),
+        (
+            r#"{"message":"down",PADDING"request":{"env":{"PATH":"MARKED"}}}"#,
+            Some("down"),
+        ),
+        (
+            r#"{"env":{"path":["}","MARKED"]},"msg":"odd"PADDING}"#,
+            Some("odd"),
+        ),
+        // ASP.NET Core's developer page, as JSON and as plain text.
+        (
+            r#"{"detail":"no id","exception":{"headers":{"X-Gateway":["MARKED"]}}PADDING}"#,
+            Some("no id"),
+        ),
+        (
+            "System.Exception: no id\r\n   at Shop.Pay()\r\n\r\nHEADERS\r\n=======\r\nX-Gateway: MARKED\r\nPADDING",
+            Some("System.Exception: no id"),
+        ),
+        (
+            "Internal Server Error\n\nHEADERS\n=======\nX-Gateway: MARKED\nPADDING",
+            None,
+        ),
+        (
+            r#"{"detail":"no id\r\n\r\nHEADERS\r\n===\r\nX-Gateway: MARKED"PADDING}"#,
+            Some("no id"),
+        ),
+        (
+            "<h1>500 Server Error</h1><pre>HEADERS\n===\nX-Gateway: MARKED</pre>PADDING",
+            None,
+        ),
+        (
+            "<p>no id<br>HEADERS<br>X-Gateway: MARKED</p>PADDING",
+            Some("no id"),
+        ),
+        (
+            "<error><message>no id</message><headers><h>MARKED</h></headers></error>PADDING",
+            Some("no id"),
+        ),
+        (
+            r#"{"message":"no id","requestHeaders":{"a":"MARKED"}PADDING}"#,
+            Some("no id"),
+        ),
+        (
+            "KeyError: 'id'\nMETA:\nHTTP_X_GATEWAY = 'MARKED'PADDING",
+            Some("KeyError: 'id'"),
+        ),
+        (
+            "KeyError: id\nRack ENV\nHTTP_X_GATEWAY MARKED PADDING",
+            Some("KeyError: id"),
+        ),
+        // Node.js prints an error's members.
+        (
+            "Error: no id\n  headers: { authorization: 'MARKED' }PADDING",
+            Some("Error: no id"),
+        ),
     ] {
-        let error = find(body.replace("PADDING", &" ".repeat(MAX_STORED_BYTES)));
-        assert!(!error.stored.contains("MARKED"), "{error:?}");
+        for padding in [0, MAX_STORED_BYTES] {
+            let error = find(body.replace("PADDING", &" ".repeat(padding)));
+
+            assert!(!error.stored.contains("MARKED"), "{error:?}");
+            assert!(
+                expected.is_none_or(|text| error.headline == text),
+                "{error:?}"
+            );
+        }
     }
+}
+
+/// Each tag once made the reader go through all colons again, which took seconds.
+#[test]
+fn long_line_before_many_tags_keeps_its_headline() {
+    let error = find(format!(
+        "<!><p>x{}{}",
+        ":".repeat(12_000),
+        "<p>".repeat(4_000)
+    ));
+
+    assert!(error.headline.starts_with("x::"), "{error:?}");
 }
 
 #[test]
