@@ -105,6 +105,9 @@ async fn link_to_the_form_cannot_add_a_command() {
     );
 
     assert_eq!(command_of_link(&relay, "--help", "app").await, None);
+    // Each value is harmless alone, but bash expands the `!` after the other one's line break.
+    assert_eq!(command_of_link(&relay, "a\nb", "!!").await, None);
+    assert_eq!(command_of_link(&relay, "!!", "a\nb").await, None);
     for text in UNQUOTABLE {
         assert_eq!(command_of_link(&relay, text, "app").await, None);
         assert_eq!(command_of_link(&relay, HOSTILE, text).await, None);
@@ -123,7 +126,9 @@ async fn hooksctl_quotes_a_name_and_alerts_use_the_id() {
     let command = advice[start..].lines().next().expect("a line");
     assert_eq!(paste(command).await, ["push", "test", HOSTILE]);
 
-    store_event(&relay, "shop", &[], b"paid").await;
+    for _ in 0..5 {
+        store_event(&relay, "shop", &[], b"paid").await;
+    }
     for command in ["push resume", "deliveries retry --subscription"] {
         let is_suggested = format!(
             "select (count(*) > 0)::text from events, push_subscriptions subscription

@@ -13,8 +13,33 @@ pub fn quoted(text: &str) -> String {
         return text.to_owned();
     }
 
+    in_quotes(&printable(text))
+}
+
+/// Whether text in quotes reaches the program unchanged when somebody pastes it.
+///
+/// A line break doesn't: on the next line, bash may forget the open quote and expand a `!` or `^`
+/// from its history, even one in a later argument.
+pub fn can_quote(text: &str) -> bool {
+    !text.contains(is_unsafe)
+}
+
+/// Quotes text that may have several lines. None if it can't be pasted safely.
+///
+/// No other foreign text may follow it in the command, for the reason that [`can_quote`] gives.
+pub fn quoted_last(text: &str) -> Option<String> {
+    if can_quote(text) {
+        return Some(quoted(text));
+    }
+
+    // After a line break, ssh also obeys `~`.
+    let is_safe = !text.contains(['!', '^', '~']) && text.split('\n').all(can_quote);
+    is_safe.then(|| in_quotes(text))
+}
+
+fn in_quotes(text: &str) -> String {
     let mut word = String::from('\'');
-    for c in pasteable(text).chars() {
+    for c in text.chars() {
         match c {
             // Only fish reads escapes inside single quotes, so both are escaped outside of them.
             '\'' | '\\' => word.extend(['\'', '\\', c, '\'']),
@@ -22,24 +47,6 @@ pub fn quoted(text: &str) -> String {
         }
     }
     word + "'"
-}
-
-/// Whether text in quotes reaches the program unchanged when somebody pastes it.
-pub fn can_quote(text: &str) -> bool {
-    // After a line break, bash may expand `!` and `^` from its history, and ssh obeys `~`.
-    if text.contains('\n') && text.contains(['!', '^', '~']) {
-        return false;
-    }
-
-    text.chars().all(|c| c == '\n' || !is_unsafe(c))
-}
-
-/// The text itself if quotes can protect it, and otherwise its [`printable`] form.
-pub fn pasteable(text: &str) -> String {
-    if can_quote(text) {
-        return text.to_owned();
-    }
-    printable(text)
 }
 
 /// Escapes the characters that could manipulate a terminal or a line editor.
@@ -98,7 +105,7 @@ mod tests {
             (r"a\b", r"'a'\\'b'"),
             ("=ls", "'=ls'"),
             ("", "''"),
-            ("a\nb", "'a\nb'"),
+            ("a\nb", r"'a'\\'nb'"),
             ("a\n!!", r"'a'\\'n!!'"),
             ("a\u{15}b", r"'a'\\'u{15}b'"),
         ] {

@@ -93,6 +93,16 @@ export function create(tag, properties) {
   return Object.assign(document.createElement(tag), properties);
 }
 
+/** The characters that can change how text looks, as in `is_invisible` of the server. */
+const INVISIBLE = /[\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff]/g;
+
+/**
+ * A sender's text with escapes in place of invisible characters, such as U+202E.
+ * @param {string} text
+ */
+export const revealed = (text) =>
+  text.replace(INVISIBLE, (character) => `\\u{${character.charCodeAt(0).toString(16)}}`);
+
 /**
  * The address of a path of the console, which may lie below the path of `public_url`.
  * @param {string} path Without a slash at its beginning.

@@ -1,7 +1,7 @@
 // The tools of a payload: a current line that the arrow keys move and fold, and buttons for its
 // path and its value.
 import { copy } from "./copy.js";
-import { all, closest, find, findPart, get, part, required } from "./dom.js";
+import { all, closest, find, findPart, get, part, required, revealed } from "./dom.js";
 import { onReplaced } from "./parts.js";
 
 // The space between the end of a line and its tools, in pixels.
@@ -102,7 +102,7 @@ function makeCurrent(line) {
   line.tabIndex = -1;
 
   const { path, search } = line.dataset;
-  part("current-path").textContent = path ?? "";
+  part("current-path").textContent = revealed(path ?? "");
   part("path-remark").textContent = remarkOnPath(line);
   part("copy-path").hidden = !path;
 

@@ -1,6 +1,6 @@
 // Completes event types and field paths in the search box. The arrow keys choose one, and Enter or
 // Tab takes it.
-import { all, closest, consoleUrl, create, required } from "./dom.js";
+import { all, closest, consoleUrl, create, required, revealed } from "./dom.js";
 import { clearFailure, showFailure } from "./failure-note.js";
 import { LatestRequest, loadJson } from "./load.js";
 
@@ -70,7 +70,7 @@ function complete(box) {
       role: "option",
     });
     item.dataset.text = text;
-    item.append(text, " ", create("small", { textContent: kinds[kind] }));
+    item.append(revealed(text), " ", create("small", { textContent: kinds[kind] }));
     return item;
   }
 

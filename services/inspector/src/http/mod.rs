@@ -10,6 +10,7 @@ pub mod error;
 mod handler;
 mod host;
 pub mod idempotency;
+pub mod invisible;
 pub mod openapi;
 pub mod paging;
 mod pairs;

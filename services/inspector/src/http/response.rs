@@ -50,7 +50,7 @@ impl Response {
     pub fn html(status: u16, page: maud::Markup) -> Self {
         Self::empty(status)
             .with_header("Content-Type", "text/html; charset=utf-8")
-            .body(Body::Page(page.into_string()))
+            .body(Body::Page(super::invisible::reveal(page.into_string())))
     }
 
     pub fn stream(

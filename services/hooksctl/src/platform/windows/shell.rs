@@ -1,6 +1,6 @@
 //! Spells suggested commands for PowerShell, including version 5.1, which comes with Windows.
 
-use hooks_inspector_api::shell::pasteable;
+use hooks_inspector_api::shell::printable;
 
 pub const PAGER: &str = "more";
 
@@ -18,7 +18,7 @@ pub fn quoted(text: &str) -> String {
 
 fn in_quotes(text: &str) -> String {
     let mut word = String::from('\'');
-    for c in pasteable(text).chars() {
+    for c in printable(text).chars() {
         // A quote is escaped by doubling it.
         if QUOTES.contains(&c) {
             word.push(c);

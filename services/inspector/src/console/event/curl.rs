@@ -4,7 +4,7 @@ use super::detail_data::EventData;
 use crate::http::RequestContext;
 use crate::ui::links::event_path;
 use hooks_core::event::Event;
-use hooks_inspector_api::shell::{can_quote, quoted};
+use hooks_inspector_api::shell::{can_quote, quoted, quoted_last};
 use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 
@@ -25,7 +25,7 @@ pub fn show(context: &RequestContext, data: &EventData, is_masked: bool) -> Mark
     let (headers, omitted_headers): (Vec<_>, Vec<_>) = header_lines(context, &data.event)
         .into_iter()
         .partition(|line| can_quote(line));
-    let command = command(&data.event.method, &headers, body);
+    let command = command(&data.event.method, &headers, body.as_deref());
     let path = event_path(&data.event.source, data.event.sequence, "");
 
     html! {
@@ -41,18 +41,24 @@ pub fn show(context: &RequestContext, data: &EventData, is_masked: bool) -> Mark
     }
 }
 
-/// The body, if it is short and plain enough to be part of the command.
-fn inline_body(data: &EventData, is_masked: bool) -> Option<&str> {
+/// The option with the body, if that is short and plain enough to be part of the command. Empty for
+/// an empty body.
+fn inline_body(data: &EventData, is_masked: bool) -> Option<String> {
     // Large bodies were not loaded, and a masked one is not what was received.
     if data.event.body.len() as i64 != data.body_bytes || is_masked {
         return None;
     }
 
     let text = std::str::from_utf8(&data.event.body).ok()?;
-    if text.len() >= MAX_INLINE_BODY_BYTES || !can_quote(text) {
+    if text.len() >= MAX_INLINE_BODY_BYTES {
         return None;
     }
-    Some(text)
+    if text.is_empty() {
+        return Some(String::new());
+    }
+
+    // With `--data-binary`, a body such as `@/etc/passwd` would name a local file.
+    Some(format!("--data-raw {}", quoted_last(text)?))
 }
 
 /// The headers that curl has to be given, as `Name: value`, without credentials.
@@ -78,8 +84,7 @@ fn command(method: &str, headers: &[String], body: Option<&str>) -> String {
 
     match body {
         Some("") => {}
-        // With `--data-binary`, a body such as `@/etc/passwd` would name a local file.
-        Some(text) => out.push_str(&format!(" \\\n  --data-raw {}", quoted(text))),
+        Some(option) => out.push_str(&format!(" \\\n  {option}")),
         None => out.push_str(" \\\n  --data-binary @body.bin"),
     }
     out + " \\\n  http://localhost:3000/"

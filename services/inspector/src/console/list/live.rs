@@ -9,6 +9,7 @@ use crate::event_log::store::events::EventRow;
 use crate::event_log::titles::Titles;
 use crate::events::api::live::{MessageFormat, stream_events};
 use crate::http::error::Error;
+use crate::http::invisible;
 use crate::http::{RequestContext, Response, prefix};
 use crate::ui::links::parse_event_number;
 use crate::ui::list_address::{ListAddress, Param};
@@ -80,9 +81,9 @@ fn message(
         has_checkboxes: true,
         open: None,
     };
-    let row = rows.render(event, push);
+    let row = invisible::reveal(rows.render(event, push).into_string());
 
-    let prefixed_row = prefix::in_html(&context.incoming.prefix, &row.into_string());
+    let prefixed_row = prefix::in_html(&context.incoming.prefix, &row);
     serde_json::json!({"row": prefixed_row}).to_string()
 }
 

@@ -69,7 +69,18 @@ fn can_quote_all(changes: &Map<String, Value>) -> bool {
     changes
         .iter()
         .filter(|(name, _)| name.parse::<EncryptedSetting>().is_err())
-        .all(|(_, value)| can_quote(&text(value)))
+        .all(|(_, value)| can_quote_value(value))
+}
+
+fn can_quote_value(value: &Value) -> bool {
+    match value {
+        Value::String(text) => can_quote(text),
+        Value::Array(items) => items.iter().all(can_quote_value),
+        Value::Object(members) => members
+            .iter()
+            .all(|(name, member)| can_quote(name) && can_quote_value(member)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => true,
+    }
 }
 
 /// The URL without the parts that can be a credential.
