@@ -82,6 +82,9 @@ services:
     # Not the user of the workers.
     user: "10002:10002"
     restart: unless-stopped
+    logging:
+      driver: json-file
+      options: {max-size: 10m, max-file: "5"}
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]

@@ -52,7 +52,7 @@ pub fn level(is_verbose: bool) -> String {
         return format!("{}=debug,{user_level}", target::STALE_EVENT);
     }
     format!(
-        "{}=info,{}=info,{user_level}",
+        "{}=info,{}=debug,{user_level}",
         target::DUPLICATE,
         target::REJECTED
     )

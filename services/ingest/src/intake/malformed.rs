@@ -4,6 +4,7 @@
 //! source's path are kept.
 
 use crate::http::head::CapturedHead;
+use crate::intake::response::REJECTED_LINES;
 use crate::intake::state::Ingest;
 use crate::side_tasks::rejected::{RejectionCause, RequestCopy};
 use crate::sources::senders::Sender;
@@ -40,7 +41,8 @@ impl Ingest {
         let counts = &self.side_tasks.counts;
         counts.add_rejected(&source.name, sender, cause.status(&source), reason);
         self.metrics.count(&source.name, reason, &self.budget);
-        log::warn!(target: target::REJECTED, source = line.source, reason, detail = reason;
+        log::log!(target: target::REJECTED, REJECTED_LINES.level_for(&source.name),
+            source = line.source, reason, detail = reason;
             "request not accepted");
 
         self.side_tasks

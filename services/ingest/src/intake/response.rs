@@ -11,13 +11,18 @@ use actix_web::http::header::{HeaderName, HeaderValue};
 use actix_web::web::Bytes;
 use actix_web::{HttpRequest, HttpResponse};
 use hooks_core::event::{SAMPLE_HEADER, ids};
+use hooks_core::telemetry::log_limit::LogLimit;
 use hooks_core::telemetry::logging::target;
 use hooks_core::timing::clock::Clock;
+use log::Level;
 use std::sync::Arc;
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 /// The `source` label of requests for unknown sources. Anybody can choose their names.
 const UNKNOWN_SOURCE_LABEL: &str = "";
+
+pub(super) static REJECTED_LINES: LogLimit = LogLimit::new("rejected requests", Level::Warn);
+static UNKNOWN_SOURCE_LINES: LogLimit = LogLimit::new("requests for unknown sources", Level::Warn);
 
 fn request_id(request: &HttpRequest, clock: &Clock) -> String {
     let sender_id = request
@@ -73,13 +78,13 @@ impl Ingest {
             }
             Err(_) => {
                 let printable_name = counts.add_unknown(name);
-                log::warn!(reason = error.label(), request_id;
+                log::log!(UNKNOWN_SOURCE_LINES.level(), reason = error.label(), request_id;
                     "request for unknown source {printable_name:?}");
                 return self.count_and_respond(UNKNOWN_SOURCE_LABEL, error);
             }
         }
 
-        log::warn!(target: target::REJECTED,
+        log::log!(target: target::REJECTED, REJECTED_LINES.level_for(name),
             source = name, reason = error.label(), detail:% = error.detail(), request_id;
             "request not accepted");
         self.count_and_respond(name, error)

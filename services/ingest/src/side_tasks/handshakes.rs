@@ -4,7 +4,9 @@ use crate::store;
 use hooks_core::db::{Pool, describe};
 use hooks_core::query;
 use hooks_core::tasks::restarting;
+use hooks_core::telemetry::log_limit::LogLimit;
 use hooks_verify::{Fetch, FetchError, FetchRequest};
+use log::Level;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
@@ -86,7 +88,9 @@ async fn confirm_and_record(pool: &Pool, fetch: &dyn Fetch, handshake: Handshake
     .to_string();
 
     let source = handshake.source.as_ref();
-    log::info!(source, kind = handshake.kind, outcome = outcome.as_str(); "received a handshake");
+    static LINES: LogLimit = LogLimit::new("received handshakes", Level::Info);
+    log::log!(LINES.level_for(source),
+        source, kind = handshake.kind, outcome = outcome.as_str(); "received a handshake");
 
     let Ok(connection) = pool.get().await else {
         return;

@@ -19,9 +19,11 @@ use futures_util::future::Abortable;
 use hooks_core::net::remote;
 use hooks_core::server;
 use hooks_core::server::budget::Reservation;
+use hooks_core::telemetry::log_limit::LogLimit;
 use hooks_verify::{
     Ack, ChallengeResponse, DuplicatePolicy, Reason, Rejection, Verdict, VerifiedEvent,
 };
+use log::Level;
 use std::sync::Arc;
 use std::time::Instant;
 use time::OffsetDateTime;
@@ -283,8 +285,11 @@ impl Ingest {
         source: &ReadySource,
         challenge: &ChallengeResponse,
     ) -> HttpResponse {
+        static LINES: LogLimit = LogLimit::new("answered handshakes", Level::Info);
+
         self.metrics.count(&source.name, "challenge", &self.budget);
-        log::info!(source = source.name.as_ref(), kind = challenge.kind; "answered a handshake");
+        log::log!(LINES.level_for(&source.name),
+            source = source.name.as_ref(), kind = challenge.kind; "answered a handshake");
 
         let status = StatusCode::from_u16(challenge.status).unwrap_or(StatusCode::OK);
         let mut response = HttpResponse::build(status);

@@ -385,3 +385,23 @@ async fn xero_gets_a_401_without_a_body() {
 
     assert_eq!((response.status, &*response.text()), (401, ""));
 }
+
+#[tokio::test]
+async fn flood_of_unsigned_requests_writes_few_lines_to_the_log() {
+    let relay = crate::support::start_ingest().await;
+
+    for _ in 0..200 {
+        relay.post("pay", &[], b"{}").await;
+        relay.post("unknown", &[], b"{}").await;
+    }
+    // The flood must not hide another source's rejections.
+    relay.post("hub", &[], b"{}").await;
+
+    relay.ingest().wait_log("source=hub", TIMEOUT).await;
+    let logs = relay.ingest().logs();
+    assert!(logs.contains("further rejected requests of pay"), "{logs}");
+    for text in ["request not accepted", "request for unknown source"] {
+        // A slow machine may get into a second minute.
+        assert!(logs.matches(text).count() < 25, "{logs}");
+    }
+}

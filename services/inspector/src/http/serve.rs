@@ -18,8 +18,10 @@ use bytes::{Bytes, BytesMut};
 use futures_util::{FutureExt, StreamExt, stream};
 use hooks_core::event::{body_memory, ids};
 use hooks_core::server::admission::{self, EVENT_STREAM, RequestKind};
+use hooks_core::telemetry::log_limit::LogLimit;
 use hooks_http1::destination::LOOPBACK;
 use hooks_inspector_api::{ADMIN_SCOPE_CHALLENGE, ErrorDetail, ErrorResponse, ROLE_HEADER};
+use log::Level;
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
@@ -444,8 +446,17 @@ fn decode(text: &str) -> String {
 
 /// Logs an error, and responds with it: as a page to browsers, and as JSON otherwise.
 fn reject(incoming: &Incoming, caller: &Caller, error: Error) -> HttpResponse {
+    static LINES: LogLimit = LogLimit::new("error responses", Level::Info);
+
     let status = error.status();
-    log::info!(
+    // People look up the request id of a server error, and no client can cause one at will.
+    let level = if status >= 500 {
+        Level::Info
+    } else {
+        LINES.level()
+    };
+    log::log!(
+        level,
         request_id = incoming.origin.request_id,
         method = incoming.method,
         path = incoming.path,

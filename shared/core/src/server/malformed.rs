@@ -4,7 +4,9 @@
 //! on, and actix's own has no body.
 
 use super::MAX_HEADERS;
+use crate::telemetry::log_limit::LogLimit;
 use crate::telemetry::logging::printable;
+use log::Level;
 
 /// How much of a `User-Agent` is logged.
 const MAX_AGENT_CHARACTERS: usize = 100;
@@ -40,7 +42,9 @@ impl HeadError {
         // A genuine sender can make this mistake, and then loses all its webhooks.
         let agent = values(&request, "user-agent").next().unwrap_or_default();
         let user_agent = printable(&String::from_utf8_lossy(agent), MAX_AGENT_CHARACTERS);
-        log::warn!(user_agent; "rejected a request that has more than one Content-Type header");
+        static LINES: LogLimit = LogLimit::new("requests with two content types", Level::Warn);
+        log::log!(LINES.level(), user_agent;
+            "rejected a request that has more than one Content-Type header");
         Self::RepeatedContentType
     }
 

@@ -2,6 +2,7 @@
 
 pub mod admin;
 pub mod gauge;
+pub mod log_limit;
 pub mod logging;
 
 #[cfg(feature = "spans")]
