@@ -126,8 +126,9 @@ impl Endpoint {
         let flag = self.service.flag();
 
         format!(
-            "the {name} service at {place} redirects to {target} ({status}); use the final URL \
-             with {flag}"
+            "the {name} service at {place} redirects to {target} ({status}). If that is a \
+             sign-in page, let the gateway in front of the relay exempt /api/, /subscribe, \
+             /ingest/ and /publish/. If the relay has moved, give its new address with {flag}"
         )
     }
 }

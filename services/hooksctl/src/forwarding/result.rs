@@ -62,13 +62,16 @@ impl AttemptResult {
     /// What to do if another attempt would fail for the same reason.
     pub fn advice(&self) -> Option<&'static str> {
         match self {
+            // A sign-in page responds with 200, so sending there would drop every event.
             AttemptResult::Rejected(response) if is_redirect_to_https(response) => Some(
-                "forward does not follow redirects: if your receiver has no TLS, add --header \
-                 'X-Forwarded-Proto: https'; otherwise give the final URL with --to",
+                "forward does not follow redirects: if this is a sign-in page, exempt the \
+                 webhook's path from signing in; if your receiver has no TLS, add --header \
+                 'X-Forwarded-Proto: https'; if the handler has moved, change --to",
             ),
-            AttemptResult::Rejected(response) if is_redirect(response) => {
-                Some("forward does not follow redirects: give the final URL with --to")
-            }
+            AttemptResult::Rejected(response) if is_redirect(response) => Some(
+                "forward does not follow redirects: if this is a sign-in page, exempt the \
+                 webhook's path from signing in; if the handler has moved, change --to",
+            ),
             AttemptResult::NoResponse(TargetError::Tls(_, error))
                 if hooks_core::net::tls_error::is_certificate_rejected(error) =>
             {

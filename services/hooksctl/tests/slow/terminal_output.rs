@@ -442,7 +442,9 @@ Content-Length: 33
 2 events of demo
 hh:mm:ss  demo/1       ✕ 302    N ms  order.paid
           │ redirects to /elsewhere
-          forward does not follow redirects: give the final URL with --to
+          forward does not follow redirects: if this is a sign-in page, exempt
+          the webhook's path from signing in; if the handler has moved, change
+          --to
 hh:mm:ss  demo/2       ✕ 302    N ms  a.very.long.type.that.nobody.would.use
           │ redirects to /elsewhere
 0 delivered, not accepted: demo/1..2

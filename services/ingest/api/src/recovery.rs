@@ -70,6 +70,9 @@ pub struct RecoveryReport {
     pub requested: usize,
     /// Fetched from the API.
     pub fetched: usize,
+    /// Missing events that Stripe's API returns in another version than the endpoint gets.
+    #[serde(default)]
+    pub other_version: usize,
     /// Skipped, because it was rejected.
     pub rejected: usize,
     /// Skipped, because it is older than the source's retention.
@@ -106,6 +109,20 @@ impl RecoveryReport {
         }
 
         parts.join(", ")
+    }
+
+    /// Warns of events that a handler may not understand, in full sentences.
+    pub fn version_warning(&self) -> Option<String> {
+        if self.other_version == 0 {
+            return None;
+        }
+
+        Some(format!(
+            "Stripe returns {} of the missing events in another API version than your endpoint \
+             gets. Check that your handler processes that version, because it may respond with \
+             200 and ignore them.",
+            self.other_version
+        ))
     }
 }
 

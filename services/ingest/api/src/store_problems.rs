@@ -27,6 +27,8 @@ text_enum! {
         Locked = "locked",
         /// The database does not store events in time.
         Slow = "slow",
+        /// A transaction pooler doesn't support prepared statements.
+        Pooler = "pooler",
         /// The database rejects ingest's statements for another reason.
         Rejected = "rejected",
     }
@@ -58,20 +60,27 @@ impl StoreProblem {
             Self::Exhausted => "the database has no free connections or memory",
             Self::Locked => "another session keeps a lock",
             Self::Slow => "the database is too slow",
+            Self::Pooler => "the connection pooler is unsuitable",
             Self::Rejected => "the database rejects the statements",
         }
     }
 
-    /// Says what an operator can do, in full sentences.
+    /// Says what an operator can do, in full sentences. No remedy may need a restart of ingest, as a
+    /// new URL would.
     pub fn advice(self) -> String {
         let remedy = match self {
             Self::Unreachable => {
-                "Check PostgreSQL, the network, and the hosts in ingest's database URL."
+                "Check PostgreSQL, the network, and that a host of ingest's database URL leads to it."
             }
-            Self::LoginRejected => "Check the role and the password in ingest's database URL.",
+            Self::LoginRejected => {
+                "If the role's password was changed, set the old one again, so that ingest can \
+                 store the webhooks that it holds. With password_file in its database URL, a new \
+                 password needs no restart."
+            }
             Self::ReadOnly => {
-                "Point ingest at the primary, or switch default_transaction_read_only off. \
-                 Some providers switch it on when the disk is almost full."
+                "Let a host of ingest's database URL lead to the primary, or switch \
+                 default_transaction_read_only off. Some providers switch it on when the disk is \
+                 almost full."
             }
             Self::NoStandby => {
                 "Start the standby. If you remove it from synchronous_standby_names instead, \
@@ -81,6 +90,10 @@ impl StoreProblem {
             Self::Exhausted => "End idle sessions, or raise the server's max_connections.",
             Self::Locked => "Find the oldest transaction in pg_stat_activity, and end it.",
             Self::Slow => "Check its load, its disk and its standbys.",
+            Self::Pooler => {
+                "In transaction mode, PgBouncer needs version 1.21 or later, and \
+                 max_prepared_statements above 0."
+            }
             Self::Rejected => "The log of ingest has the error.",
         };
 

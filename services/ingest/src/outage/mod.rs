@@ -354,6 +354,7 @@ fn classify(error: &StoreError) -> StoreProblem {
         StoreError::Query(error) if error.code() == Some(&SqlState::DISK_FULL) => {
             StoreProblem::DiskFull
         }
+        _ if error.is_caused_by_pooler() => StoreProblem::Pooler,
         StoreError::Unusable(_) => StoreProblem::Rejected,
         _ => classify_failure(error.failure()),
     }

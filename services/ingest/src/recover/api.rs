@@ -72,6 +72,8 @@ pub struct ProviderDelivery {
     pub at: OffsetDateTime,
     /// The response that the provider got, if its API reports it.
     pub status: Option<u16>,
+    /// The version of Stripe's API in which the event was created.
+    pub api_version: Option<String>,
     /// GitHub's id of this attempt, or Stripe's event as JSON.
     pub content: String,
 }
@@ -90,6 +92,9 @@ pub struct WebhookSettings {
     pub is_enabled: Option<bool>,
     /// The only types that the provider sends. None if it sends all, or if that is unknown.
     pub event_types: Option<Vec<String>>,
+    /// The version of Stripe's API in which the webhook gets events. None for the account's default.
+    #[serde(skip)]
+    pub api_version: Option<String>,
 }
 
 impl WebhookSettings {
@@ -99,6 +104,15 @@ impl WebhookSettings {
         Self {
             is_enabled,
             event_types: if sends_all { None } else { Some(types) },
+            api_version: None,
+        }
+    }
+
+    /// Whether the API has returned this event in another version than the webhook would get.
+    pub fn has_other_version(&self, delivery: &ProviderDelivery) -> bool {
+        match (&self.api_version, &delivery.api_version) {
+            (Some(expected), Some(actual)) => expected != actual,
+            _ => false,
         }
     }
 }

@@ -88,6 +88,7 @@ pub async fn page(
         id: delivery.guid,
         at: delivery.delivered_at,
         status: u16::try_from(delivery.status_code).ok(),
+        api_version: None,
         content: delivery.id.to_string(),
     });
     Ok(DeliveryPage {

@@ -193,6 +193,10 @@ impl Run<'_> {
         }
 
         self.report.missing += deliveries.len();
+        self.report.other_version += deliveries
+            .iter()
+            .filter(|delivery| self.webhook.has_other_version(delivery))
+            .count();
         Ok(deliveries)
     }
 
@@ -301,6 +305,12 @@ impl Run<'_> {
     /// Stores events of one of Stripe's pages, oldest first.
     async fn store(&mut self, missing: Vec<ProviderDelivery>) -> Result<(), StopReason> {
         for delivery in missing.into_iter().rev() {
+            if self.webhook.has_other_version(&delivery) {
+                log::warn!(source = self.source.name.as_ref(), provider_id = delivery.id.as_str();
+                    "a fetched event has another API version than the endpoint, so its handler \
+                     may ignore or misread it");
+            }
+
             let body = delivery.content.into();
             match self.ingest.store_fetched(self.source, body).await {
                 Ok(is_new) => self.report.fetched += usize::from(is_new),
@@ -460,6 +470,7 @@ fn queued_delivery(row: &Row) -> ProviderDelivery {
         id: row.get("provider_id"),
         at: row.get("delivered_at"),
         status: None,
+        api_version: None,
         content: row.get("attempt"),
     }
 }

@@ -26,6 +26,7 @@ struct Endpoint {
     enabled_events: Vec<String>,
     /// `enabled` or `disabled`.
     status: Option<String>,
+    api_version: Option<String>,
 }
 
 impl Endpoint {
@@ -44,6 +45,7 @@ struct StripeEvent {
     #[serde(with = "time::serde::timestamp")]
     created: OffsetDateTime,
     r#type: String,
+    api_version: Option<String>,
 }
 
 /// Which of Stripe's events to list.
@@ -77,7 +79,10 @@ pub async fn webhook(
     if count == 1 {
         let endpoint = endpoints.remove(0);
         let is_enabled = endpoint.status.map(|status| status != "disabled");
-        return Ok(WebhookSettings::new(is_enabled, endpoint.enabled_events));
+        return Ok(WebhookSettings {
+            api_version: endpoint.api_version,
+            ..WebhookSettings::new(is_enabled, endpoint.enabled_events)
+        });
     }
 
     let criterion = match hook {
@@ -131,6 +136,7 @@ pub async fn page(
                 id: event.id,
                 at: event.created,
                 status: None,
+                api_version: event.api_version,
                 content: raw.get().to_owned(),
             });
         }

@@ -104,3 +104,18 @@ async fn stripe_events_are_fetched_signed_and_marked() {
     assert_eq!(event_count(&relay, "pay").await, 252);
     assert!(!relay.ingest().logs().contains(KEY));
 }
+
+#[tokio::test]
+async fn stripe_events_in_another_api_version_are_fetched_with_a_warning() {
+    let stripe = Stripe::start().await;
+    let relay = start_with(&stripe.source()).await;
+    stripe.fail("evt_old", "invoice.paid", minutes_ago(60));
+    stripe.use_older_version();
+    stripe.fail("evt_new", "invoice.paid", minutes_ago(50));
+
+    let output = recover_from(&relay, "pay", &["--since", "2h"]).await;
+
+    assert!(output.stdout.contains("2 fetched"), "{output:?}");
+    let warning = "1 of the missing events in another API version";
+    assert!(output.stderr.contains(warning), "{output:?}");
+}

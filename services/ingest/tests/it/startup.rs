@@ -2,11 +2,12 @@
 //! the reason.
 
 use crate::support::{SOURCES, launch, plain, post, start_ingest, store_plain};
+use hooks_core::db::{ConnectionOptions, StoreError, Target, connect};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{exchange, get};
 use hooks_testkit::pg::{Cluster, ClusterOptions, StopMode};
-use hooks_testkit::process::{Output, Service, run};
+use hooks_testkit::process::{Output, run};
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, until};
 use std::net::TcpListener;
@@ -189,24 +190,6 @@ async fn occupied_port_is_reported() {
     );
 }
 
-/// Waits until `/readyz` responds with 503 and a reason that contains `expected`.
-async fn wait_not_ready(service: &Service, expected: &str) {
-    let admin = service.admin().await;
-    until(
-        TIMEOUT,
-        &format!("/readyz to say {expected:?}"),
-        async || {
-            let response = get(admin, "/readyz", &[]).await;
-            if response.status == 503 && response.text().contains(expected) {
-                Ok(())
-            } else {
-                Err(response.text())
-            }
-        },
-    )
-    .await;
-}
-
 #[tokio::test]
 async fn service_waits_for_a_database_that_is_down() {
     let cluster = Cluster::start(ClusterOptions::default()).await;
@@ -215,7 +198,9 @@ async fn service_waits_for_a_database_that_is_down() {
     cluster.stop(StopMode::Fast).await;
 
     let service = launch(&config, &db.url_for("ingest")).start();
-    wait_not_ready(&service, "database: cannot connect").await;
+    service
+        .wait_not_ready("database: cannot connect", TIMEOUT)
+        .await;
 
     let address = service.address().await;
     let bytes = post("plain", &plain("m", b"1"), b"1");
@@ -244,7 +229,9 @@ async fn wrong_password_is_reported_but_not_shown() {
     )
     .start();
 
-    wait_not_ready(&service, "password authentication failed").await;
+    service
+        .wait_not_ready("password authentication failed", TIMEOUT)
+        .await;
     assert!(!service.logs().contains("hunter2"), "{}", service.logs());
 }
 
@@ -254,7 +241,9 @@ async fn wrong_schema_version_is_reported_with_a_fix() {
     let empty = TestDb::empty_on(&cluster).await;
     let config = ConfigFile::write(SOURCES);
     let service = launch(&config, &empty.url()).start();
-    wait_not_ready(&service, "run `hooksctl migrate`").await;
+    service
+        .wait_not_ready("run `hooksctl migrate`", TIMEOUT)
+        .await;
 
     let relay = start_ingest().await;
     let versions = async |sql: &str| {
@@ -262,7 +251,10 @@ async fn wrong_schema_version_is_reported_with_a_fix() {
     };
 
     versions("insert into schema_versions (version, oldest_build) values (9001, 9000)").await;
-    wait_not_ready(relay.ingest(), "start a newer build").await;
+    relay
+        .ingest()
+        .wait_not_ready("start a newer build", TIMEOUT)
+        .await;
 
     versions("delete from schema_versions where version > 9000").await;
     relay.ingest().wait_ready(TIMEOUT).await;
@@ -271,7 +263,10 @@ async fn wrong_schema_version_is_reported_with_a_fix() {
     relay.ingest().wait_ready(TIMEOUT).await;
 
     versions("delete from schema_versions where version > 1").await;
-    wait_not_ready(relay.ingest(), "run `hooksctl migrate`").await;
+    relay
+        .ingest()
+        .wait_not_ready("run `hooksctl migrate`", TIMEOUT)
+        .await;
 }
 
 /// Drops the partitions of the log from today on. They must be empty.
@@ -333,11 +328,12 @@ async fn not_ready_if_tomorrows_partition_cannot_be_created() {
 
     let config = ConfigFile::write(SOURCES);
     let service = launch(&config, &db.url_for("ingest")).start();
-    wait_not_ready(
-        &service,
-        "is missing and cannot be created: permission denied",
-    )
-    .await;
+    service
+        .wait_not_ready(
+            "is missing and cannot be created: permission denied",
+            TIMEOUT,
+        )
+        .await;
 
     let address = service.address().await;
     let response = exchange(address, &post("plain", &plain("m", b"1"), b"1")).await;
@@ -380,4 +376,30 @@ async fn port_0_selects_free_ports() {
     let relay = start_ingest().await;
     assert_ne!(relay.address(Program::Ingest).port(), 0);
     assert_ne!(relay.address(Program::Ingest), relay.ingest().admin().await);
+}
+
+/// PgBouncer before 1.21 hands each transaction a session without the client's prepared statements.
+#[tokio::test]
+async fn lost_prepared_statement_is_blamed_on_a_pooler() {
+    let db = TestDb::create().await;
+    let target = Target::parse(&db.url().into()).expect("a target");
+    let options = ConnectionOptions::service("test");
+    let connection = connect(&target, &options).await.expect("a connection");
+    let statement = connection.prepare("select 1").await.expect("a statement");
+    connection
+        .batch_execute("deallocate all")
+        .await
+        .expect("deallocate");
+
+    let error = connection
+        .query_one(&statement, &[])
+        .await
+        .expect_err("an error");
+    let error = StoreError::from(error).unless_outage(|_| "run `hooksctl migrate`".to_owned());
+
+    assert!(error.is_caused_by_pooler());
+    assert!(
+        error.to_string().contains("PgBouncer needs version 1.21"),
+        "{error}"
+    );
 }

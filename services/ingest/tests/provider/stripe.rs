@@ -10,6 +10,7 @@ use std::sync::Arc;
 use time::OffsetDateTime;
 
 pub const KEY: &str = "rk_test_key-of-the-tests";
+const ENDPOINT_VERSION: &str = "2026-11-18.endive";
 
 /// An account whose webhook goes to the source `pay`.
 pub struct Stripe {
@@ -41,7 +42,7 @@ impl Stripe {
         self.failed.lock().push(json!({
             "id": id,
             "object": "event",
-            "api_version": "2026-11-18.endive",
+            "api_version": ENDPOINT_VERSION,
             "created": at.unix_timestamp(),
             "data": {"object": {"id": "in_1", "object": "invoice", "total": 4200}},
             "livemode": false,
@@ -49,6 +50,13 @@ impl Stripe {
             "request": {"id": null, "idempotency_key": null},
             "type": kind,
         }));
+    }
+
+    /// Makes the API return the events so far in another version than the endpoint gets.
+    pub fn use_older_version(&self) {
+        for event in self.failed.lock().iter_mut() {
+            event["api_version"] = "2024-06-20".into();
+        }
     }
 
     /// Marks all events as successfully delivered.
@@ -80,7 +88,7 @@ fn response(request: &Request, events: &[Value]) -> Script {
     let endpoint = json!({
         "id": "we_1",
         "object": "webhook_endpoint",
-        "api_version": null,
+        "api_version": ENDPOINT_VERSION,
         "application": null,
         "created": 1_700_000_000,
         "description": null,

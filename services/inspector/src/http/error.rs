@@ -232,6 +232,10 @@ impl From<StoreError> for Error {
         if matches!(error, StoreError::NoStandby) {
             return Error::NoWrites(StoreProblem::NoStandby);
         }
+        if error.is_caused_by_pooler() {
+            log::error!("a statement failed: {error}");
+            return Error::NoWrites(StoreProblem::Pooler);
+        }
 
         match error.failure() {
             FailureKind::ReadOnly => Error::NoWrites(StoreProblem::ReadOnly),

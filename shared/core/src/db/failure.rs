@@ -12,6 +12,10 @@ use tokio_postgres::error::{DbError, SqlState};
 /// How much of a server's message is shown. The owner of an application's database can raise any.
 const MAX_MESSAGE_CHARS: usize = 1000;
 
+/// The cause of errors about prepared statements, which the relay itself never loses or names twice.
+const POOLER_ADVICE: &str = "a connection pooler has mixed up prepared statements. In transaction \
+    mode, PgBouncer needs version 1.21 or later, and max_prepared_statements above 0";
+
 /// The first two characters of a SQLSTATE (PostgreSQL's manual, appendix A).
 mod class {
     pub const CONNECTION_EXCEPTION: &str = "08";
@@ -178,9 +182,15 @@ impl StoreError {
         }
     }
 
-    /// Replaces the error with an explanation. An outage explains itself, and stays as it is.
+    /// Whether a transaction pooler that doesn't support prepared statements has caused this.
+    pub fn is_caused_by_pooler(&self) -> bool {
+        matches!(self, StoreError::Query(error) if is_about_prepared_statement(error))
+    }
+
+    /// Replaces the error with an explanation. An outage explains itself, and so does the error of
+    /// a pooler, so they stay as they are.
     pub fn unless_outage(self, explain: impl FnOnce(&Self) -> String) -> Self {
-        if self.is_outage() {
+        if self.is_outage() || self.is_caused_by_pooler() {
             self
         } else {
             Self::Unusable(explain(&self))
@@ -265,6 +275,15 @@ fn violated_constraint(error: &Error) -> Option<&str> {
     error.as_db_error()?.constraint()
 }
 
+/// Whether the session lacks a statement that this connection has prepared, or already has one of
+/// the name that it is preparing.
+fn is_about_prepared_statement(error: &Error) -> bool {
+    matches!(
+        error.code(),
+        Some(&SqlState::INVALID_SQL_STATEMENT_NAME | &SqlState::DUPLICATE_PSTATEMENT)
+    )
+}
+
 fn is_io(error: &Error) -> bool {
     let mut source = error.source();
     while let Some(inner) = source {
@@ -281,7 +300,11 @@ fn is_io(error: &Error) -> bool {
 pub fn describe(error: &tokio_postgres::Error) -> String {
     if let Some(server_error) = error.as_db_error() {
         let message = printable(server_error.message(), MAX_MESSAGE_CHARS);
-        return format!("{message} (SQLSTATE {})", server_error.code().code());
+        let code = server_error.code().code();
+        if is_about_prepared_statement(error) {
+            return format!("{POOLER_ADVICE} (SQLSTATE {code})");
+        }
+        return format!("{message} (SQLSTATE {code})");
     }
     if error.is_closed() {
         return "the server closed the connection, or stopped responding".to_owned();

@@ -172,6 +172,21 @@ impl Service {
         .await;
     }
 
+    /// Waits until `/readyz` responds with 503, and gives `expected` among its reasons.
+    pub async fn wait_not_ready(&self, expected: &str, deadline: Duration) {
+        let admin = self.admin().await;
+        let goal = format!("/readyz to say {expected:?}");
+        self.wait(&goal, deadline, async || {
+            let response = get_readyz(admin).await.map_err(|error| error.to_string())?;
+            if response.status == 503 && response.text().contains(expected) {
+                Ok(())
+            } else {
+                Err(response.text())
+            }
+        })
+        .await;
+    }
+
     /// Sends a signal; panics if the process has already ended.
     pub fn signal(&self, signal: Signal) {
         assert!(

@@ -54,6 +54,9 @@ pub(crate) async fn run(global: &Global, args: &RecoverArgs) -> Result<()> {
     } else if problem.is_none() || result.sent > 0 {
         line(&result.summary())?;
     }
+    if let Some(warning) = result.version_warning() {
+        note(&warning);
+    }
 
     match problem {
         // Ingest continues with the remaining events by itself.

@@ -136,6 +136,7 @@ fn outcome(report: &RecoveryReport) -> Markup {
     html! {
         @if report.stopped.is_some() && !report.continues { (status(Tone::Bad, "Failed")) " " }
         @if report.stopped.is_none() || report.sent > 0 { (report.summary()) ". " }
+        @if let Some(warning) = report.version_warning() { (warning) " " }
         @if let Some(reason) = &report.stopped { (sentence(reason)) }
     }
 }
