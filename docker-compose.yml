@@ -17,7 +17,13 @@ x-build: &build
     BINARIES: ${HOOKS_BINARIES:-source}
     PROFILE: dev
 
+# Docker keeps a container's log for ever unless it has a limit.
+x-logging: &logging
+  driver: json-file
+  options: {max-size: 10m, max-file: "5"}
+
 x-service: &service
+  logging: *logging
   restart: unless-stopped
   init: false
   read_only: true
@@ -57,6 +63,7 @@ services:
   postgres:
     image: ${POSTGRES_IMAGE:-docker.io/library/postgres:17}
     restart: unless-stopped
+    logging: *logging
     environment:
       POSTGRES_USER: hooks
       POSTGRES_DB: hooks
@@ -88,6 +95,7 @@ services:
       target: hooksctl
     command: ["migrate"]
     restart: "on-failure"
+    logging: *logging
     environment: &administration
       HOOKS_ENVIRONMENT: ${HOOKS_ENVIRONMENT:-development}
       HOOKS_DATABASE_URL: postgres://hooks:${POSTGRES_PASSWORD:-development-only-postgres}@postgres:5432/hooks
@@ -119,6 +127,7 @@ services:
       OTEL_EXPORTER_OTLP_ENDPOINT: ${OTEL_EXPORTER_OTLP_ENDPOINT:-}
       HOOKS_INGEST_DATABASE_URL: postgres://hooks_ingest:${HOOKS_INGEST_PASSWORD:-development-only-ingest}@postgres:5432/hooks
       HOOKS_SECRET_KEYS: ${HOOKS_SECRET_KEYS:-development-only:ZGV2ZWxvcG1lbnQtb25seS1rZXktMzItYnl0ZXMhISE=}
+      HOOKS_ACCEPT_NEW_KEY: ${HOOKS_ACCEPT_NEW_KEY:-}
       # Only ingest needs the secrets of the sources in hooks.yaml. Put further ones into .secrets/.
       TRY_KEY: ${TRY_KEY:-development-only-try}
       DEMO_WEBHOOK_SECRET: ${DEMO_WEBHOOK_SECRET:-whsec_ZGV2ZWxvcG1lbnQtb25seS1kZW1vLXNlY3JldA==}
@@ -165,6 +174,7 @@ services:
       HOOKS_PUSH_WORKER_DATABASE_URL: postgres://hooks_push_worker:${HOOKS_PUSH_WORKER_PASSWORD:-development-only-push-worker}@postgres:5432/hooks
       HOOKS_MAINTENANCE_DATABASE_URL: postgres://hooks_maintenance:${HOOKS_MAINTENANCE_PASSWORD:-development-only-maintenance}@postgres:5432/hooks
       HOOKS_SECRET_KEYS: ${HOOKS_SECRET_KEYS:-development-only:ZGV2ZWxvcG1lbnQtb25seS1rZXktMzItYnl0ZXMhISE=}
+      HOOKS_ACCEPT_NEW_KEY: ${HOOKS_ACCEPT_NEW_KEY:-}
     volumes: [*config]
     extra_hosts: *host
     # Publishes no port, so that it can be scaled.
@@ -187,6 +197,7 @@ services:
       HOOKS_INSPECTOR_READ_DATABASE_URL: ${HOOKS_INSPECTOR_READ_DATABASE_URL:-}
       HOOKS_INSPECTOR_DATABASE_URL: postgres://hooks_inspector:${HOOKS_INSPECTOR_PASSWORD:-development-only-inspector}@postgres:5432/hooks
       HOOKS_SECRET_KEYS: ${HOOKS_SECRET_KEYS:-development-only:ZGV2ZWxvcG1lbnQtb25seS1rZXktMzItYnl0ZXMhISE=}
+      HOOKS_ACCEPT_NEW_KEY: ${HOOKS_ACCEPT_NEW_KEY:-}
     volumes: [*config, "links:/var/lib/hooks/dev"]
     extra_hosts: *host
     ports:
@@ -217,6 +228,7 @@ services:
     image: ${HOOKS_IMAGE:-hooks}-hooksctl:${HOOKS_TAG:-dev}
     profiles: [demo]
     restart: unless-stopped
+    logging: *logging
     entrypoint: ["/bin/sh", "-c"]
     command: ["while hooksctl send demo || sleep 1; do sleep \"$$DEMO_INTERVAL\"; done"]
     stop_grace_period: 1s

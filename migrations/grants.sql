@@ -168,6 +168,7 @@ grant select, insert, update on hooks_relay.deliveries to PREFIX_push_worker, PR
 grant select, insert on hooks_relay.changed_keys to PREFIX_push_worker, PREFIX_inspector;
 grant delete on hooks_relay.changed_keys to PREFIX_push_worker;
 grant select, insert on hooks_relay.attempts to PREFIX_push_worker;
+grant select, insert, delete on hooks_relay.gone_deliveries to PREFIX_push_worker;
 grant select, insert, update
     on hooks_relay.attempt_totals, hooks_relay.counted_batches
     to PREFIX_push_worker;

@@ -19,4 +19,4 @@ psql -qX -d "$database" -c 'set client_min_messages = error' -c 'analyze'
 echo "restored; now: hooksctl migrate, then hooksctl doctor --after-restore"
 echo "start only the inspector at first, and repeat the changes since the backup (shared/docs/guides/back-up.md)"
 echo "if the old database is still on this server, and this one replaces it: hooksctl migrate --take-roles"
-echo "if this one is a copy beside it: hooksctl migrate --role-prefix staging"
+echo "if this one is a copy, on whichever server: hooksctl migrate --role-prefix staging, which pauses its subscriptions"

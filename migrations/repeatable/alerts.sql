@@ -296,14 +296,15 @@ create or replace function hooks_relay.system_event_text(
                 '`hooksctl push resume %4$s`, so fix the receiver first.%3$s',
                 name,
                 case data->>'reason'
-                    when 'gone' then 'the receiver responded with 410 Gone'
+                    when 'gone' then 'the receiver responded with 410 Gone to five events in a row'
                     when 'failing' then 'no request has succeeded for too long'
                     else data->>'reason'
                 end,
-                case when data->>'reason' = 'gone' then
-                    ' If it responds with 410 only to events that it doesn''t want, you can add '
-                    '410 to `--success-statuses`, but those events then count as delivered.'
-                end,
+                case when data->>'reason' = 'gone' then format(
+                    ' To send the events that got 410 again, run '
+                    '`hooksctl deliveries retry --subscription %s --status 410`.',
+                    hooks_relay.name_or_id(name, data->>'subscription_id')
+                ) end,
                 hooks_relay.name_or_id(name, data->>'subscription_id')
             )
             when 'delivery.failed' then format(

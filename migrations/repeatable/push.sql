@@ -376,6 +376,9 @@ $$;
 -- Counts the failure for its alert, and disables the subscription if the receiver is gone, or if
 -- order must be kept. Runs in the transaction in which a delivery fails, whoever fails it. A late
 -- attempt changes no state, so it never fires this.
+--
+-- A receiver is gone only when five events in a row have got 410, because frameworks also pass on
+-- the 410 that an API gave their handler for one deleted object.
 create or replace function hooks_relay.after_failure()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -396,11 +399,21 @@ begin
         );
     end if;
 
-    if new.failure = 'gone' then
+    if new.failure = 'gone' and (
+        select count(*) >= 5
+        from hooks_relay.gone_deliveries
+        where subscription_id = new.subscription_id
+    ) then
         perform hooks_relay.disable_subscription(new.subscription_id, 'gone');
-    else
-        perform hooks_relay.stop_ordered_subscription(new.subscription_id);
     end if;
+    perform hooks_relay.stop_ordered_subscription(new.subscription_id);
+
+    -- A disabled subscription counts from zero again when it is resumed.
+    delete from hooks_relay.gone_deliveries gone
+    using hooks_relay.subscription_cursors cursor_row
+    where gone.subscription_id = new.subscription_id
+        and cursor_row.subscription_id = new.subscription_id
+        and cursor_row.state = 'disabled';
 
     return null;
 end

@@ -70,10 +70,6 @@ pub struct ReceivedRequest {
     pub traceparent: String,
     pub tracestate: String,
     pub sequence: u64,
-    /// Whether the response was 200.
-    pub is_accepted: bool,
-    /// Counted from the start of the receiver.
-    pub arrived: Duration,
 }
 
 /// The requests that the receiver has received so far.
@@ -91,8 +87,6 @@ fn parse_request(line: &str) -> ReceivedRequest {
         traceparent: text("traceparent"),
         tracestate: text("tracestate"),
         sequence: text("sequence").parse().unwrap_or_default(),
-        is_accepted: entry["status"] == 200,
-        arrived: Duration::from_secs_f64(entry["arrived"].as_f64().expect("seconds")),
     }
 }
 

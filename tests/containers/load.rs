@@ -63,11 +63,7 @@ pub async fn send_once(ingest: SocketAddr, id: &str) -> u16 {
 pub async fn send_with(ingest: SocketAddr, id: &str, more: &[(&str, &str)]) -> u16 {
     let sender = id.rsplit_once('-').map_or(id, |(sender, _)| sender);
     let body = format!(r#"{{"type":"load","id":"{id}","sender":"{sender}"}}"#);
-    send_body(ingest, id, more, &body).await
-}
 
-/// Like [`send_with`], with this body.
-pub async fn send_body(ingest: SocketAddr, id: &str, more: &[(&str, &str)], body: &str) -> u16 {
     let headers = sign::standard_webhooks(SECRET, id, sign::now(), body.as_bytes());
     let mut headers = sign::borrowed(&headers);
     headers.push(("Connection", "close"));

@@ -1,21 +1,20 @@
 //! A webhook receiver for the container suite: `receiver <address:port>`. It returns 200 for every
 //! request and records a line about it. `GET /ledger` returns these lines.
 //! `PUT /control?delay=<milliseconds>&status=<code>` changes the later responses. With
-//! `reject_after=<sequence>`, later events get 500. With `fail_every=<n>`, the first attempt of
-//! every nth event does, and with `reject_path=<path>`, every request for that path.
+//! `fail_every=<n>`, the first attempt of every nth event gets 500, and with `reject_path=<path>`,
+//! every request for that path.
 
 use hooks_testkit::receiver::{Receiver, Request, Script};
 use parking_lot::Mutex;
 use serde_json::json;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 #[derive(Debug)]
 struct Behaviour {
     delay_ms: AtomicU64,
     status: AtomicU16,
-    reject_after: AtomicU64,
     fail_every: AtomicU64,
     reject_path: Mutex<String>,
 }
@@ -26,11 +25,10 @@ impl Behaviour {
         let sequence: u64 = header.parse().unwrap_or(0);
         let fail_every = self.fail_every.load(Ordering::Relaxed);
 
-        let is_rejected = sequence > self.reject_after.load(Ordering::Relaxed);
         let fails_once = sequence.checked_rem(fail_every) == Some(0);
         let is_first_attempt = request.header("x-hooks-attempt") == Some("1");
         let is_down = self.reject_path.lock().as_str() == request.path();
-        if is_down || is_rejected || (fails_once && is_first_attempt) {
+        if is_down || (fails_once && is_first_attempt) {
             return 500;
         }
         self.status.load(Ordering::Relaxed)
@@ -47,11 +45,9 @@ async fn main() {
     let behaviour = Arc::new(Behaviour {
         delay_ms: AtomicU64::new(0),
         status: AtomicU16::new(200),
-        reject_after: AtomicU64::new(u64::MAX),
         fail_every: AtomicU64::new(0),
         reject_path: Mutex::default(),
     });
-    let started = Instant::now();
     let ledger = Arc::new(Mutex::new(String::new()));
     let shared = ledger.clone();
     receiver.respond_elsewhere_with(move |request| match (request.method(), request.path()) {
@@ -60,7 +56,7 @@ async fn main() {
         ("OPTIONS", _) => Script::status(behaviour.status.load(Ordering::Relaxed)),
         _ => {
             let status = behaviour.status_for(request);
-            shared.lock().push_str(&line(request, status, started));
+            shared.lock().push_str(&line(request));
             Script::status(status).delay(Duration::from_millis(
                 behaviour.delay_ms.load(Ordering::Relaxed),
             ))
@@ -80,9 +76,6 @@ fn control(behaviour: &Behaviour, request: &Request) -> Script {
             "status" => behaviour
                 .status
                 .store(value.parse().unwrap_or(200), Ordering::Relaxed),
-            "reject_after" => behaviour
-                .reject_after
-                .store(value.parse().unwrap_or(u64::MAX), Ordering::Relaxed),
             "fail_every" => behaviour
                 .fail_every
                 .store(value.parse().unwrap_or(0), Ordering::Relaxed),
@@ -93,7 +86,7 @@ fn control(behaviour: &Behaviour, request: &Request) -> Script {
     Script::status(200)
 }
 
-fn line(request: &Request, status: u16, started: Instant) -> String {
+fn line(request: &Request) -> String {
     let header = |name: &str| request.header(name).unwrap_or_default();
     let entry = json!({
         "path": request.path(),
@@ -103,8 +96,6 @@ fn line(request: &Request, status: u16, started: Instant) -> String {
         "attempt": header("x-hooks-attempt"),
         "traceparent": header("traceparent"),
         "tracestate": header("tracestate"),
-        "status": status,
-        "arrived": request.arrived.duration_since(started).as_secs_f64(),
     });
     format!("{entry}\n")
 }

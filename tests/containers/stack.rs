@@ -230,30 +230,15 @@ impl Stack {
         self.try_compose(&[RUN_HOOKSCTL, args].concat()).await
     }
 
-    /// Like [`Self::hooksctl`], from the image with the tag `release`.
-    pub async fn hooksctl_of(&self, release: &str, args: &[&str]) -> String {
-        let mut env = self.env.clone();
-        env.push(("HOOKS_TAG".to_owned(), release.to_owned()));
-
-        let command = [RUN_HOOKSCTL, args].concat();
-        try_docker(&self.words(&command), &env)
-            .await
-            .unwrap_or_else(|error| panic!("{error}"))
-    }
-
     /// Runs `hooksctl` on this machine as the first administrator. It connects to the inspector.
     pub async fn operate(&self, args: &[&str]) -> String {
-        self.try_operate(args).await.expect_success().stdout
-    }
-
-    /// As [`Self::operate`], for a command that may fail.
-    pub async fn try_operate(&self, args: &[&str]) -> process::Output {
         let inspector = format!("http://127.0.0.1:{}", self.inspector);
         let env = [
             ("HOOKS_INSPECTOR", inspector.as_str()),
             ("HOOKS_TOKEN", ADMINISTRATOR),
         ];
-        process::run("hooksctl", args, &env, b"").await
+        let output = process::run("hooksctl", args, &env, b"").await;
+        output.expect_success().stdout
     }
 
     /// Creates a listener token for the source `demo`.

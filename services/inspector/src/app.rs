@@ -9,8 +9,9 @@ use crate::state::{ProcessState, State};
 use crate::{alerts, http, routes};
 use actix_web::{App, web};
 use hooks_core::config::{Listen, Service};
-use hooks_core::db::{self, ConnectionOptions, Standby, Target};
+use hooks_core::db::{self, ConnectionOptions, Pool, Standby, Target};
 use hooks_core::event::body_memory::DownloadMemory;
+use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::{Server, ServerOptions};
 use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
@@ -117,8 +118,13 @@ pub fn build(
         connections,
         CONNECTION_WAIT,
     );
-    let (mut skeleton, listener) =
-        Skeleton::start(Service::Inspector, &config, addresses, &pool, &[])?;
+    let (mut skeleton, listener) = Skeleton::start(
+        Service::Inspector,
+        &config,
+        addresses,
+        &pool,
+        &[SECRET_KEYS],
+    )?;
     let stopping = skeleton.shutdown.clone();
 
     let standby = standby_target.map(|target| {
@@ -131,19 +137,14 @@ pub fn build(
         standby.watched(&skeleton.readiness, &skeleton.metrics, &stopping)
     });
 
-    if keyring.is_none() {
-        let reason = "HOOKS_SECRET_KEYS is not set: creating subscriptions and rotating their \
-            secrets is disabled";
-        skeleton
-            .readiness
-            .note("secret_keys", Some(reason.to_owned()));
-    }
+    let key_check = check_keys(&skeleton, &pool, keyring.as_ref())?;
 
     let state = State::new(ProcessState {
         live_config: RwLock::new(Arc::new(config.clone())),
         live_sources: LiveSources::new(&config, pool.clone(), None),
         feed: EventFeed::default(),
         keyring,
+        key_check,
         policy: RwLock::new(policy),
         resolver: dependencies.resolver,
         scripts: hooks_outgoing::script::Runner::new(),
@@ -173,6 +174,25 @@ pub fn build(
         server,
         state,
     })
+}
+
+/// Starts to check the keys. An inspector without any is ready, but can't store secrets.
+fn check_keys(
+    skeleton: &Skeleton,
+    pool: &Pool,
+    keyring: Option<&Keyring>,
+) -> Result<Option<KeyCheck>, StartError> {
+    if keyring.is_none() {
+        let note = "HOOKS_SECRET_KEYS is not set: creating subscriptions and rotating their \
+            secrets is disabled";
+        skeleton.readiness.note(SECRET_KEYS, Some(note.to_owned()));
+        skeleton.readiness.pass(SECRET_KEYS);
+        return Ok(None);
+    }
+
+    let needed = NeededSecrets::OfSubscriptions;
+    let check = KeyCheck::start(skeleton, pool.clone(), keyring.cloned(), needed)?;
+    Ok(Some(check))
 }
 
 fn env_var(name: &str) -> Option<String> {

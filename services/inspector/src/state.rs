@@ -12,6 +12,7 @@ use hooks_core::config::{SYSTEM_SOURCE, Source};
 use hooks_core::db::{Pool, PooledConnection, Standby, StoreError};
 use hooks_core::event::body_memory::DownloadMemory;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_core::secrets::key_check::KeyCheck;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::sources::{LiveSources, Snapshot};
 use hooks_http1::destination::{Policy, Resolver};
@@ -85,8 +86,10 @@ pub struct ProcessState {
     pub oidc_policy: StoredPolicy,
     /// Passes new events on to open pages.
     pub feed: EventFeed,
-    /// Encrypts signing secrets. None if HOOKS_SECRET_KEYS is not set.
+    /// Decrypts stored secrets. None if HOOKS_SECRET_KEYS is not set.
     pub keyring: Option<Keyring>,
+    /// Whether `keyring` belongs to this database. None if there is no keyring.
+    pub key_check: Option<KeyCheck>,
     /// Which destinations pushes may use. A reload replaces it.
     pub policy: RwLock<Policy>,
     pub resolver: Arc<dyn Resolver>,

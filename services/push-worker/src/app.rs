@@ -3,6 +3,7 @@
 use crate::APPLICATION;
 use crate::attempt::config::{LiveConfig, WorkerConfig};
 use crate::attempt::deliver::Deliverer;
+use crate::attempt::error_readers::ErrorReaders;
 use crate::attempt::network::Network;
 use crate::attempt::probes::{self, Prober};
 use crate::attempt::script::Scripts;
@@ -33,6 +34,7 @@ use hooks_core::config::{Listen, Service};
 use hooks_core::db::{
     self, ConnectionOptions, Hint, ListenState, Pool, ReconnectingConnection, Target,
 };
+use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::{Server, ServerOptions};
 use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
@@ -165,12 +167,20 @@ pub async fn build(
         &config,
         addresses,
         &pool,
-        &[status::PROTOCOL, CLAIMS],
+        &[status::PROTOCOL, CLAIMS, SECRET_KEYS],
     )?;
     log::info!(
         worker:% = skeleton.instance.id, concurrency = config.push.concurrency;
         "claiming deliveries under this name"
     );
+
+    let needed_secrets = NeededSecrets::OfSubscriptions;
+    let key_check = KeyCheck::start(
+        &skeleton,
+        pool.clone(),
+        Some(keyring.clone()),
+        needed_secrets,
+    )?;
 
     let metrics = Metrics::register(&skeleton.metrics);
     let sources = LiveSources::new(&config, pool.clone(), None);
@@ -191,6 +201,7 @@ pub async fn build(
             resolver: Arc::new(DnsCache::new(dependencies.resolver.clone())),
             clock: dependencies.clock.clone(),
             cut_off: CancellationToken::new(),
+            error_readers: ErrorReaders::default(),
         },
         scripts: Scripts {
             runner: Runner::new(),
@@ -198,6 +209,7 @@ pub async fn build(
         },
         windows: Windows::default(),
         keyring,
+        key_check,
         sources,
         pool,
         metrics,
@@ -251,6 +263,8 @@ struct SharedParts {
     identity: WorkerIdentity,
     config: LiveConfig,
     keyring: Keyring,
+    /// Holds back the tasks that send requests, which would all fail with a wrong key.
+    key_check: KeyCheck,
     sources: LiveSources,
     pool: Pool,
     listen: ListenState,
@@ -335,9 +349,12 @@ impl SharedParts {
         let totals = TotalsWriter::new(recorder.counter(), self.pool.clone(), worker);
         let recording_ended = CancellationToken::new();
 
+        let shutdown = &skeleton.shutdown;
+        let claiming = self.key_check.gate(shutdown, claimer.run(shutdown.clone()));
+
         let essential = &skeleton.essential;
         DeliveryTasks {
-            claimer: essential.spawn("claimer", claimer.run(skeleton.shutdown.clone())),
+            claimer: essential.spawn("claimer", claiming),
             recorder: essential.spawn("recorder", recorder.run(report_receiver, script_queue)),
             health: essential.spawn("health", health::run(tracker, health_receiver)),
             totals: essential.spawn("totals", totals.run(recording_ended.clone())),
@@ -397,9 +414,12 @@ impl SharedParts {
             sources: self.sources.clone(),
         });
 
+        let probing = probes::run(prober, shutdown.clone());
+        let testing = test_requests::run(tester, new_tests, listen.clone(), shutdown.clone());
+
         let essential = &skeleton.essential;
         skeleton.tasks.extend([
-            essential.spawn("probes", probes::run(prober, shutdown.clone())),
+            essential.spawn("probes", self.key_check.gate(&shutdown, probing)),
             filtering.start(
                 essential.clone(),
                 new_events,
@@ -420,10 +440,7 @@ impl SharedParts {
                 "windows",
                 window::save(self.windows.clone(), pool.clone(), work, shutdown.clone()),
             ),
-            essential.spawn(
-                "test requests",
-                test_requests::run(tester, new_tests, listen.clone(), shutdown.clone()),
-            ),
+            essential.spawn("test requests", self.key_check.gate(&shutdown, testing)),
             essential.spawn(
                 "watchdog",
                 watchdog::run(pool.clone(), config.clone(), shutdown.clone()),

@@ -36,8 +36,7 @@ pub fn select(parts: &[String]) -> Vec<(&'static str, Scenario)> {
 }
 
 const UPGRADE: &[(&str, Scenario)] = scenarios![
-    upgrade::upgrade_and_rollback_under_load_lose_nothing,
-    upgrade::upgrade_keeps_the_order_of_keys_and_replays,
+    upgrade::upgrade_delivers_the_backlog_of_the_previous_release,
     upgrade::upgrade_needs_no_change_of_configuration,
 ];
 

@@ -186,7 +186,6 @@ async function wrongVariablesSayWhatToSet() {
     { DATABASE_URL: variables.DATABASE_URL.replace("password-of-app", "hunter2") },
     { HOOKS_MAX_BODY_SIZE: "large" },
     { HOOKS_SECRET_KEYS: "hunter2" },
-    { HOOKS_SECRET_KEYS: `hunter2${randomBytes(16).toString("hex")}` },
   ];
   const check = async (changes) => {
     const errors = await Container.errors(changes);
@@ -198,6 +197,15 @@ async function wrongVariablesSayWhatToSet() {
     }
   };
   await Promise.all(cases.map(check));
+}
+
+async function wrongKeySaysWhichToRestore() {
+  const errors = await Container.errors({
+    HOOKS_SECRET_KEYS: `hunter2${randomBytes(16).toString("hex")}`,
+  });
+  assert.equal(errors.length, 1, errors.join("\n"));
+  assert.match(errors[0], /HOOKS_SECRET_KEYS decrypts none .* restore the key/);
+  assert.doesNotMatch(errors[0], /hunter2/);
 }
 
 async function crashedServiceRestartsAlone() {
@@ -416,6 +424,7 @@ const scenarios = [
   bodyAndHeadersStayUnchanged,
   loweredBodyLimitIsReported,
   wrongVariablesSayWhatToSet,
+  wrongKeySaysWhichToRestore,
   crashedServiceRestartsAlone,
   replacementLosesNothing,
   trustedProxyNamesTheSender,

@@ -58,7 +58,7 @@ pub enum Step {
     Dismiss,
     Stop(Program),
     Start(Program),
-    /// Starts a service with this value of `HOOKS_SECRET_KEYS`.
+    /// Starts a service with this value of `HOOKS_SECRET_KEYS`, as after the loss of a key.
     StartWithKeys(Program, &'static str),
 }
 
@@ -156,7 +156,10 @@ impl Step {
             }
             Self::Start(program) => relay.start(&[program]).await,
             Self::StartWithKeys(program, keys) => {
-                let launch = relay.launch(program).env("HOOKS_SECRET_KEYS", keys);
+                let launch = relay
+                    .launch(program)
+                    .env("HOOKS_SECRET_KEYS", keys)
+                    .env("HOOKS_ACCEPT_NEW_KEY", "true");
                 relay
                     .adopt(program, launch.start_ready(TIMEOUT).await)
                     .await;

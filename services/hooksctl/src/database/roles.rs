@@ -4,10 +4,11 @@
 
 use super::{failed, store};
 use crate::error::CommandError;
-use crate::output::{hooksctl, with_commands};
+use crate::output::{counted, hooksctl, with_commands};
 use anyhow::Result;
 use hooks_core::db::{Connection, transaction};
 use hooks_core::{ExposeSecret as _, Secret, query};
+use hooks_inspector_api::audit::AuditAction;
 use tokio_postgres::error::SqlState;
 
 /// The login roles, without their prefix.
@@ -333,6 +334,7 @@ impl Roles {
                 "the roles {former_prefix}_… no longer work here; connect the services as {}_…",
                 self.prefix
             ));
+            warnings.extend(silence_copy(connection).await?);
         }
         if self.take_roles {
             let warning = "the roles keep their rights in other databases; drop the one that this \
@@ -405,6 +407,34 @@ impl Roles {
     pub fn grants(&self) -> String {
         GRANTS.replace("PREFIX_", &format!("{}_", self.prefix))
     }
+}
+
+/// Pauses all subscriptions, including those for alerts, and returns warnings.
+///
+/// A database that takes other roles is usually a copy, which would deliver to the original's
+/// receivers, with the original's credentials.
+async fn silence_copy(connection: &Connection) -> Result<Vec<String>> {
+    let reason = "the database got other roles, so it may be a copy";
+    let action = AuditAction::PushPause.as_str();
+    let query = query!(store::PAUSE_SUBSCRIPTIONS { reason, action });
+    let paused: i64 = connection.one_row(query).await?.get("subscriptions");
+
+    let mut warnings = Vec::new();
+    if paused > 0 {
+        warnings.push(format!(
+            "paused {}, because a copy would deliver to the receivers of the original. Change the \
+             URL and the credentials of each that you need, and then run `{}`",
+            counted(paused, "subscription"),
+            hooksctl!("push resume NAME")
+        ));
+    }
+    warnings.push(format!(
+        "recovery, outboxes and the heartbeat would still reach the accounts and databases of the \
+         original. If this is a copy, remove `heartbeat_url`, `outboxes` and each `recover` from \
+         its hooks.yaml. Then start only the inspector, and run `{}` for the managed sources",
+        hooksctl!("sources update NAME --unset recover")
+    ));
+    Ok(warnings)
 }
 
 fn short_password_warning(role: &str, password: &Secret) -> Option<String> {

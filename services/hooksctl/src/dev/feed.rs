@@ -9,7 +9,7 @@ use crate::output::{counted, duration, hooksctl, printable, quoted};
 use anyhow::Result;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_inspector_api::events::EventSummary;
-use hooks_inspector_api::push::{Delivery, DeliveryQuery, LastOutcome};
+use hooks_inspector_api::push::{Delivery, DeliveryQuery};
 use reqwest::Response;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -239,12 +239,7 @@ fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now:
         }
         Progress::Failed => {
             let name = quoted(&name);
-            // 410 Gone disables the subscription.
-            let command = match delivery.last_outcome {
-                Some(LastOutcome::Gone) => hooksctl!("push resume {name}"),
-                _ => hooksctl!("deliveries retry {event} --subscription {name}"),
-            };
-            let command = command.to_string();
+            let command = hooksctl!("deliveries retry {event} --subscription {name}").to_string();
             let attempts = counted(delivery.tries, "attempt");
             let result = format!("{target}: {problem}, after {attempts}");
             lines::print(console, &event, Outcome::GivenUp, &result, Some(&command));

@@ -174,13 +174,15 @@ async fn stored_filter_keeps_every_digit() {
 }
 
 #[tokio::test]
-async fn disabled_subscription_shows_how_to_resume_it() {
+async fn disabled_subscription_shows_how_to_resume_it_and_to_retry_its_events() {
     let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(410));
     add_subscription(&relay, "shop", &receiver.url("/"), &[]).await;
 
-    store_demo(&relay, "one", b"{}").await;
+    for id in ["one", "two", "three", "four", "five"] {
+        store_demo(&relay, id, b"{}").await;
+    }
     let disabled = async || {
         let shown = as_admin(&relay)
             .run(&["push", "show", "shop"])
@@ -198,6 +200,16 @@ async fn disabled_subscription_shows_how_to_resume_it() {
     };
     let shown = until(TIMEOUT, "the subscription to be disabled", disabled).await;
     assert!(shown.contains("hooksctl push resume shop"), "{shown}");
+
+    receiver.respond("/", Script::status(200));
+    let resumed = relay.ctl(&["push", "resume", "shop"]).await;
+    let retry = "deliveries retry --subscription shop --status 410";
+    assert!(resumed.stderr.contains(retry), "{resumed:?}");
+
+    let arguments: Vec<&str> = retry.split(' ').chain(["--yes"]).collect();
+    relay.ctl(&arguments).await;
+    let delivered = "select count(*) from deliveries where state = 'delivered'";
+    relay.db.wait_for(delivered, "5").await;
 }
 
 #[tokio::test]

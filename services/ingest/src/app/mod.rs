@@ -15,6 +15,7 @@ use crate::outage::report::Reporter;
 use crate::outbox::{self, Movers};
 use crate::side_tasks::SideTasks;
 use crate::sources::rows::SourceRows;
+use crate::sources::vault::Vault;
 use crate::sources::{self, CurrentSources};
 use crate::store::notifier::Notifier;
 use crate::store::tokens::Tokens;
@@ -22,6 +23,7 @@ use crate::{publish, recover, webhook};
 use actix_web::{App, Responder, web};
 use hooks_core::config;
 use hooks_core::db::Target;
+use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::budget::Budget;
 use hooks_core::server::{OnMalformed, Server, ServerOptions};
@@ -187,8 +189,11 @@ pub async fn build(
     let rows = SourceRows::new(pool.clone(), sources.clone());
     let sources_loaded = follow_sources(&mut skeleton, &live, sources.clone(), rows.clone());
 
+    let needed_secrets = NeededSecrets::of_sources(&config);
+    let key_check = KeyCheck::start(&skeleton, pool.clone(), keys.clone(), needed_secrets)?;
     let side_pool = connections.side_tasks;
-    let side_tasks = SideTasks::start(side_pool, keys, &sources, &dependencies, &stopping)?;
+    let vault = Vault::new(side_pool.clone(), keys, key_check);
+    let side_tasks = SideTasks::start(side_pool, vault, &sources, &dependencies, &stopping)?;
     let ingest = Ingest {
         side_tasks,
         sources: sources.clone(),

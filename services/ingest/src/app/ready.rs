@@ -4,6 +4,7 @@
 use crate::sources::rows::SourceRows;
 use crate::store::partitions;
 use hooks_core::db::{Pool, StoreError};
+use hooks_core::secrets::key_check::SECRET_KEYS;
 use hooks_core::tasks::restarting;
 use hooks_core::telemetry::admin::Readiness;
 use std::time::Duration;
@@ -15,7 +16,7 @@ pub const SOURCES: &str = "sources";
 pub const HEADS: &str = "heads";
 /// The condition that today's and tomorrow's partitions exist.
 pub const PARTITION: &str = "partition";
-pub const CONDITIONS: [&str; 3] = [SOURCES, HEADS, PARTITION];
+pub const CONDITIONS: [&str; 4] = [SOURCES, HEADS, PARTITION, SECRET_KEYS];
 
 /// The time between checks while they pass.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);

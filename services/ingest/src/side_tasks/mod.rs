@@ -21,7 +21,6 @@ use handshakes::{Handshake, HandshakeLog, HandshakeOutcome};
 use hooks_core::Secret;
 use hooks_core::db::Pool;
 use hooks_core::event::SAMPLE_HEADER;
-use hooks_core::secrets::sealed::Keyring;
 use hooks_core::service::StartError;
 use hooks_core::tasks::restarting;
 use hooks_verify::{ChallengeResponse, Fetch, Reason, Request};
@@ -46,12 +45,11 @@ impl SideTasks {
     /// Starts the tasks.
     pub fn start(
         pool: Pool,
-        keys: Option<Keyring>,
+        vault: Vault,
         sources: &CurrentSources,
         dependencies: &Dependencies,
         stopping: &CancellationToken,
     ) -> Result<Self, StartError> {
-        let vault = Vault::new(pool.clone(), keys);
         let fetch: Arc<dyn Fetch> = match &dependencies.fetch {
             Some(fetch) => fetch.clone(),
             None => Arc::new(HttpFetch::new()?),

@@ -5,6 +5,7 @@
 use crate::sources::{CapturedSecret, CurrentSources, ReadySource, ServedSource, Sources};
 use crate::store;
 use hooks_core::db::{Connection, FromRow, Pool, StoreError};
+use hooks_core::secrets::key_check::{ACCEPT_VARIABLE, KeyCheck};
 use hooks_core::secrets::sealed::{Keyring, Location};
 use hooks_core::{ExposeSecret as _, Secret, query};
 use hooks_ingest_api::HANDSHAKE_WINDOW;
@@ -30,6 +31,8 @@ pub struct Vault {
     /// The encryption keys. Without them no secret can be stored, and handshakes that carry one are
     /// not answered.
     keys: Option<Keyring>,
+    /// While the keys are wrong, nothing is stored, because other processes couldn't decrypt it.
+    key_check: KeyCheck,
     /// When each source last had a handshake that came too late.
     late_at: Arc<Mutex<BTreeMap<String, Instant>>>,
 }
@@ -52,10 +55,11 @@ struct CaptureRow {
 }
 
 impl Vault {
-    pub fn new(pool: Pool, keys: Option<Keyring>) -> Self {
+    pub fn new(pool: Pool, keys: Option<Keyring>, key_check: KeyCheck) -> Self {
         Self {
             pool,
             keys,
+            key_check,
             late_at: Arc::default(),
         }
     }
@@ -69,6 +73,9 @@ impl Vault {
             let message = "HOOKS_SECRET_KEYS is not set; set it to store secrets";
             return Err(StoreError::Unusable(message.to_owned()));
         };
+        if let Some(wrong_keys) = self.key_check.failure() {
+            return Err(StoreError::Unusable(wrong_keys.to_string()));
+        }
 
         let last_late_at = self.late_at.lock().get(source).copied();
         if last_late_at.is_some_and(|at| at.elapsed() < LATE_FOR) {
@@ -156,9 +163,24 @@ struct Watcher {
     keys: Keyring,
     sources: CurrentSources,
     exports: BTreeMap<String, ExportedSecrets>,
+    accepts_new_key: bool,
+    has_warned_of_keys: bool,
 }
 
 impl Watcher {
+    async fn run(mut self, shutdown: CancellationToken) {
+        loop {
+            if let Err(reason) = self.refresh().await {
+                log::debug!("cannot read or store the secrets of sources: {reason}");
+            }
+
+            tokio::select! {
+                () = tokio::time::sleep(REFRESH_INTERVAL) => {}
+                () = shutdown.cancelled() => return,
+            }
+        }
+    }
+
     async fn refresh(&mut self) -> Result<(), StoreError> {
         let pool = self.pool.clone();
         let connection = pool.get().await?;
@@ -180,12 +202,46 @@ impl Watcher {
                 _ => false,
             });
 
+        let may_encrypt = self.may_encrypt(&rows);
         for row in &rows {
-            if let Some(handover) = self.handover_for(row, &sources) {
+            if let Some(handover) = self.handover_for(row, &sources)
+                && (may_encrypt || handover.secrets.is_none())
+            {
                 self.hand_over(&connection, row, handover).await?;
             }
         }
         Ok(())
+    }
+
+    /// Whether this process has the keys with which others have handed over secrets. Otherwise it
+    /// would replace those with values that no push-worker can decrypt.
+    ///
+    /// That is no reason not to be ready, because ingest needs none of them to accept webhooks.
+    fn may_encrypt(&mut self, rows: &[SecretsRow]) -> bool {
+        let mut error = None;
+        for row in rows {
+            let Some(sealed) = &row.for_renewal else {
+                continue;
+            };
+            match self.keys.open(sealed, Location::for_renewal(&row.source)) {
+                Ok(_) => return true,
+                Err(reason) => error = Some(reason),
+            }
+        }
+
+        let Some(error) = error else { return true };
+        if self.accepts_new_key {
+            return true;
+        }
+
+        if !self.has_warned_of_keys {
+            self.has_warned_of_keys = true;
+            log::warn!(
+                "cannot decrypt a secret for renewing signatures, so push-workers get no new ones: \
+                 {error}. Restore that key, or set {ACCEPT_VARIABLE}=true if the present one is right"
+            );
+        }
+        false
     }
 
     /// Decides which secrets push-workers should have. Returns `None` if this process cannot tell;
@@ -279,24 +335,18 @@ impl Watcher {
     }
 }
 
-/// Loads and hands over secrets until shutdown. Without keys there is nothing to do.
+/// Loads and hands over secrets until shutdown. Without the right keys there is nothing to do.
 pub async fn watch(vault: Vault, sources: CurrentSources, shutdown: CancellationToken) {
     let Some(keys) = vault.keys else { return };
-    let mut watcher = Watcher {
+    let watcher = Watcher {
         pool: vault.pool,
         keys,
         sources,
         exports: BTreeMap::new(),
+        accepts_new_key: vault.key_check.is_overridden,
+        has_warned_of_keys: false,
     };
 
-    loop {
-        if let Err(reason) = watcher.refresh().await {
-            log::debug!("cannot read or store the secrets of sources: {reason}");
-        }
-
-        tokio::select! {
-            () = tokio::time::sleep(REFRESH_INTERVAL) => {}
-            () = shutdown.cancelled() => return,
-        }
-    }
+    let task = watcher.run(shutdown.clone());
+    vault.key_check.gate(&shutdown, task).await;
 }

@@ -77,9 +77,9 @@ pub fn describe(kind: ProblemKind) -> Description {
         ProblemKind::Disabled => Description {
             alerting: Alerting::AnnouncedBy("subscription.disabled"),
             sentence: "The relay has disabled the subscription.",
-            advice: "Repair the receiver, and run `hooksctl push resume`. If it responds with 410 \
-                     only to events that it doesn't want, you can add 410 to `success_statuses`, \
-                     but those events then count as delivered.",
+            advice: "Repair the receiver, and run `hooksctl push resume`. If five events in a row \
+                     got 410, send them again with `hooksctl deliveries retry --subscription NAME \
+                     --status 410`.",
             end: "It is resumed.",
         },
         ProblemKind::Paused => Description {

@@ -6,6 +6,8 @@ use super::{Cookies, Pairs};
 use crate::state::State;
 use bytes::Bytes;
 use hooks_core::db::PooledConnection;
+use hooks_core::secrets::sealed::Keyring;
+use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::store::audit::Actor;
 use serde::Deserialize;
@@ -108,6 +110,25 @@ impl RequestContext {
     /// The caller as the audit log records them.
     pub fn actor(&self) -> Actor {
         self.caller.actor(&self.incoming.origin)
+    }
+
+    /// The keys with which to encrypt a new secret.
+    ///
+    /// # Errors
+    /// If there are none, or if they are wrong, so that no other service could decrypt the secret.
+    pub fn keyring_for_encrypting(&self) -> Result<&Keyring, Error> {
+        let refuse = |reason: &str| {
+            let message = format!("the inspector cannot encrypt secrets: {reason}");
+            Error::unprocessable(ErrorCode::NoSecretKeys, message)
+        };
+
+        if let Some(check) = &self.state.key_check
+            && let Some(wrong_keys) = check.failure()
+        {
+            return Err(refuse(&wrong_keys.to_string()));
+        }
+        let keyring = self.state.keyring.as_ref();
+        keyring.ok_or_else(|| refuse("set HOOKS_SECRET_KEYS for it"))
     }
 
     /// The path parameter `sequence`.

@@ -47,6 +47,8 @@ impl Relay {
                 problems.push(Draft::unknown(ProblemKind::ServiceDown).about(&subject(name)));
             } else if self.is_outage(name) {
                 problems.push(self.service_down(name, Severity::Error, state));
+            } else if self.service(name).is_some_and(|facts| facts.has_wrong_keys) {
+                problems.push(wrong_keys(name));
             }
         }
         problems
@@ -56,8 +58,8 @@ impl Relay {
     pub fn process_problems(&self, state: &State) -> Vec<Assessment> {
         let mut problems = Vec::new();
         for facts in &self.services {
-            if facts.missing_since.is_some() && self.can_report() && !self.is_outage(&facts.service)
-            {
+            let has_worse_problem = self.is_outage(&facts.service) || facts.has_wrong_keys;
+            if facts.missing_since.is_some() && self.can_report() && !has_worse_problem {
                 problems.push(self.stopped_process(facts, state));
             }
         }
@@ -184,6 +186,25 @@ impl Relay {
             ),
         }
     }
+}
+
+/// Reports a process of ingest or a push-worker that runs, but can't work with its keys.
+fn wrong_keys(name: &str) -> Assessment {
+    let cost = if name == INGEST {
+        "rejects the webhooks of sources that need them"
+    } else {
+        "delivers nothing"
+    };
+    let fact = format!("decrypts none of the stored secrets, so it {cost}");
+    let advice = "Restore its HOOKS_SECRET_KEYS, and restart it. Its log names the missing key.";
+
+    let message = format!("A process {fact}.");
+    Draft::new(ProblemKind::ServiceDown, Severity::Error, message)
+        .alert(format!("A process of {name} {fact}. {advice}"))
+        .label("Wrong key")
+        .action(NextAction::CheckServices)
+        .advice(advice)
+        .about(&subject(name))
 }
 
 /// Reports maintenance that has missed several runs.

@@ -279,10 +279,7 @@ impl Rules<'_> {
         if facts.state_by.as_deref() == Some(DISABLED_BY_WORKER)
             && facts.state_reason.as_deref() == Some("gone")
         {
-            advice += " If the receiver responds with 410 only to events that it doesn't want, such \
-                       as those for an unknown path, first add 410 to the successful statuses \
-                       (`--success-statuses 410`). Those events then count as delivered and are \
-                       not retried, even if the whole endpoint is gone.";
+            advice += " Afterwards, retry the deliveries that got 410, because they were given up.";
         }
         Some(
             draft

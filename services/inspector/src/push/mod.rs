@@ -19,20 +19,12 @@ pub use hooks_actions::push::{
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use hooks_inspector_api::ErrorCode;
 
 /// Builds the context for encrypting secrets and checking destinations.
 pub(crate) fn settings_context(context: &RequestContext) -> Result<SettingsContext, Error> {
-    let Some(keyring) = context.state.keyring.clone() else {
-        return Err(Error::unprocessable(
-            ErrorCode::NoSecretKeys,
-            "signing secrets cannot be encrypted: set HOOKS_SECRET_KEYS for the inspector",
-        ));
-    };
-
     Ok(SettingsContext {
         actor: context.actor(),
-        keyring,
+        keyring: context.keyring_for_encrypting()?.clone(),
         policy: context.state.policy.read().clone(),
         time_limits: context.state.config.time_limits,
         resolver: context.state.resolver.clone(),

@@ -21,7 +21,7 @@ text_enum! {
     Outcome {
         /// Status 2xx or one of `success_statuses`, whatever happens to the body.
         Succeeded = "succeeded",
-        /// Status 410: the receiver wants no more events.
+        /// Status 410: the receiver will never want this event.
         Gone = "gone",
         /// Any other status, including redirects.
         HttpError = "http_error",

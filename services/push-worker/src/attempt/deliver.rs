@@ -79,13 +79,7 @@ fn finish(
         span::export(&deliverer.spans, &job, &result, now, duration);
     }
 
-    // Keep only what the history may store.
-    let response_bytes = if result.is_success() {
-        job.subscription.stored_success_bytes()
-    } else {
-        job.subscription.stored_failure_bytes()
-    };
-    result.response.truncate(response_bytes);
+    // Only tests store the details for administrators.
     result.admin_error = None;
 
     // A try without a request says nothing about the receiver, so it leaves the window's round.

@@ -5,6 +5,7 @@ mod chat;
 pub mod config;
 pub mod credentials;
 pub mod deliver;
+pub mod error_readers;
 pub mod job;
 pub mod network;
 pub mod outcome;

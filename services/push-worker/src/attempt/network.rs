@@ -1,5 +1,6 @@
 //! What every request needs, whether it is a delivery, a test or a token request.
 
+use crate::attempt::error_readers::ErrorReaders;
 use hooks_core::Clock;
 use hooks_http1::destination::Resolver;
 use std::sync::Arc;
@@ -16,4 +17,5 @@ pub struct Network {
     pub clock: Clock,
     /// Cuts off open requests after the drain deadline.
     pub cut_off: CancellationToken,
+    pub error_readers: ErrorReaders,
 }

@@ -1,6 +1,6 @@
 //! Decides what is stored of a response.
 
-use hooks_outgoing::handler_error::{HandlerError, is_error};
+use hooks_outgoing::handler_error::is_error;
 
 /// The most that is stored of a response. The schema has the same limit.
 pub const MAX_STORED_RESPONSE_BYTES: usize = 1024;
@@ -8,7 +8,7 @@ pub const MAX_STORED_RESPONSE_BYTES: usize = 1024;
 /// How a request records its handler's error.
 #[derive(Debug, Clone)]
 pub struct ErrorRecording {
-    max_stored_bytes: usize,
+    pub max_stored_bytes: usize,
     success_statuses: Vec<u16>,
 }
 
@@ -28,15 +28,5 @@ impl ErrorRecording {
     /// Whether this status is a handler's error. Successes and redirects are not.
     pub fn covers(&self, status: u16) -> bool {
         is_error(status) && !self.success_statuses.contains(&status)
-    }
-
-    /// Finds the error in a body. `mask` removes the request's credentials from a text.
-    pub fn extract(
-        &self,
-        body: &[u8],
-        is_cut_off: bool,
-        mask: &dyn Fn(&str) -> String,
-    ) -> HandlerError {
-        HandlerError::find(body, is_cut_off, self.max_stored_bytes, mask)
     }
 }

@@ -5,6 +5,7 @@
 
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::credentials::{Token, TokenError};
+use crate::attempt::error_readers::ResponseSecrets;
 use crate::attempt::network::Network;
 use crate::attempt::outgoing::RequestTemplate;
 use crate::attempt::recheck::ErasureCheck;
@@ -19,7 +20,7 @@ use hooks_core::net::{redirect, retry_after};
 use hooks_http1::destination::{Blocked, ResolveError};
 use hooks_outgoing::{Draft, SendReason};
 use hooks_push_api::{ErrorKind, Outcome};
-use hooks_verify::mask::Secrets;
+use hooks_verify::mask::{Secrets, masked};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::time::{Instant, timeout_at};
@@ -39,6 +40,14 @@ pub struct ReadyRequest<'a> {
     template: &'a RequestTemplate,
     config: &'a WorkerConfig,
     token: Option<Arc<Token>>,
+    stored_bytes: StoredBytes,
+}
+
+/// How many bytes of a response's body are stored.
+#[derive(Debug, Default)]
+struct StoredBytes {
+    of_success: usize,
+    of_failure: usize,
 }
 
 /// Checks the URL of a subscription and finds its addresses. The attempt's time begins here.
@@ -109,15 +118,23 @@ pub async fn compose<'a>(
 
     // A test always records, because its response is shown.
     let stored_bytes = if matches!(label, SendReason::Test) {
-        MAX_STORED_RESPONSE_BYTES
+        StoredBytes {
+            of_success: MAX_STORED_RESPONSE_BYTES,
+            of_failure: MAX_STORED_RESPONSE_BYTES,
+        }
     } else {
-        subscription.stored_failure_bytes()
+        StoredBytes {
+            of_success: subscription.stored_success_bytes(),
+            of_failure: subscription.stored_failure_bytes(),
+        }
     };
     let mut outgoing = template
         .finish(draft, token.as_deref(), event, label, network.clock.now())
         .map_err(|error| AttemptResult::unsendable(error.message))?;
-    outgoing.error_recording =
-        ErrorRecording::new(stored_bytes, &subscription.settings.success_statuses);
+    outgoing.error_recording = ErrorRecording::new(
+        stored_bytes.of_failure,
+        &subscription.settings.success_statuses,
+    );
 
     Ok(ReadyRequest {
         outgoing,
@@ -125,6 +142,7 @@ pub async fn compose<'a>(
         template,
         config,
         token,
+        stored_bytes,
     })
 }
 
@@ -157,6 +175,7 @@ pub async fn probe(network: &Network, subscription: &PreparedSubscription) -> At
         template,
         config: &subscription.config,
         token: None,
+        stored_bytes: StoredBytes::default(),
     };
     request.send(network).await
 }
@@ -180,7 +199,7 @@ impl ReadyRequest<'_> {
     /// pass.
     pub async fn send_unless_erased(self, network: &Network) -> Option<AttemptResult> {
         let credentials = &self.template.credentials;
-        let other_secrets = self.template.other_secrets(&self.outgoing.request);
+        let mut secrets = self.template.other_secrets(&self.outgoing.request);
         let error_recording = self.outgoing.error_recording.clone();
 
         let Destination {
@@ -203,30 +222,36 @@ impl ReadyRequest<'_> {
             }
         }
 
-        let token = self.token.as_deref();
-        let mask_beginning = |text: &[u8]| {
-            credentials.mask_response(text, MAX_STORED_RESPONSE_BYTES, token, &other_secrets)
+        let stored_bytes = if outcome == Outcome::Succeeded {
+            self.stored_bytes.of_success
+        } else {
+            self.stored_bytes.of_failure
         };
-        let mask_all = |text: &str| {
-            let masked =
-                credentials.mask_response(text.as_bytes(), text.len(), token, &other_secrets);
-            String::from_utf8_lossy(&masked).into_owned()
-        };
+        if stored_bytes > 0 || response.location.is_some() {
+            credentials.add_secrets_to(&mut secrets, self.token.as_deref());
+        }
 
-        let mut result = interpret_response(&network.clock, &response, outcome, mask_beginning);
+        let mut result = interpret_response(&network.clock, &response, outcome, &secrets);
         if let Some(recording) = error_recording
             && recording.covers(response.status)
         {
-            let error = recording.extract(&response.body, response.is_cut_off, &mask_all);
-
-            // Administrators may see the URL's path in the response, but members see the key.
             let mut path = Secrets::default();
             path.add_target(self.template.plan.url.path());
-            result.error_key = error.key(&path);
-            result.response = error.stored.into_bytes();
-        } else if response.location.is_none() {
+            let secrets = ResponseSecrets {
+                credentials: secrets,
+                path,
+            };
+
+            let reading = network
+                .error_readers
+                .read(&recording, response, secrets, deadline);
+            if let Some(error) = reading.await {
+                result.error_key = error.key;
+                result.response = error.response;
+            }
+        } else if stored_bytes > 0 && response.location.is_none() {
             // A redirect's body is not stored, because it often repeats the target with its query.
-            result.response = mask_beginning(&response.body);
+            result.response = masked(&response.body, stored_bytes, [&secrets].into_iter());
         }
         Some(result)
     }
@@ -242,13 +267,12 @@ fn send_failure(error: SendError) -> Option<AttemptResult> {
     }
 }
 
-/// Turns the head of a response into a result. `mask` removes the request's credentials from a
-/// header.
+/// Turns the head of a response into a result. The `secrets` are masked in its headers.
 fn interpret_response(
     clock: &Clock,
     response: &Response,
     outcome: Outcome,
-    mask: impl Fn(&[u8]) -> Vec<u8>,
+    secrets: &Secrets,
 ) -> AttemptResult {
     let status = response.status;
     let mut result = AttemptResult {
@@ -262,7 +286,11 @@ fn interpret_response(
     }
 
     if let Some(location) = &response.location {
-        let masked_location = mask(location.as_bytes());
+        let masked_location = masked(
+            location.as_bytes(),
+            MAX_STORED_RESPONSE_BYTES,
+            [secrets].into_iter(),
+        );
         let location = String::from_utf8_lossy(&masked_location);
         result.error = Some(redirect_error(&redirect::origin(&location), status));
         result.admin_error = Some(redirect_error(&redirect::target(&location), status));

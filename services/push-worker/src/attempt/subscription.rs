@@ -132,5 +132,11 @@ fn decrypt_secret(
 ) -> Result<Secret, FieldError> {
     keyring
         .open(sealed, Location { row: id, column })
-        .map_err(|error| format!("cannot decrypt the signing secret: {error}").into())
+        .map_err(|error| {
+            format!(
+                "cannot decrypt the signing secret: {error}; restore the key, or set the secret \
+                 again without an overlap"
+            )
+            .into()
+        })
 }

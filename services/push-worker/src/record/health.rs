@@ -61,7 +61,8 @@ impl HealthUpdate {
         } else {
             result.error.clone()
         };
-        let outcome = if is_caused_by_event(attempt) {
+        // A 410 may concern only its event, and has its own rule (`after_failure`).
+        let outcome = if result.outcome == Outcome::Gone || is_caused_by_event(attempt) {
             None
         } else {
             Some(result.outcome)

@@ -71,7 +71,8 @@ owned as (
     from result
     -- This is the fence. An update compares the token with the newest version of the row.
     where delivery.id = result.id and delivery.claim_token = result.token
-    returning delivery.id, result.token, delivery.state = 'failed' as has_failed,
+    returning delivery.id, delivery.subscription_id, result.token,
+        delivery.state = 'failed' as has_failed,
         case when result.sent then delivery.attempts else 0 end as number,
         result.age_ms, result.duration_ms, result.outcome, result.status, result.error, result.url,
         result.response, result.sent, result.signature, result.error_kind, result.error_key
@@ -88,6 +89,28 @@ new_attempts as (
         error_key
     from owned
     where sent
+),
+
+-- A success ends a series of responses with 410 Gone. The trigger `after_failure` counts the series
+-- when this statement ends.
+ended_series as (
+    delete from hooks_relay.gone_deliveries
+    where subscription_id = any(array(
+        select distinct subscription_id from owned where outcome = 'succeeded'
+    ))
+),
+new_gone_deliveries as (
+    insert into hooks_relay.gone_deliveries (subscription_id, delivery_id)
+    select gone.subscription_id, gone.id
+    from owned gone
+    where gone.outcome = 'gone'
+        and not exists (
+            select from owned later
+            where later.subscription_id = gone.subscription_id
+                and later.outcome = 'succeeded'
+                and later.age_ms <= gone.age_ms
+        )
+    on conflict do nothing
 )
 
 select id, token, number, true as owner, false as again, false as is_erased, has_failed from owned

@@ -155,16 +155,16 @@ async fn body_does_not_matter_after_a_2xx() {
 }
 
 #[tokio::test]
-async fn status_410_disables_the_subscription_and_is_reported() {
+async fn status_410_for_five_events_disables_the_subscription_and_is_reported() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(410));
     let subscription = rig.subscribe("gone", &receiver.url("/")).await;
-    rig.events(1).await;
+    rig.events(5).await;
 
     let worker = rig.worker("").await;
-    let (_, row) = rig.settled(&subscription, "failed", 1).await;
-    assert_eq!(row.failure.as_deref(), Some("gone"));
+    let given_up = "select count(*) from deliveries where failure = 'gone' and attempts = 1";
+    rig.db.wait_for(given_up, "5").await;
 
     let operator = rig.operator().await;
     until(TIMEOUT, "the subscription to be disabled", async || {
@@ -206,13 +206,15 @@ async fn status_410_disables_the_subscription_and_is_reported() {
             .all(|(_, body)| body.contains(subscription.as_str()) && !body.contains("whsec_")),
         "{reports:?}"
     );
+    let retry = "hooksctl deliveries retry --subscription gone --status 410";
+    assert!(reports[1].1.contains(retry), "{reports:?}");
 
     rig.events(1).await;
     subscriptions::resume(&operator, &tester(), &subscription)
         .await
         .expect("it can be enabled again");
     receiver.respond("/", Script::status(200));
-    receiver.wait_for(2, TIMEOUT).await;
+    receiver.wait_for(6, TIMEOUT).await;
     worker.stop().await;
 }
 

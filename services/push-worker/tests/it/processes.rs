@@ -53,7 +53,7 @@ async fn event_is_sent_again_if_the_worker_dies_before_recording() {
     assert!(second.wait_exit(TIMEOUT).await.success());
 }
 
-/// The frozen worker gets a 410, which would fail the delivery and disable the subscription.
+/// The frozen worker gets a 410, which would fail the delivery.
 #[tokio::test]
 async fn frozen_worker_is_replaced_and_cannot_overwrite_the_result() {
     let rig = Rig::new().await;

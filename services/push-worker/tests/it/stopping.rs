@@ -1,13 +1,17 @@
 //! A subscription is disabled together with the failure that demands it, and never stops others.
 
-use crate::support::rig::{Rig, claim_up_to, final_failure, record, result};
+use crate::support::rig::{
+    Rig, claim_one, claim_up_to, final_failure, record, record_all, result, success,
+};
+use hooks_core::db::{Connection, PROTOCOL_VERSION};
 use hooks_core::event::delivery::FailureReason;
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_api::{OnFailure, Outcome};
-use hooks_push_worker::store;
+use hooks_push_worker::store::{self, AttemptRecord, ClaimedDelivery};
 use hooks_push_worker::work::verdict::Verdict;
 use hooks_testkit::receiver::Receiver;
 use hooks_testkit::{TIMEOUT, until};
+use std::time::Duration;
 
 /// An ordered subscription that stops on failure, with three events. No worker runs, so no side
 /// task does either.
@@ -66,22 +70,110 @@ async fn every_kind_of_failure_stops_an_ordered_subscription_at_once() {
     }
 }
 
-#[tokio::test]
-async fn gone_disables_any_subscription_unless_the_attempt_is_late() {
-    let rig = Rig::new().await;
-    let connection = rig.connection().await;
-    let superseded = rig.one_claimed(&connection).await;
-    rig.advance(1000.0).await;
-    let current = claim_up_to(&connection, 1).await;
+fn gone(claim: &ClaimedDelivery) -> AttemptRecord {
+    result(claim, Outcome::Gone, Verdict::Failed(FailureReason::Gone))
+}
 
-    for (claim, expected) in [(&superseded, "active"), (&current[0], "disabled")] {
-        record(
-            &connection,
-            result(claim, Outcome::Gone, Verdict::Failed(FailureReason::Gone)),
-        )
-        .await;
-        assert_eq!(state(&rig).await, expected);
+/// An unordered subscription, and the claims of its ten events.
+async fn ten_claims() -> (Rig, Connection, Vec<ClaimedDelivery>) {
+    let rig = Rig::new().await;
+    rig.subscribe("one", "http://127.0.0.1:9/").await;
+    rig.events(10).await;
+
+    let connection = rig.connection().await;
+    let claims = claim_up_to(&connection, 10).await;
+    assert_eq!(claims.len(), 10);
+    (rig, connection, claims)
+}
+
+#[tokio::test]
+async fn only_five_gone_events_in_a_row_disable_a_subscription() {
+    // `g` is a 410, `s` a success, and `f` another failure. Each word is recorded as one batch.
+    for (results, expected) in [
+        ("g g g g", "active"),
+        ("g g g g g", "disabled"),
+        ("ggggg", "disabled"),
+        ("g g f g g g", "disabled"),
+        ("g g g g s g g g g", "active"),
+        ("g g g ggs g g g g", "active"),
+        ("g g g sgg g g g", "disabled"),
+    ] {
+        let (rig, connection, claims) = ten_claims().await;
+        let mut claims = claims.iter();
+
+        for word in results.split(' ') {
+            let mut batch = Vec::new();
+            for (position, letter) in word.chars().enumerate() {
+                let claim = claims.next().expect("a claim");
+                let mut row = match letter {
+                    'g' => gone(claim),
+                    's' => success(claim),
+                    _ => final_failure(claim),
+                };
+                row.age = Duration::from_millis((word.len() - position) as u64);
+                batch.push(row);
+            }
+            record_all(&connection, PROTOCOL_VERSION, &batch).await;
+        }
+
+        assert_eq!(state(&rig).await, expected, "{results}");
     }
+}
+
+#[tokio::test]
+async fn late_attempts_neither_count_as_gone_nor_reset_the_count() {
+    let (rig, connection, superseded) = ten_claims().await;
+    rig.advance(1000.0).await;
+    let current = claim_up_to(&connection, 10).await;
+
+    for claim in &current[..4] {
+        record(&connection, gone(claim)).await;
+    }
+    record(&connection, gone(&superseded[8])).await;
+    record(&connection, success(&superseded[9])).await;
+    assert_eq!(state(&rig).await, "active");
+
+    record(&connection, gone(&current[4])).await;
+    assert_eq!(state(&rig).await, "disabled");
+}
+
+#[tokio::test]
+async fn one_event_counts_once_and_a_resumed_subscription_counts_from_zero() {
+    let (rig, connection, claims) = ten_claims().await;
+    let retry = "update deliveries
+        set state = 'pending', failure = null, completed_at = null, next_attempt_at = now()
+        where state = 'failed'";
+
+    let mut first = claims[0].clone();
+    for _ in 0..5 {
+        record(&connection, gone(&first)).await;
+        rig.run(retry).await;
+        first = claim_one(&connection).await;
+    }
+    assert_eq!(state(&rig).await, "active");
+
+    // The last of them was still open when the subscription was disabled.
+    for claim in &claims[1..6] {
+        record(&connection, gone(claim)).await;
+    }
+    assert_eq!(state(&rig).await, "disabled");
+
+    rig.run("update subscription_cursors set state = 'active'")
+        .await;
+    for claim in &claims[6..] {
+        record(&connection, gone(claim)).await;
+    }
+    assert_eq!(state(&rig).await, "active");
+}
+
+#[tokio::test]
+async fn first_gone_event_stops_a_subscription_that_stops_on_failure() {
+    let rig = stopping().await;
+    let connection = rig.connection().await;
+
+    record(&connection, gone(&claim_one(&connection).await)).await;
+
+    assert_eq!(state(&rig).await, "disabled");
 }
 
 #[tokio::test]

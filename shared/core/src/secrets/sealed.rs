@@ -146,12 +146,23 @@ pub enum OpenError {
     UnknownKey(String),
     /// The authentication tag does not match.
     #[error(
-        "it was modified, copied from another row, or encrypted with another key of the same id"
+        "it was encrypted with another key than the `{0}` in {KEYS_VARIABLE}, or it was modified \
+         or copied from another row"
     )]
-    Unauthentic,
+    Unauthentic(String),
     /// The value does not have the layout that [`Keyring::seal`] writes.
     #[error("it is not an encrypted value")]
     Malformed,
+}
+
+impl OpenError {
+    /// The id of the key that the value names.
+    pub fn key_id(&self) -> Option<&str> {
+        match self {
+            Self::UnknownKey(id) | Self::Unauthentic(id) => Some(id),
+            Self::Malformed => None,
+        }
+    }
 }
 
 impl fmt::Debug for Keyring {
@@ -226,6 +237,11 @@ impl Keyring {
         Ok(Self(Arc::new(keys)))
     }
 
+    /// A ring for a process without keys. It can't encrypt, and fails to decrypt every value.
+    pub(super) fn empty() -> Self {
+        Self(Arc::default())
+    }
+
     /// Generates a key and returns it as `id:base64`.
     pub fn mint(id: &str) -> Secret {
         let mut key = Zeroizing::new([0u8; KEY_BYTES]);
@@ -265,7 +281,7 @@ impl Keyring {
         let plaintext = key
             .cipher
             .decrypt(&Nonce::from(*nonce), payload)
-            .map_err(|_| OpenError::Unauthentic)?;
+            .map_err(|_| OpenError::Unauthentic(id.to_owned()))?;
 
         String::from_utf8(plaintext)
             .map(Secret::from)
@@ -301,11 +317,6 @@ impl Keyring {
             Some((id, _)) => id != self.first_key().id,
             None => true,
         }
-    }
-
-    /// Whether the ring has a key with the id that an encrypted value names.
-    pub fn has_key_of(&self, sealed: &[u8]) -> bool {
-        split(sealed).is_some_and(|(id, _)| self.key(id).is_some())
     }
 
     fn first_key(&self) -> &Key {
@@ -398,7 +409,7 @@ mod tests {
         ] {
             assert_eq!(
                 opened(&ring, &sealed, location),
-                Err(OpenError::Unauthentic)
+                Err(OpenError::Unauthentic("k1".into()))
             );
         }
 
@@ -410,7 +421,7 @@ mod tests {
         let other_key = Keyring::mint("k1");
         assert_eq!(
             opened(&keys(&[other_key.expose_secret()]), &sealed, HERE),
-            Err(OpenError::Unauthentic)
+            Err(OpenError::Unauthentic("k1".into()))
         );
 
         for length in 0..sealed.len() {

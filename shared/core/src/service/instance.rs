@@ -21,10 +21,13 @@ crate::statements! {
              insert into hooks_relay.config_files (config_hash) values ($config_hash)
              on conflict do nothing)
          insert into hooks_relay.service_instances
-             (id, service, version, config_hash, max_connections, started_at, seen_at, revision)
-         values ($id, $service, $version, $config_hash, $max_connections, now(), now(), $revision)
+             (id, service, version, config_hash, max_connections, started_at, seen_at, revision,
+                 has_wrong_keys)
+         values ($id, $service, $version, $config_hash, $max_connections, now(), now(), $revision,
+             $has_wrong_keys)
          on conflict (id) do update
-         set seen_at = now(), config_hash = excluded.config_hash, revision = excluded.revision";
+         set seen_at = now(), config_hash = excluded.config_hash, revision = excluded.revision,
+             has_wrong_keys = excluded.has_wrong_keys";
     RECORD_RETENTION =
         "insert into hooks_relay.retention_settings (name, retention)
          values ($name, make_interval(secs => $seconds))
@@ -48,6 +51,7 @@ struct AppliedConfig {
     retention: RetentionSettings,
     /// The revision of the managed sources.
     revision: Option<i64>,
+    has_wrong_keys: bool,
 }
 
 impl Instance {
@@ -59,6 +63,7 @@ impl Instance {
                 config_hash: config.hash.clone(),
                 retention: config.retention_settings(),
                 revision: None,
+                has_wrong_keys: false,
             }),
         }
     }
@@ -76,6 +81,15 @@ impl Instance {
         self.applied.send_if_modified(|applied| {
             let has_changed = applied.revision != revision;
             applied.revision = revision;
+            has_changed
+        });
+    }
+
+    /// Reports whether this process can decrypt none of the stored secrets that it needs.
+    pub(crate) fn report_wrong_keys(&self, has_wrong_keys: bool) {
+        self.applied.send_if_modified(|applied| {
+            let has_changed = applied.has_wrong_keys != has_wrong_keys;
+            applied.has_wrong_keys = has_wrong_keys;
             has_changed
         });
     }
@@ -151,7 +165,8 @@ impl Instance {
             version: env!("CARGO_PKG_VERSION"),
             config_hash: applied.config_hash,
             max_connections,
-            revision: applied.revision
+            revision: applied.revision,
+            has_wrong_keys: applied.has_wrong_keys
         });
         connection.run(query).await?;
         Ok(())

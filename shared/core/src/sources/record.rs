@@ -161,7 +161,10 @@ fn decrypt(
     };
 
     binding.open(keys, field, sealed).map_err(|reason| {
-        let message = format!("cannot be decrypted: {reason}; set it again, without an overlap");
+        let message = format!(
+            "cannot be decrypted: {reason}; restore the key, or set the secret again without an \
+             overlap"
+        );
         FieldError::new(field.key(), message)
     })
 }

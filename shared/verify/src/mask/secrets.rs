@@ -42,6 +42,11 @@ impl Secrets {
         });
     }
 
+    /// Adds all secrets of another set.
+    pub fn add_all(&mut self, other: &Self) {
+        self.0.extend(other.0.iter().cloned());
+    }
+
     /// Adds a header's value, with and without a word such as `Bearer` before it.
     pub fn add_header(&mut self, value: &str) {
         self.add(value.trim());

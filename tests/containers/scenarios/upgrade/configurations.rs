@@ -15,11 +15,8 @@ const SHIPPED_FILES: [&str; 4] = [
 
 /// Every service must become ready with unusual settings, and with each shipped file.
 pub async fn upgrade_needs_no_change_of_configuration() {
-    let mut stack = releases::start_previous("unusual.yaml", &SERVICES).await;
-
-    stack = stack.set("HOOKS_TAG", &tag());
-    stack.hooksctl(&["migrate"]).await;
-    releases::replace(&stack, &SERVICES, &tag()).await;
+    let stack = releases::start_previous("unusual.yaml").await;
+    let mut stack = releases::upgrade(stack).await;
 
     stack = stack.set("HOOKS_SECRETS_FOLDER", "./tests/containers/upgrade/secrets");
     for file in SHIPPED_FILES {

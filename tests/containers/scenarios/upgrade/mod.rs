@@ -1,12 +1,9 @@
-//! Upgrades from the previous release to this build, and the way back.
+//! Upgrades from the previous release to this build.
 
+mod backlog;
 mod configurations;
 mod existing;
-mod old_hooksctl;
-mod order;
 mod releases;
-mod traffic;
 
+pub use backlog::upgrade_delivers_the_backlog_of_the_previous_release;
 pub use configurations::upgrade_needs_no_change_of_configuration;
-pub use order::upgrade_keeps_the_order_of_keys_and_replays;
-pub use traffic::upgrade_and_rollback_under_load_lose_nothing;

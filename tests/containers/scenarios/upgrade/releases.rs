@@ -2,15 +2,13 @@
 
 use crate::engine::{docker, try_docker};
 use crate::stack::{Stack, tag};
-use hooks_testkit::TIMEOUT;
 
 /// The image tag of the previous release. `.ci/containers upgrade` builds it.
-pub const PREVIOUS: &str = "previous";
-/// In the documented order of an upgrade (shared/docs/guides/upgrade.md).
+const PREVIOUS: &str = "previous";
 pub const SERVICES: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
 
-/// Starts the receiver and `services`. `config` names a file in `tests/containers/upgrade`.
-pub async fn start_previous(config: &str, services: &[&str]) -> Stack {
+/// Starts the receiver and the services. `config` names a file in `tests/containers/upgrade`.
+pub async fn start_previous(config: &str) -> Stack {
     let image = format!("hooks-ingest:{PREVIOUS}");
     assert!(
         try_docker(&["image", "inspect", &image], &[]).await.is_ok(),
@@ -22,7 +20,7 @@ pub async fn start_previous(config: &str, services: &[&str]) -> Stack {
         .set("HOOKS_CONFIG_FILE", &config)
         .set("HOOKS_TAG", PREVIOUS)
         .set("TOOLS_TAG", &tag());
-    stack.up(&[services, &["receiver"]].concat()).await;
+    stack.up(&[&SERVICES[..], &["receiver"]].concat()).await;
     stack
 }
 
@@ -37,25 +35,20 @@ pub async fn replace(stack: &Stack, services: &[&str], release: &str) {
     }
 }
 
-/// Starts a worker of this build beside the previous one. Returns their names in `attempts`.
-pub async fn add_new_worker(stack: &Stack) -> Vec<String> {
-    stack.scale_workers(2).await;
-    stack.until_healthy("push-worker", TIMEOUT).await;
+/// Follows the upgrade guide: stops all services, migrates, and starts those of this build.
+pub async fn upgrade(stack: Stack) -> Stack {
+    stack.compose(&[&["stop"], &SERVICES[..]].concat()).await;
 
-    let running = running_tags(stack, "push-worker").await;
-    for release in [PREVIOUS.to_owned(), tag()] {
-        assert!(
-            running.contains(&release),
-            "no worker has the tag {release}: {running:?}"
-        );
-    }
+    let stack = stack.set("HOOKS_TAG", &tag());
+    let output = stack.hooksctl(&["migrate"]).await;
+    assert!(
+        output.contains("applied V"),
+        "no migration has run: {output}"
+    );
+    stack.hooksctl(&["migrate", "--check"]).await;
 
-    let workers = "select id from service_instances where service = 'push-worker'";
-    let count = format!("select count(*) from ({workers}) worker");
-    stack.until_psql(TIMEOUT, &count, "2").await;
-
-    let names = stack.psql(workers).await;
-    names.lines().map(str::to_owned).collect()
+    replace(&stack, &SERVICES, &tag()).await;
+    stack
 }
 
 /// The image tag of each container of `service`.

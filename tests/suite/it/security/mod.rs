@@ -7,3 +7,4 @@ mod replayed_headers;
 mod reusable_credentials;
 mod secrets_in_logs;
 mod token_rights;
+mod wrong_key;

@@ -207,7 +207,7 @@ async fn filter_by_type_on_events_without_one_names_the_field_of_the_body() {
 }
 
 #[tokio::test]
-async fn status_410_for_one_event_names_the_setting_that_lets_the_others_arrive() {
+async fn status_410_for_single_events_does_not_keep_the_others_from_arriving() {
     let relay = push_relay(SHOP).await;
     relay.receiver.respond_with("/app", |request| {
         Script::status(if request.body == b"unknown"[..] {
@@ -217,26 +217,17 @@ async fn status_410_for_one_event_names_the_setting_that_lets_the_others_arrive(
         })
     });
     relay.push_add("shop", "app", &["--ordered"]).await;
-    for body in ["unknown", "known"] {
-        store_event(&relay, "shop", &[], body.as_bytes()).await;
+
+    for _ in 0..2 {
+        for body in ["unknown", "unknown", "unknown", "unknown", "known"] {
+            store_event(&relay, "shop", &[], body.as_bytes()).await;
+        }
     }
 
-    let text = advice(&relay, "disabled").await;
-    assert!(
-        text.contains("count as delivered and are not retried"),
-        "{text}"
-    );
-    let option: Vec<&str> = code(&text, "--success-statuses").split(' ').collect();
-    relay
-        .ctl(&[&["push", "update", "app"], &option[..]].concat())
-        .await;
-    relay.ctl(&["push", "resume", "app"]).await;
-
-    for body in ["unknown again", "unknown", "known again"] {
-        store_event(&relay, "shop", &[], body.as_bytes()).await;
-    }
-    let states = "select count(*) from deliveries where source = 'shop' and state = 'delivered'";
-    relay.db.wait_for(states, "4").await;
+    let delivered = "select count(*) from deliveries where source = 'shop' and state = 'delivered'";
+    relay.db.wait_for(delivered, "2").await;
+    let health = "select state || ' ' || consecutive_failures from subscription_cursors";
+    relay.db.wait_for(health, "active 0").await;
 }
 
 #[tokio::test]

@@ -1,9 +1,9 @@
 //! A server that is shared or small: the roles of two installations, and limits on connections.
 
-use crate::support::FEEDS;
 use crate::support::managed_server::{
     expect_working_and_stop, migrate, owned_database, start_installation,
 };
+use crate::support::{FEEDS, signed};
 use hooks_testkit::load::{Load, assert_accounts_agree};
 use hooks_testkit::pg::{Cluster, ClusterOptions};
 use hooks_testkit::process::Signal;
@@ -224,4 +224,56 @@ async fn unsuitable_database_is_rejected_before_any_change() {
             .await;
         assert!(roles.expect("roles").is_empty());
     }
+}
+
+/// The database stands for a copy for staging, in which production's subscriptions still exist.
+#[tokio::test]
+async fn database_with_another_prefix_sends_nothing_until_it_is_resumed() {
+    let cluster = Cluster::start(ClusterOptions::default()).await;
+    let db = owned_database(&cluster).await;
+    migrate(&db, "first-password", &["--role-prefix", "production"])
+        .await
+        .expect_success();
+    let production = start_installation(db, "production", "first-password").await;
+    production.push_add("one", "shop", &[]).await;
+    production.push_add("hooks.system", "alerts", &[]).await;
+    production.stop().await;
+    let Relay { db, receiver, .. } = production;
+
+    let output = migrate(&db, "second-password", &["--role-prefix", "staging"]).await;
+
+    let warnings = output.expect_success().stderr;
+    for expected in [
+        "paused 2 subscriptions",
+        "push resume NAME",
+        "heartbeat_url",
+        "recover",
+    ] {
+        assert!(warnings.contains(expected), "{warnings}");
+    }
+    let states = "select string_agg(distinct state, ',') from subscription_cursors";
+    db.wait_for(states, "paused").await;
+
+    let staging = start_installation(db, "staging", "second-password").await;
+    let sent = staging
+        .post_signed("one", &signed("test", b"{}"), b"{}")
+        .await;
+    assert_eq!(sent.status, 200);
+    let url = staging.receiver.url("/staging");
+    staging
+        .ctl(&["push", "update", "shop", "--url", &url])
+        .await;
+    staging.ctl(&["push", "resume", "shop"]).await;
+    staging.receiver.wait_for(1, TIMEOUT).await;
+    assert!(receiver.requests().is_empty());
+
+    // Later runs leave the subscriptions alone.
+    migrate(
+        &staging.db,
+        "second-password",
+        &["--role-prefix", "staging"],
+    )
+    .await
+    .expect_success();
+    staging.db.wait_for(states, "active,paused").await;
 }

@@ -249,7 +249,7 @@ pub const INDEPENDENT: &[Case] = &[
     },
     Case {
         kind: "disabled",
-        cause: &[Respond(410), Subscribe(""), EVENT],
+        cause: &[Respond(410), Subscribe(""), Store(5, "cus_fine")],
         repair: &[Respond(200), RESUME, RETRY_FAILED],
         alert: Some("subscription.disabled"),
         ..ALERTING

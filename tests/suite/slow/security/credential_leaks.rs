@@ -79,17 +79,20 @@ async fn only_administrators_see_the_path_of_a_receiver() {
         ])
         .await;
 
-    store_event(&relay, "door", &[], b"{}").await;
+    // Five in a row disable the subscription.
+    for _ in 0..5 {
+        store_event(&relay, "door", &[], b"{}").await;
+    }
     relay
         .db
         .wait_for(
-            "select count(*) from events where source = 'hooks.system'",
+            "select count(distinct event_type) from events where source = 'hooks.system'",
             "2",
         )
         .await;
     let row = relay
         .db
-        .query_one("select id, subscription_id from deliveries", &[])
+        .query_one("select id, subscription_id from deliveries limit 1", &[])
         .await;
     let delivery: String = row.get(0);
     let subscription: String = row.get(1);

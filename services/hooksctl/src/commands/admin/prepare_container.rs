@@ -5,10 +5,11 @@ use crate::database::roles::RoleOptions;
 use crate::database::{self, migrations, store};
 use crate::whole_config::WholeConfig;
 use anyhow::{Result, anyhow, bail, ensure};
-use hooks_core::config::{self, Service};
+use hooks_core::config::{self, Config, Service};
 use hooks_core::db::{Connection, ConnectionOptions, Target};
 use hooks_core::query;
-use hooks_core::secrets::sealed::{Keyring, Location};
+use hooks_core::secrets::key_check::{self, NeededSecrets};
+use hooks_core::secrets::sealed::Keyring;
 use hooks_core::service::production;
 use std::path::PathBuf;
 
@@ -22,9 +23,6 @@ pub struct Args {
     /// The file is the image's own
     #[arg(long)]
     built_in: bool,
-    /// Start even if the keys decrypt no stored secret
-    #[arg(long)]
-    accept_new_key: bool,
     #[command(flatten)]
     roles: RoleOptions,
 }
@@ -33,6 +31,8 @@ pub(crate) async fn run(args: Args) -> Result<()> {
     production::check().map_err(|error| anyhow!("{error}"))?;
     let keyring = database::keyring()
         .map_err(|error| anyhow!("{error}; set it to the output of `openssl rand -base64 32`"))?;
+    let accepts_new_key = key_check::accepts_new_key(&|name| std::env::var(name).ok())
+        .map_err(|error| anyhow!("{error}"))?;
     let config: WholeConfig = config::load(&args.file, Service::Hooksctl)?;
     config
         .ingest
@@ -53,11 +53,8 @@ pub(crate) async fn run(args: Args) -> Result<()> {
     if args.built_in {
         record_built_in_file(&connection, &config.hash).await?;
     }
-    if !args.accept_new_key && !keys_fit(&connection, &keyring).await? {
-        bail!(
-            "HOOKS_SECRET_KEYS does not decrypt the secrets in this database; set it to the \
-             earlier key, or set HOOKS_ACCEPT_NEW_KEY=true if that key is lost"
-        );
+    if !accepts_new_key {
+        check_keys(&connection, &keyring, &config).await?;
     }
 
     migrations::store_bootstrap_token(&connection).await?;
@@ -114,30 +111,19 @@ async fn record_built_in_file(connection: &Connection, config_hash: &str) -> Res
     Ok(())
 }
 
-/// Whether the keys belong to this database. One secret is enough, so that a damaged row cannot
-/// prevent the start.
-async fn keys_fit(connection: &Connection, keyring: &Keyring) -> Result<bool> {
-    let subscriptions = connection
-        .rows(query!(store::SAMPLE_PUSH_SECRETS))
-        .await
-        .map_err(database::failed)?;
-    if !subscriptions.is_empty() {
-        return Ok(subscriptions.iter().any(|row| {
-            let location = Location {
-                row: row.get("id"),
-                column: "secret",
-            };
-            keyring.open(row.get("secret"), location).is_ok()
-        }));
+/// Fails if a service would not become ready with these keys. A platform then keeps the old
+/// container.
+async fn check_keys(connection: &Connection, keyring: &Keyring, config: &Config) -> Result<()> {
+    for needed in [
+        NeededSecrets::OfSubscriptions,
+        NeededSecrets::of_sources(config),
+    ] {
+        let wrong_keys = key_check::find_wrong_keys(connection, Some(keyring), &needed)
+            .await
+            .map_err(database::failed)?;
+        if let Some(wrong_keys) = wrong_keys {
+            return Err(wrong_keys.into());
+        }
     }
-
-    // Decrypting a source's secret needs its whole definition, so only the key's id is compared.
-    let sources = connection
-        .rows(query!(store::SAMPLE_SOURCE_SECRETS))
-        .await
-        .map_err(database::failed)?;
-    let has_key = sources
-        .iter()
-        .any(|row| keyring.has_key_of(row.get("secret")));
-    Ok(sources.is_empty() || has_key)
+    Ok(())
 }

@@ -73,11 +73,7 @@ async fn reseal_push(connection: &Connection, keyring: &Keyring) -> Result<u64> 
             old_settings
         });
         let updated_rows = connection.run(query).await.map_err(database::failed)?;
-        if updated_rows == 0 {
-            let message =
-                format!("the subscription {id} was edited in the meantime; run this command again");
-            return Err(CommandError::failed(message).into());
-        }
+        expect_updated(updated_rows, "subscription", id)?;
         count += 1;
     }
 
@@ -161,7 +157,9 @@ async fn reseal_of_ingest(
         old_captured,
         old_for_renewal
     });
-    connection.run(query).await.map_err(database::failed)
+    let updated_rows = connection.run(query).await.map_err(database::failed)?;
+    expect_updated(updated_rows, "source", source)?;
+    Ok(1)
 }
 
 /// Encrypts the secrets of a managed source. Nothing reads the expired ones, so they stay as they
@@ -213,12 +211,18 @@ async fn reseal_managed(
         old_recover_key: old.recover_key
     });
     let updated_rows = connection.run(query).await.map_err(database::failed)?;
+    expect_updated(updated_rows, "source", source)?;
+    Ok(1)
+}
+
+/// Fails if an update found other secrets than were read, because those may use the old key.
+fn expect_updated(updated_rows: u64, kind: &str, name: &str) -> Result<(), CommandError> {
     if updated_rows == 0 {
         let message =
-            format!("the source {source} was edited in the meantime; run this command again");
-        return Err(CommandError::failed(message).into());
+            format!("the {kind} {name} was edited in the meantime; run this command again");
+        return Err(CommandError::failed(message));
     }
-    Ok(1)
+    Ok(())
 }
 
 /// Encrypts one secret of a managed source with the first key, unless it already uses that key.

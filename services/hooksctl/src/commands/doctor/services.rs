@@ -212,6 +212,7 @@ struct Instance {
     version: String,
     config_hash: String,
     max_connections: Option<i64>,
+    has_wrong_keys: bool,
     /// Seconds since its last report.
     silent: f64,
     role: Option<String>,
@@ -351,6 +352,14 @@ fn check_service(service: &'static str, all: &[Instance], alive: &[&Instance]) -
     let name = alive_check(service);
 
     let running = alive.iter().filter(|instance| instance.service == service);
+    if running.clone().any(|instance| instance.has_wrong_keys) {
+        let detail = format!(
+            "a process of {service} decrypts none of the stored secrets; restore its \
+             HOOKS_SECRET_KEYS, and restart it. Its log names the missing key"
+        );
+        return CheckResult::bad(name, detail);
+    }
+
     let versions: Vec<&str> = running.map(|instance| instance.version.as_str()).collect();
     if !versions.is_empty() {
         let distinct: BTreeSet<&str> = versions.iter().copied().collect();
@@ -441,6 +450,7 @@ mod tests {
             service: service.into(),
             version: "1".into(),
             max_connections: None,
+            has_wrong_keys: false,
             config_hash: config_hash.into(),
             silent,
             role: None,

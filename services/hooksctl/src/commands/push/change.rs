@@ -415,8 +415,17 @@ pub(crate) async fn resume(global: &Global, args: ResumeArgs) -> Result<()> {
     let inspector = global.inspector()?;
     let id = inspector.subscription_id(&args.subscription).await?;
 
+    let before = inspector.subscription(&id).await?;
     inspector.resume_subscription(&id).await?;
-    report(global, &id, "resumed", &args.subscription)
+    report(global, &id, "resumed", &args.subscription)?;
+
+    if before.is_disabled_as_gone() && before.failed > 0 {
+        let name = quoted(&printable(&before.settings.name));
+        let retry = hooksctl!("deliveries retry --subscription {name} --status 410");
+        note("The events that got 410 Gone were given up, so resuming doesn't send them.");
+        note(&step("Send them again", &retry));
+    }
+    Ok(())
 }
 
 /// Set or rotate the signing secret

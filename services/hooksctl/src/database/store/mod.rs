@@ -6,16 +6,6 @@ hooks_core::statements! {
 
     pub RECORD_BUILT_IN_FILE = include_str!("record_built_in_file.sql");
 
-    /// Some encrypted secrets of subscriptions, to try a key on.
-    pub SAMPLE_PUSH_SECRETS =
-        "select id, secret from hooks_relay.push_subscriptions
-         where deleted_at is null and secret is not null limit 100";
-
-    /// Some encrypted secrets of managed sources, to try a key on.
-    pub SAMPLE_SOURCE_SECRETS =
-        "select signing[1] as secret from hooks_relay.source_secrets
-         where signing[1] is not null limit 100";
-
     /// The connections that this role may open to this database. Null if neither has a limit.
     pub OWN_CONNECTION_LIMIT =
         "select least(
@@ -84,6 +74,7 @@ hooks_core::statements! {
              and exists (select from hooks_relay.managed_sources)
          order by service";
 
+    pub PAUSE_SUBSCRIPTIONS = include_str!("pause_subscriptions.sql");
     pub LIST_SOURCES = include_str!("list_sources.sql");
     pub OPEN_INCIDENTS = include_str!("open_incidents.sql");
     pub OLD_TRANSACTION = include_str!("old_transaction.sql");
@@ -197,7 +188,7 @@ hooks_core::statements! {
 
     /// The services that have reported within the last hour, and how long ago.
     pub INSTANCES =
-        "select service, version, config_hash, max_connections,
+        "select service, version, config_hash, max_connections, has_wrong_keys,
              extract(epoch from now() - seen_at)::float8 as silent,
              role,
              (select nullif(rolconnlimit, -1)::bigint

@@ -88,7 +88,10 @@ pub enum OperatorError {
         errors: Vec<FieldError>,
     },
     /// The signing secret cannot be decrypted.
-    #[error("the current secret cannot be decrypted: {0}")]
+    #[error(
+        "the current secret cannot be decrypted: {0}; restore the key, or replace the secret \
+         without an overlap"
+    )]
     Sealed(#[from] hooks_core::secrets::sealed::OpenError),
     /// The encrypted settings cannot be decrypted, and the request does not replace them all.
     #[error(

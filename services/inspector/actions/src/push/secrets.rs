@@ -23,7 +23,7 @@ use std::time::Duration;
 ///
 /// # Errors
 /// [`OperatorError::Invalid`] if the secret does not fit the signing scheme, and
-/// [`OperatorError::Sealed`] if the current one cannot be decrypted.
+/// [`OperatorError::Sealed`] if the current one is to stay valid, and cannot be decrypted.
 pub async fn rotate_secret(
     db: &Connection,
     context: &SettingsContext,
@@ -44,17 +44,18 @@ pub async fn rotate_secret(
 
         let signing: SigningScheme = row.get("signing");
         let secret = fit_secret(&signing, secret.unwrap_or_else(mint_secret))?;
-        let current_secret = context
-            .keyring
-            .open(row.get("secret"), secret_location(id))?;
         let sealed_secret = context.keyring.seal(&secret, secret_location(id));
 
         // A second rotation within the overlap replaces the current secret. The receiver still has
-        // the previous one, so keep that.
+        // the previous one, so keep that. Without an overlap, the current secret is not decrypted,
+        // so that it can be replaced after its key was lost.
         let is_within_overlap: bool = row.get("previous_holds");
-        let previous_secret = if is_within_overlap {
+        let previous_secret = if is_within_overlap || overlap.is_zero() {
             None
         } else {
+            let current_secret = context
+                .keyring
+                .open(row.get("secret"), secret_location(id))?;
             let location = Location {
                 row: id,
                 column: "previous_secret",

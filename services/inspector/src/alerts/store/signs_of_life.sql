@@ -1,7 +1,8 @@
 -- What must work besides the inspector for a heartbeat, after the evaluation that began at
 -- $started_at. Takes no locks.
 with running as (
-    select service from hooks_relay.service_instances where seen_at > now() - interval '30 seconds'
+    select service from hooks_relay.service_instances
+    where seen_at > now() - interval '30 seconds' and not has_wrong_keys
 )
 select (select started_at = $started_at from hooks_relay.alert_evaluation) is true
         as is_evaluation_stored,

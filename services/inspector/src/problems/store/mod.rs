@@ -306,6 +306,8 @@ pub(crate) async fn rejections(
 pub struct ServiceFacts {
     pub service: String,
     pub is_running: bool,
+    /// Whether a running process can decrypt none of the stored secrets that it needs.
+    pub has_wrong_keys: bool,
     /// The last report of a process that has stopped and was not replaced.
     pub missing_since: Option<OffsetDateTime>,
     /// The process that has reported last.

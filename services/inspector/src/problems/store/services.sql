@@ -2,6 +2,7 @@
 -- when it stops cleanly. A service's last process counts however long it has been silent.
 select service,
     bool_or(alive) as is_running,
+    bool_or(alive and has_wrong_keys) as has_wrong_keys,
     -- The last report of a process that has stopped, unless a newer one has taken its place.
     case when max(seen_at) filter (where not alive)
             >= coalesce(max(started_at) filter (where alive), '-infinity')
@@ -9,7 +10,7 @@ select service,
     (array_agg(id order by seen_at desc))[1] as last_process_id,
     coalesce(array_agg(distinct config_hash) filter (where alive), '{}') as config_hashes
 from (
-    select id, service, config_hash, started_at, seen_at,
+    select id, service, config_hash, started_at, seen_at, has_wrong_keys,
         seen_at > now() - interval '30 seconds' as alive,
         seen_at = max(seen_at) over (partition by service) as is_last
     from hooks_relay.service_instances

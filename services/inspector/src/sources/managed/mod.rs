@@ -17,7 +17,6 @@ use crate::http::error::Error;
 use checks::{CheckOutcome, Draft, SecretRequest};
 use hooks_core::config::{SYSTEM_SOURCE, check_name};
 use hooks_core::db::{Connection, PooledConnection, transaction};
-use hooks_core::secrets::sealed::Keyring;
 use hooks_core::sources::{Binding, SecretField};
 use hooks_core::{ExposeSecret as _, FieldError, Secret};
 use hooks_inspector_api::ErrorCode;
@@ -239,7 +238,7 @@ async fn check_current_secret(
 
     let binding =
         Binding::new(&stored.name, &stored.verifier).with_recover(stored.settings.get("recover"));
-    if binding.matches(keyring(context)?, &digest, secret) {
+    if binding.matches(context.keyring_for_encrypting()?, &digest, secret) {
         return Ok(());
     }
 
@@ -548,14 +547,8 @@ fn seal(
     field: SecretField,
     secret: &Secret,
 ) -> Result<Vec<u8>, Error> {
-    let keys = keyring(context)?;
+    let keys = context.keyring_for_encrypting()?;
     Ok(Binding::new(&draft.source.name, &draft.verifier_text)
         .with_recover(draft.settings.get("recover"))
         .seal(keys, field, secret))
-}
-
-fn keyring(context: &RequestContext) -> Result<&Keyring, Error> {
-    let message = "the secret cannot be encrypted: set HOOKS_SECRET_KEYS for the inspector";
-    let keys = context.state.keyring.as_ref();
-    keys.ok_or_else(|| Error::unprocessable(ErrorCode::NoSecretKeys, message))
 }

@@ -15,7 +15,7 @@ use hooks_core::{FieldError, Secret};
 use hooks_http1::{Pem, PemError, TlsClient};
 use hooks_push_api::encrypted::{BasicAuth, Headers, SecretText, Tls};
 use hooks_push_api::settings::SubscriptionSettings;
-use hooks_verify::mask::{self, Secrets};
+use hooks_verify::mask::Secrets;
 use std::sync::Arc;
 use token_cache::TokenCache;
 use tokio::time::Instant;
@@ -118,20 +118,12 @@ impl Credentials {
         }
     }
 
-    /// Returns the first `limit` bytes of a response body, with `***` in place of the credentials
-    /// of its request.
-    pub fn mask_response(
-        &self,
-        body: &[u8],
-        limit: usize,
-        token: Option<&Token>,
-        other_secrets: &Secrets,
-    ) -> Vec<u8> {
-        let token_secrets = token.map(|token| &token.secrets);
-        let secrets = [&self.secrets, other_secrets]
-            .into_iter()
-            .chain(token_secrets);
-        mask::masked(body, limit, secrets)
+    /// Adds the credentials of a request to the secrets that are masked in its response.
+    pub fn add_secrets_to(&self, secrets: &mut Secrets, token: Option<&Token>) {
+        secrets.add_all(&self.secrets);
+        if let Some(token) = token {
+            secrets.add_all(&token.secrets);
+        }
     }
 }
 

@@ -87,9 +87,9 @@ const EVENTS: &[SystemEvent] = &[
     SystemEvent {
         kind: "subscription.disabled",
         when: "The relay has disabled a subscription. `reason` is `gone` if the receiver \
-            responded with 410, and `failing` if no request has succeeded for \
-            `push.disable_after`. It is a sentence if an ordered subscription with `on_failure: \
-            stop` has lost an event.",
+            responded to five events in a row with 410, and `failing` if no request has \
+            succeeded for `push.disable_after`. It is a sentence if an ordered subscription with \
+            `on_failure: stop` has lost an event.",
         subject: SUBSCRIPTION,
         count: 1,
         data: r#"{"source": "github", "reason": "gone"}"#,

@@ -102,6 +102,14 @@ const SECRETS: &[Variable] = &[
         ..PLAIN
     },
     Variable {
+        names: &["HOOKS_ACCEPT_NEW_KEY"],
+        read_by: "ingest, push-worker, inspector",
+        default: "`false`",
+        meaning: "With `true`, a service becomes ready although its keys decrypt none of the stored \
+            secrets. Use it only [if the key is lost](../guides/rotate-secrets.md#if-the-key-is-wrong-or-lost).",
+        ..PLAIN
+    },
+    Variable {
         names: &["HOOKS_BOOTSTRAP_TOKEN"],
         has_file_form: true,
         read_by: "`hooksctl migrate`",

@@ -1,4 +1,4 @@
-# For scenarios/upgrade/traffic.rs, which adds `demo` as a managed source.
+# For scenarios/upgrade/backlog.rs, which adds `demo` as a managed source.
 sources: {}
 push:
   retry:
