@@ -3,12 +3,14 @@
 use hooks_core::Secret;
 use hooks_core::db::{ConnectionOptions, Target, connect};
 use hooks_core::event::encode_headers;
+use hooks_core::secrets::sealed::{Keyring, Location};
 use hooks_filter::EventParts;
 use hooks_inspector::events::search::postings::{Postings, block_end};
 use hooks_inspector::events::search::{self, Search};
 use hooks_inspector::events::{self};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, ClusterOptions};
+use hooks_testkit::relay::KEYS;
 use hooks_verify::Header;
 use std::time::Instant;
 
@@ -23,6 +25,9 @@ pub const KINDS: [&str; 8] = [
     "release",
     "star",
 ];
+
+/// The secret of every source and subscription.
+pub const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 
 /// Creates the results of three laptops.
 pub const LAPTOPS: &str = include_str!("laptops.sql");
@@ -80,6 +85,7 @@ pub async fn load() -> TestDb {
         run(&db, LAPTOPS).await;
     };
     tokio::join!(index(&db), scripts);
+    store_signing_secrets(&db).await;
 
     client
         .batch_execute(
@@ -97,6 +103,22 @@ pub async fn load() -> TestDb {
         began.elapsed().as_secs_f64()
     );
     db
+}
+
+/// Gives each subscription that gets events an encrypted signing secret.
+pub async fn store_signing_secrets(db: &TestDb) {
+    let keyring = Keyring::parse(&Secret::from(KEYS)).expect("a key");
+    let update = "update push_subscriptions set secret = $2 where id = $1";
+
+    for row in db.query("select id from fixture.subscriptions", &[]).await {
+        let id: &str = row.get(0);
+        let location = Location {
+            row: id,
+            column: "secret",
+        };
+        let sealed = keyring.seal(&Secret::from(SECRET), location);
+        db.execute(update, &[&id, &sealed]).await;
+    }
 }
 
 /// The first index term of a search.

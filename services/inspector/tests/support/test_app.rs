@@ -9,6 +9,7 @@ use hooks_inspector::config::InspectorConfig;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::http::{RawConnection, RawResponse, exchange, request};
+use hooks_testkit::relay::KEYS;
 use hooks_testkit::tokens::NewToken;
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
@@ -89,7 +90,7 @@ impl TestApp {
 
     /// Starts an inspector with replaced dependencies.
     pub async fn with(db: TestDb, extra: &str, dependencies: Dependencies) -> Self {
-        let keyring = Keyring::parse(&Keyring::mint("k1")).expect("a key");
+        let keyring = Keyring::parse(&KEYS.into()).expect("a key");
         let dependencies = Dependencies {
             keyring: Some(keyring),
             ..dependencies

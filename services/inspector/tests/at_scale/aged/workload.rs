@@ -1,17 +1,16 @@
 //! An aged database with real processes, and the steps of `workload.txt`.
 
 use super::read;
+use crate::load::SECRET;
 use crate::test_app::{PASSWORD, parse_browser};
 use crate::walk::{self, Places};
 use crate::{evaluate_once, load, places};
-use hooks_core::Secret;
-use hooks_core::secrets::sealed::{Keyring, Location};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::pg::{Cluster, ClusterOptions};
 use hooks_testkit::process::run;
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::relay::{ADMIN, KEYS, Program, Relay};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::sse::Stream;
 use hooks_testkit::{sign, until};
 use serde_json::json;
@@ -21,8 +20,6 @@ use uuid::Uuid;
 
 /// Longer than any step takes on a busy machine.
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);
-/// The secret of every source and subscription.
-const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 
 pub struct Workload {
     /// A connection whose statements are not counted.
@@ -51,7 +48,7 @@ impl Workload {
             .replace("{receiver}", &receiver.url("/"))
             .replace("{secret}", SECRET);
         load::run(&db, &begin).await;
-        store_signing_secrets(&db).await;
+        load::store_signing_secrets(&db).await;
 
         let log = read("log.sql");
         let deliveries = read("deliveries.sql");
@@ -238,22 +235,6 @@ impl Workload {
             &request(method, path, headers, body.as_bytes()),
         )
         .await
-    }
-}
-
-/// Gives each subscription that gets events an encrypted signing secret.
-async fn store_signing_secrets(db: &TestDb) {
-    let keyring = Keyring::parse(&Secret::from(KEYS)).expect("a key");
-    let update = "update push_subscriptions set secret = $2 where id = $1";
-
-    for row in db.query("select id from fixture.subscriptions", &[]).await {
-        let id: &str = row.get(0);
-        let location = Location {
-            row: id,
-            column: "secret",
-        };
-        let sealed = keyring.seal(&Secret::from(SECRET), location);
-        db.execute(update, &[&id, &sealed]).await;
     }
 }
 
