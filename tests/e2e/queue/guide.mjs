@@ -39,7 +39,8 @@ export const follow = (prefix) => run("bash", ["-c", command(prefix)]);
 
 /** Adds the subscription, and exports its secret as the reader's shell does. */
 export async function subscribe() {
-  const script = `${command("export WEBHOOK_SECRET=")} && printenv WEBHOOK_SECRET`;
+  const assignment = command("WEBHOOK_SECRET=");
+  const script = `${assignment} && ${command("export WEBHOOK_SECRET")} && printenv WEBHOOK_SECRET`;
   process.env.WEBHOOK_SECRET = await run("bash", ["-c", script]);
 }
 
