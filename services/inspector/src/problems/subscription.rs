@@ -10,7 +10,7 @@ use hooks_filter::Filter;
 use hooks_http1::certificate_expiry;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
 use hooks_inspector_api::push::{
-    DISABLED_BY_WORKER, MIN_UNMATCHED, REDIRECT_ADVICE, StateWord, capped_count, window,
+    MIN_UNMATCHED, REDIRECT_ADVICE, StateWord, capped_count, is_disabled_as_gone, window,
 };
 use hooks_inspector_api::shell::name_or_id;
 use hooks_push_api::config::TimeLimits;
@@ -276,9 +276,7 @@ impl Rules<'_> {
         };
 
         let mut advice = "Events wait until it is resumed.".to_owned();
-        if facts.state_by.as_deref() == Some(DISABLED_BY_WORKER)
-            && facts.state_reason.as_deref() == Some("gone")
-        {
+        if is_disabled_as_gone(facts.state_by.as_deref(), facts.state_reason.as_deref()) {
             advice += " Afterwards, retry the deliveries that got 410, because they were given up.";
         }
         Some(

@@ -21,7 +21,7 @@ use hooks_inspector_api::Role;
 use hooks_inspector_api::events::SearchQuery;
 use hooks_inspector_api::push::{
     CreateSubscriptionRequest, FilterPreviewQuery, PauseRequest, RotateSecretRequest,
-    SettingsChange, Subscription,
+    SettingsChange, Subscription, is_disabled_as_gone,
 };
 use hooks_push_api::alerts::AlertFormat;
 use hooks_push_api::settings::StartPosition;
@@ -419,7 +419,8 @@ pub(crate) async fn resume(global: &Global, args: ResumeArgs) -> Result<()> {
     inspector.resume_subscription(&id).await?;
     report(global, &id, "resumed", &args.subscription)?;
 
-    if before.is_disabled_as_gone() && before.failed > 0 {
+    let was_gone = is_disabled_as_gone(before.state_by.as_deref(), before.state_reason.as_deref());
+    if was_gone && before.failed > 0 {
         let name = quoted(&printable(&before.settings.name));
         let retry = hooksctl!("deliveries retry --subscription {name} --status 410");
         note("The events that got 410 Gone were given up, so resuming doesn't send them.");

@@ -314,12 +314,9 @@ impl SubscriptionTest {
 /// The `state_by` of a subscription that the relay has disabled by itself.
 pub const DISABLED_BY_WORKER: &str = "push-worker";
 
-impl Subscription {
-    /// Whether the relay has disabled it because its receiver responded with 410 Gone.
-    pub fn is_disabled_as_gone(&self) -> bool {
-        self.state_by.as_deref() == Some(DISABLED_BY_WORKER)
-            && self.state_reason.as_deref() == Some("gone")
-    }
+/// Whether the relay has disabled a subscription because its receiver responded with 410 Gone.
+pub fn is_disabled_as_gone(state_by: Option<&str>, state_reason: Option<&str>) -> bool {
+    state_by == Some(DISABLED_BY_WORKER) && state_reason == Some("gone")
 }
 
 /// Puts a subscription's `state_reason` into words. Workers store two codes. An operator's reason
