@@ -50,7 +50,7 @@ end
 $$;
 
 grant select, insert, update, delete
-    on hooks_relay.outboxes, hooks_relay.unknown_sources
+    on hooks_relay.unknown_sources
     to PREFIX_ingest;
 grant select, insert, delete
     on hooks_relay.handshakes, hooks_relay.rejected_requests, hooks_relay.rejection_minutes
@@ -99,7 +99,7 @@ grant select
 grant select (source, captured_at, renewable_until)
     on hooks_relay.captured_secrets
     to PREFIX_inspector;
-grant select on hooks_relay.outboxes, hooks_relay.store_problems to PREFIX_inspector;
+grant select on hooks_relay.store_problems to PREFIX_inspector;
 grant select (
     source, ran_at, report, problem, request_id, requested_at, result_request_id, result_at, result
 ), update (request_id, requested_at, request_since, request_dry_run)

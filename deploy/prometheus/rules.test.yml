@@ -212,12 +212,10 @@ tests:
               summary: 100% of the requests to stripe are rejected
               action: Run hooksctl sources explain stripe to see what is wrong with the newest one.
 
-  - name: bodies over the limit, and an outbox that stalls
+  - name: bodies over the limit
     interval: 1m
     input_series:
       - {series: 'hooks_ingest_requests_total{source="mail", outcome="too_large"}', values: '0+10x60'}
-      - {series: 'hooks_ingest_outbox_oldest_seconds{outbox="shop"}', values: '0+60x60'}
-      - {series: 'hooks_ingest_outbox_oldest_seconds{outbox="billing"}', values: '1x60'}
     alert_rule_test:
       - eval_time: 40m
         alertname: HooksRefusalsHigh
@@ -226,13 +224,6 @@ tests:
             exp_annotations:
               summary: 100% of the requests to mail are rejected
               action: Run hooksctl sources explain mail to see what is wrong with the newest one.
-      - eval_time: 10m
-        alertname: HooksOutboxStalled
-        exp_alerts:
-          - exp_labels: {severity: page, outbox: shop}
-            exp_annotations:
-              summary: Events have been waiting in the outbox shop for 10m 0s
-              action: Run hooksctl doctor to see why ingest does not move them.
 
   - name: one receiver fails for twenty minutes, another for three
     interval: 1m

@@ -69,15 +69,6 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.source }} are rejected"
           action: "Run hooksctl sources explain {{ $labels.source }} to see what is wrong with the newest one."
 
-      - alert: HooksOutboxStalled
-        # Also rises while ingest cannot read the outbox.
-        expr: max by (outbox) (hooks_ingest_outbox_oldest_seconds) > 120
-        for: 5m
-        labels: {severity: page}
-        annotations:
-          summary: "Events have been waiting in the outbox {{ $labels.outbox }} for {{ $value | humanizeDuration }}"
-          action: "Run hooksctl doctor to see why ingest does not move them."
-
       - alert: HooksSubscriptionFailing
         expr: max by (subscription) (hooks_push_failing_seconds) > 300
         labels: {severity: page}
@@ -158,7 +149,7 @@ groups:
       - alert: HooksProblem
         expr: |
           max by (kind) (hooks_inspector_problems{severity!="notice",
-            kind!~"cannot_store|failing|lagging|no_worker|outbox_stalled",
+            kind!~"cannot_store|failing|lagging|no_worker",
             kind!~"paused|source_paused|needs_secret|backing_off|configurations_differ|rejecting"}) > 0
         for: 5m
         labels: {severity: ticket}

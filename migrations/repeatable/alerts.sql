@@ -187,7 +187,7 @@ create or replace function hooks_relay.problem_text(occurrences int, data jsonb)
     )
 $$;
 
--- The message of a system event. `name` is that of the subscription, source or outbox.
+-- The message of a system event. `name` is that of the subscription or source.
 --
 -- Every message says what happened, how large it is and what to do. It must also read well with
 -- the `data` of the previous release.
@@ -365,13 +365,6 @@ create or replace function hooks_relay.system_event_text(
                 end,
                 name
             )
-            when 'outbox.stalled' then format(
-                'Outbox %s has been stalled for %s: %s. Its events wait there until you fix that.',
-                name,
-                span,
-                error
-            )
-            when 'outbox.recovered' then format('Outbox %s works again.', name)
             when 'recovery.failed' then format(
                 'Missed events of source %s cannot be recovered: %s. New webhooks are not '
                 'affected. If this lasts, fix the cause and run `hooksctl sources recover %1$s`.',
@@ -431,7 +424,7 @@ $$;
 
 -- Appends an event to `hooks.system` and returns its number. After a promotion, it stores nothing
 -- and returns null until ingest has raised the heads. `subject` is the id of a subscription, or the
--- name of a source or an outbox.
+-- name of a source.
 create or replace function hooks_relay.store_system_event(
     subject text, type text, event_id text, data jsonb, occurrences int, public_url text
 ) returns bigint
@@ -453,7 +446,7 @@ begin
     select *
     into subscription
     from hooks_relay.push_subscriptions
-    where id = subject and type !~ '^(source|outbox|recovery)\.';
+    where id = subject and type !~ '^(source|recovery)\.';
 
     select *
     into strict head
@@ -486,7 +479,6 @@ begin
                 'subscription_id', subscription.id,
                 'subscription', subscription.name,
                 'source', coalesce(subscription.source, data->>'source'),
-                'outbox', data->>'outbox',
                 'count', occurrences,
                 'at', to_char(stored_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')
             )) || jsonb_build_object('data', data - 'text')

@@ -7,8 +7,7 @@ values
     ('lagging', 'subscription', 'subscription.lagging'),
     ('blocked', 'subscription', 'subscription.blocked'),
     ('rejecting', 'source', 'source.rejecting'),
-    ('silent', 'source', 'source.silent'),
-    ('outbox_stalled', 'relay', 'outbox.stalled');
+    ('silent', 'source', 'source.silent');
 
 -- The active subscriptions whose requests are failing, for the push-workers' metrics.
 create or replace view hooks_relay.failing_subscriptions as
@@ -161,12 +160,6 @@ begin
             ),
             '{}'
         );
-        when 'outbox.stalled' then return (
-            select jsonb_build_object('outbox', name, 'error', problem)
-            from hooks_relay.outbox_problems(array[subject])
-            where name = subject and problem is not null
-        );
-        when 'outbox.recovered' then return jsonb_build_object('outbox', subject);
         else return '{}';
     end case;
 end

@@ -185,20 +185,6 @@ end
 $$;
 revoke execute on function hooks_relay.ensure_events_partition from public;
 
--- How the ids of events that were created at this time begin: 48 bits of milliseconds, as in a
--- ULID.
-create or replace function hooks_relay.event_id_prefix(created_at timestamptz)
-    returns text
-    language sql stable as $$
-    select 'evt_' || string_agg(
-        substr('0123456789abcdefghjkmnpqrstvwxyz', 1 + digit, 1), '' order by ordinal
-    )
-    from generate_series(0, 9) ordinal,
-        cast(
-            ((extract(epoch from created_at) * 1000)::bigint >> (45 - 5 * ordinal)) & 31 as int
-        ) digit
-$$;
-
 -- Returns the events of a batch that are in the log already; `ordinal` is their position in the
 -- arrays. The caller holds the locks of the heads, so the result is exact. With a window of 0
 -- seconds only the same event counts, which ingest may try to store again within ten minutes.
@@ -226,15 +212,10 @@ begin
     where head.source = any(source_names);
     lower := least(window_start, upper - (clock_timestamp() - window_start));
 
-    -- After a quiet time, that reaches days which maintenance may be compacting. Only an old event
-    -- can be in them, such as one whose move from an outbox was interrupted. The window itself is
-    -- never shortened, because it may guard against the replay of a signature.
+    -- After a quiet time, that reaches days which maintenance may be compacting. The window itself
+    -- is never shortened, because it may guard against the replay of a signature.
     if lower < clock_timestamp() - interval '4 days' then
-        if hooks_relay.event_id_prefix(clock_timestamp() - interval '1 day') collate "C"
-            <= all(event_ids)
-        then
-            lower := least(window_start, clock_timestamp() - interval '4 days');
-        end if;
+        lower := least(window_start, clock_timestamp() - interval '4 days');
     end if;
 
     return query execute

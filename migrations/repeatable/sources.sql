@@ -1,4 +1,4 @@
--- Sources: their secrets, the revision of managed sources (ADR 24), and outboxes.
+-- Sources: their secrets, and the revision of managed sources (ADR 24).
 
 -- The encrypted secrets that providers sent in a handshake.
 create or replace view hooks_relay.captured_secrets as
@@ -16,22 +16,6 @@ select
 from hooks_relay.sources source_row
 left join hooks_relay.source_secrets secrets on secrets.source = source_row.name
 where source_row.verifier is not null;
-
--- What is wrong with each outbox that ingest knows or that is `configured`. Ingest reports every
--- five seconds.
-create or replace function hooks_relay.outbox_problems(configured text[])
-    returns table (name text, problem text)
-    language sql stable as $$
-    select
-        name,
-        case
-            when outbox.seen_at > now() - interval '30 seconds' then outbox.problem
-            else 'ingest does not report on it: '
-                'check that ingest runs with this outbox, and read its log'
-        end
-    from hooks_relay.outboxes outbox
-    full join unnest(configured) as configured_outbox (name) using (name)
-$$;
 
 -- Revisions and versions --------------------------------------------------------------------------
 

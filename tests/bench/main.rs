@@ -19,7 +19,6 @@ mod load;
 mod meter;
 mod options;
 mod ordering;
-mod outbox;
 mod push;
 mod push_filter;
 mod receiver;
@@ -70,7 +69,6 @@ async fn compare(options: &Options) {
         Scenario::Idle => idle::run(options).await,
         Scenario::Ingest => ingest::run(options).await,
         Scenario::Ordering => ordering::run(options).await,
-        Scenario::Outbox => outbox::run(options).await,
         Scenario::Push => push::run(options).await,
         Scenario::PushFilter => push_filter::run(options).await,
         Scenario::Search => search::run(options).await,

@@ -17,7 +17,6 @@ pub enum Scenario {
     Idle,
     Ingest,
     Ordering,
-    Outbox,
     Push,
     PushFilter,
     Search,
@@ -38,7 +37,6 @@ impl Scenario {
             self,
             Self::Forward
                 | Self::Ordering
-                | Self::Outbox
                 | Self::PushFilter
                 | Self::Search
                 | Self::SearchIndex

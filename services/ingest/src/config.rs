@@ -3,8 +3,6 @@
 use hooks_core::config::{Config, ReadConfig, Retention, Table};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_ingest_api::config::IngestSettings;
-use hooks_ingest_api::outbox::{self, Outbox};
-use std::collections::BTreeMap;
 
 /// Ingest's configuration. It dereferences to the keys that all services share.
 #[derive(Debug, Clone, derive_more::Deref)]
@@ -14,15 +12,12 @@ pub struct IngestConfig {
     pub common: Config,
     /// The section `ingest`.
     pub ingest: IngestSettings,
-    /// The section `outboxes`, by the name of each outbox.
-    pub outboxes: BTreeMap<String, Outbox>,
 }
 
 impl ReadConfig for IngestConfig {
     fn read(common: Config, root: &Table<'_>) -> Self {
         Self {
             ingest: IngestSettings::read(root.table("ingest")),
-            outboxes: outbox::read(root, &common),
             common,
         }
     }

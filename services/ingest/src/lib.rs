@@ -9,7 +9,6 @@ mod intake;
 mod lane;
 mod metrics;
 mod outage;
-mod outbox;
 mod publish;
 mod recover;
 mod side_tasks;

@@ -26,11 +26,6 @@ pub struct OutcomeLabel {
     pub outcome: &'static str,
 }
 
-#[derive(Debug, Default, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct OutboxLabel {
-    pub outbox: String,
-}
-
 hooks_core::metrics! {
     Metrics in "hooks_ingest" {
         "Requests by source and outcome"
@@ -63,9 +58,6 @@ hooks_core::metrics! {
         commit_seconds: Histogram = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
         "Events that a provider could not deliver and that were requested again"
         recovered: Family<SourceLabel, Counter>;
-        "Seconds since the oldest event in an outbox was published; 0 if it is empty. Keeps rising \
-         while it cannot be read"
-        outbox_oldest_seconds: Family<OutboxLabel, Gauge>;
         "Times the sequence numbers were raised after a promotion or a restore of the database"
         heads_raised: Counter;
     }

@@ -23,8 +23,6 @@ pub struct InspectorConfig {
     pub push: DeliverySettings,
     /// The keys of `push` that limit timeouts.
     pub time_limits: TimeLimits,
-    /// The names under `outboxes`.
-    pub outboxes: Vec<String>,
 }
 
 impl ReadConfig for InspectorConfig {
@@ -34,12 +32,6 @@ impl ReadConfig for InspectorConfig {
             inspector: InspectorSettings::read(root.table("inspector"), common.service),
             push: DeliverySettings::read(&push),
             time_limits: TimeLimits::read_available(&push),
-            outboxes: root
-                .table("outboxes")
-                .raw_entries()
-                .keys()
-                .cloned()
-                .collect(),
             common,
         }
     }

@@ -343,11 +343,6 @@ fn sources_pages() -> Vec<Route> {
 fn accounts_api() -> Vec<Route> {
     use crate::accounts::api;
     vec![
-        route!(Post "/api/auth/login" Public api::auth::login)
-            .about("signIn", "Sign in with email and password"),
-        route!(Post "/api/auth/logout" Browser api::auth::logout).about("signOut", "Sign out"),
-        route!(Post "/api/auth/signup" Public api::auth::signup)
-            .about("signUp", "Create an account with an invite"),
         route!(Post "/api/auth/device/start" Public api::device::start).about(
             "startDevicePairing",
             "Start pairing a command line with a user account",
@@ -356,19 +351,8 @@ fn accounts_api() -> Vec<Route> {
             "pollDevicePairing",
             "Fetch the token of an approved pairing; returns 202 while approval is pending",
         ),
-        route!(Post "/api/auth/device/approve" Browser api::device::approve).about(
-            "approveDevicePairing",
-            "Approve a pairing and choose the scopes of its token",
-        ),
-        route!(Post "/api/auth/device/deny" Browser api::device::deny)
-            .about("denyDevicePairing", "Deny a pairing"),
         route!(Get "/api/me" User api::me::show).about("getMe", "Show your account"),
         route!(Patch "/api/me" User api::me::rename).about("updateMe", "Update your name"),
-        route!(Post "/api/me/password" Browser api::me::password).about(
-            "changeMyPassword",
-            "Change your password and sign out your other browsers",
-        ),
-        route!(Get "/api/me/tokens" User api::me::tokens).about("listMyTokens", "List your tokens"),
         route!(Post "/api/me/tokens" User api::me::create_token)
             .about(
                 "createMyToken",
@@ -379,12 +363,6 @@ fn accounts_api() -> Vec<Route> {
             "revokeMyToken",
             "Revoke one of your tokens; use `self` for the token of this request",
         ),
-        route!(Get "/api/me/sessions" User api::me::sessions).about(
-            "listMySessions",
-            "List the browsers in which you are signed in",
-        ),
-        route!(Delete "/api/me/sessions/{id}" User api::me::end_session)
-            .about("endMySession", "Sign out one of your browsers"),
     ]
 }
 

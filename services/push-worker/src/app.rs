@@ -532,7 +532,7 @@ fn start_listening(
                     wakers.new_tests.notify_one();
                 }
                 Hint::ManagedSources => sources.hint(),
-                Hint::Replay | Hint::Tokens | Hint::Outbox => continue,
+                Hint::Replay | Hint::Tokens => continue,
             }
             wakers.new_events.notify_one();
         }

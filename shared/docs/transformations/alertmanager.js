@@ -7,20 +7,18 @@ const INCIDENTS = [
   "subscription.blocked",
   "source.rejecting",
   "source.silent",
-  "outbox.stalled",
   "problem.opened",
 ];
 const HOUR = 60 * 60 * 1000;
 
 function handler(webhook) {
-  const { type, text, at, link, subscription, source, outbox, data } = webhook.payload;
+  const { type, text, at, link, subscription, source, data } = webhook.payload;
   // The type of the incident that this event ends, if any.
   const ended = {
     "subscription.recovered": "subscription.failing",
     "subscription.caught_up": "subscription.lagging",
     "subscription.unblocked": "subscription.blocked",
     "source.recovered": data?.after,
-    "outbox.recovered": "outbox.stalled",
     "problem.ended": data?.after ?? "problem.opened",
   }[type];
   const alertname = ended ?? type;
@@ -40,7 +38,7 @@ function handler(webhook) {
   webhook.payload = subjects.map(({ subject, subscription, source, summary }) => {
     const problem = alertname === "problem.opened" ? { kind: data.kind, subject } : {};
     return {
-      labels: { alertname, job: "hooks", subscription, source, outbox, ...problem },
+      labels: { alertname, job: "hooks", subscription, source, ...problem },
       annotations: { summary },
       startsAt: data?.since ?? at,
       endsAt: new Date(Date.parse(at) + duration).toISOString(),

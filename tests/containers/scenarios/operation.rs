@@ -84,7 +84,6 @@ pub async fn alerts_and_dashboard_use_existing_metrics() {
 
     let rare = [
         "hooks_subscribe_cuts_total",
-        "hooks_ingest_outbox_oldest_seconds",
         "hooks_push_failing_seconds",
         "hooks_push_lag_seconds",
         "hooks_push_lagging",

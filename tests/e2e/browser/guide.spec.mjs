@@ -57,8 +57,8 @@ test.describe("without scripts", () => {
 });
 
 test("the key / searches the guide", async ({ page }) => {
-  await page.goto("/help/reference/configuration#outboxes");
-  await expect(page.locator("#outboxes")).toBeVisible();
+  await page.goto("/help/reference/configuration#handshakes");
+  await expect(page.locator("#handshakes")).toBeVisible();
   await checkView(page, "guide-folded");
 
   await page.keyboard.press("/");

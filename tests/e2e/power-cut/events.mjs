@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { lines, send, urls } from "../kit/relay.mjs";
-import { application, database } from "./machine.mjs";
+import { database } from "./machine.mjs";
 
 const newBody = () => JSON.stringify({ id: randomUUID() });
 
@@ -23,19 +23,6 @@ export async function publish(token) {
 
   const { id, sequence } = await response.json();
   return { body, id, sequence };
-}
-
-export const publishInRelayDatabase = () => publishInTransaction(database);
-export const publishInApplicationDatabase = () => publishInTransaction(application);
-
-async function publishInTransaction(server) {
-  const body = newBody();
-  // The application is responsible for its own commit.
-  const id = await server.sql(
-    "set synchronous_commit = on",
-    `select hooks.publish('shop', 'order.placed', '${body}'::json)`,
-  );
-  return { body, id };
 }
 
 export async function readLog() {

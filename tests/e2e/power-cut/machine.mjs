@@ -1,5 +1,4 @@
-// The machine that loses its power, with the services and their database. The application's database, PgBouncer and the
-// receiver keep running.
+// The machine that loses its power, with the services and their database. PgBouncer and the receiver keep running.
 import { execFile, spawn } from "node:child_process";
 import { randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -17,7 +16,6 @@ const roleOf = (service) => `hooks_${service.replace("-", "_")}`;
 
 await disk.create();
 export const database = await createPostgres("postgres", `${disk.MOUNT_POINT}/postgres`);
-export const application = await createPostgres("application", path("application"));
 export const pgbouncer = await startPgBouncer(database, SERVICES.map(roleOf));
 
 const configuration = write(
@@ -27,12 +25,6 @@ listen_database_url: \${DIRECT_URL:-}
 sources:
   github: {verifier: github, secret: secret-of-the-provider}
   shop: {verifier: publish}
-outboxes:
-  relay:
-    publish: {shop: [public]}
-  application:
-    database: ${application.url("mover")}
-    publish: {shop: [public]}
 push:
   allow_destinations: [loopback]
   # Deliveries that were in flight wait for their lease after each cut.
@@ -65,7 +57,7 @@ export async function hooksctl(args, env = client) {
   return stdout.trim();
 }
 
-/** Creates the relay's tables and the application's outbox. */
+/** Creates the relay's tables. */
 export async function install() {
   const roles = [...SERVICES, "maintenance"].map(roleOf);
   const passwords = Object.fromEntries(
@@ -77,15 +69,6 @@ export async function install() {
     HOOKS_DATABASE_URL: database.url("postgres"),
     HOOKS_BOOTSTRAP_TOKEN: client.HOOKS_TOKEN,
   });
-
-  await application.sql("create role mover login");
-  await hooksctl([
-    "admin",
-    "install-outbox",
-    "--database",
-    application.url("postgres"),
-    "--mover=mover",
-  ]);
   await disk.sync();
 }
 

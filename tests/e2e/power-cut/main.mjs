@@ -4,7 +4,6 @@ import { lines, path, read } from "../kit/relay.mjs";
 import { step } from "../kit/step.mjs";
 import { until } from "../kit/until.mjs";
 import {
-  application,
   database,
   hooksctl,
   install,
@@ -18,8 +17,6 @@ const LOGS = ["postgres", "pgbouncer", "ingest", "inspector", "push-worker", "fo
 const WRITES = [
   all.webhooksStay,
   all.publishedEventsStay,
-  all.eventsFromTheRelaysOutboxStay,
-  all.eventsFromTheApplicationsOutboxStay,
   all.tokenStaysRevoked,
   all.eventStaysErased,
   all.claimStays,
@@ -59,14 +56,9 @@ const SETUPS = [
   },
 ];
 
-/** Waits until ingest has opened both outboxes, and returns a token that may publish. */
-async function preparePublishing() {
+/** Returns a token that may publish. */
+async function createPublishToken() {
   await startServices(database, ["ingest", "inspector"]);
-  for (const server of [database, application]) {
-    await until("the right to publish", () =>
-      server.sql("select source from hooks.publish_sources"),
-    );
-  }
   return hooksctl(["tokens", "add", "--kind=publish", "--scope=shop"]);
 }
 
@@ -81,7 +73,7 @@ const wanted = process.argv.slice(4);
 const isWanted = (name) => wanted.length === 0 || wanted.some((part) => name.includes(part));
 
 await install();
-const token = await preparePublishing();
+const token = await createPublishToken();
 
 let failed = false;
 for (const setup of SETUPS) {

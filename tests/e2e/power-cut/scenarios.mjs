@@ -11,13 +11,10 @@ import {
   assertStored,
   missing,
   publish,
-  publishInApplicationDatabase,
-  publishInRelayDatabase,
   readLog,
   sendWebhook,
 } from "./events.mjs";
 import {
-  application,
   cutPower,
   database,
   hooksctl,
@@ -27,7 +24,7 @@ import {
 
 /** How many events each sender has accepted in each phase. */
 const EVENTS = 20;
-/** Milliseconds between a sender's events under traffic. A debug build keeps up with four such senders. */
+/** Milliseconds between a sender's events under traffic. A debug build keeps up with two such senders. */
 const PAUSE = 40;
 
 async function sendSeveral(send) {
@@ -80,12 +77,6 @@ const receivedBy = (destination) =>
     body,
   }));
 
-const untilOutboxIsEmpty = (server) =>
-  until(
-    "an empty outbox",
-    async () => (await server.sql("select count(*) from hooks.outbox")) === "0",
-  );
-
 /** Every accepted event is stored once and delivered, and keeps the number and the id that anybody has seen. */
 export async function trafficIsStoredOnceAndDelivered({ server, weaken, token }) {
   await startServices(server);
@@ -95,8 +86,6 @@ export async function trafficIsStoredOnceAndDelivered({ server, weaken, token })
     const traffic = startTraffic([
       sendWebhook,
       () => publish(token),
-      publishInRelayDatabase,
-      publishInApplicationDatabase,
     ]);
     let accepted;
     try {
@@ -113,8 +102,6 @@ export async function trafficIsStoredOnceAndDelivered({ server, weaken, token })
       accepted = await traffic.stop();
     }
 
-    await untilOutboxIsEmpty(database);
-    await untilOutboxIsEmpty(application);
     await assertStored(accepted);
     await assertNothingIsStoredTwice();
 
@@ -148,20 +135,6 @@ export async function webhooksStay(setup) {
 
 export async function publishedEventsStay(setup) {
   await assertStored(await cutAfter(setup, () => sendSeveral(() => publish(setup.token))));
-}
-
-export const eventsFromTheRelaysOutboxStay = (setup) =>
-  movedEventsStay(setup, database, publishInRelayDatabase);
-export const eventsFromTheApplicationsOutboxStay = (setup) =>
-  movedEventsStay(setup, application, publishInApplicationDatabase);
-
-async function movedEventsStay(setup, outboxServer, send) {
-  const moved = await cutAfter(setup, async () => {
-    const accepted = await sendSeveral(send);
-    await untilOutboxIsEmpty(outboxServer);
-    return accepted;
-  });
-  await assertStored(moved);
 }
 
 /** If a claim were lost, another worker could send the event again while this request is still open. */

@@ -14,11 +14,9 @@ api -d '{"source":"orders","url":"http://127.0.0.1:9/","name":"nobody","start":0
 # An administrator in a browser, who signed up with an invite.
 field() { sed -n "s/.*\"$1\":\"\([^\"]*\)\".*/\1/p"; }
 code=$(api -d '{"role":"admin"}' "$inspector/api/invites" | field code)
-person='"email":"ada@example.com","password":"correct horse battery"'
-curl -sSf -H 'Content-Type: application/json' -d "{\"code\":\"$code\",\"name\":\"Ada\",$person}" \
-  "$inspector/api/auth/signup" >/dev/null
-csrf=$(curl -sSf -c "$folder/cookies" -H 'Content-Type: application/json' -d "{$person}" "$inspector/api/auth/login" \
-  | field csrf_token)
+curl -sSf -c "$folder/cookies" -d "code=$code&name=Ada&email=ada@example.com&password=correct+horse+battery" \
+  "$inspector/signup" >/dev/null
+csrf=$(curl -sSf -b "$folder/cookies" "$inspector/me" | grep -o 'name="csrf_token" value="[^"]*' | sed -n '1s/.*"//p')
 cookie=$(awk '$6 == "hooks_session" { print $6 "=" $7 }' "$folder/cookies")
 [ -n "$csrf" ] && [ -n "$cookie" ] || { echo "sign-in failed" >&2; exit 1; }
 
@@ -45,10 +43,7 @@ config=$folder/browser.toml
   printf '\n[auth.openapi.csrf]\napi_key = "%s"\n' "$csrf"
 } >"$config"
 browser=(--header "Origin: $inspector" --phases "examples,coverage,fuzzing" --max-examples 20)
-# Ending sessions is tested separately, too, because the run needs its own session.
-check "a user in a browser" "${browser[@]}" --include-path-regex '^/api/(me|auth)' \
-  --exclude-operation-id signOut --exclude-operation-id endMySession
-check "ending sessions" "${browser[@]}" --include-operation-id endMySession
+check "a user in a browser" "${browser[@]}" --include-path-regex '^/api/(me|auth)'
 
 # The stream never ends, so it is excluded. The list ignores empty parameters, although its schemas do not allow them.
 config=$folder/listener.toml

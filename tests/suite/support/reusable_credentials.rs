@@ -49,22 +49,7 @@ pub async fn key_for(relay: &Relay, token: &str) -> Value {
 
 /// Signs in, and returns the value for `Cookie`.
 pub async fn cookie_of_ada(relay: &Relay) -> String {
-    let login = json!({"email": "ada@example.com", "password": "a long enough phrase"});
-    let signed_in = relay.call(ADMIN, "POST", "/api/auth/login", login).await;
-
-    let cookies = signed_in
-        .head
-        .headers
-        .iter()
-        .filter(|(name, _)| name.eq_ignore_ascii_case("set-cookie"));
-    let cookies: Vec<_> = cookies
-        .map(|(_, value)| String::from_utf8_lossy(value))
-        .collect();
-    cookies
-        .iter()
-        .filter_map(|value| value.split(';').next())
-        .collect::<Vec<_>>()
-        .join("; ")
+    relay.sign_in("ada").await.cookies().join("; ")
 }
 
 pub fn assert_masked(text: &str) {

@@ -2,20 +2,16 @@
 
 use super::repeatable::{self, DEFINITIONS, HELPERS};
 use super::roles::{PasswordLookup, RoleOptions, Roles, password_variable};
-use super::{sequences, store};
+use super::{outbox, sequences, store};
 use crate::error::CommandError;
 use anyhow::{Context, Result, bail};
-use hooks_core::db::{
-    Connection, SCHEMA_VERSION, SchemaState, check_schema, describe, transaction,
-};
+use hooks_core::db::{Connection, SCHEMA_VERSION, SchemaState, check_schema, describe};
 use hooks_core::secrets::secret_file;
 use hooks_core::{ExposeSecret as _, Secret, query};
 use refinery_core::{Migration, Runner};
 
 /// Every file of `migrations/NNNN_….sql`, in order. `build.rs` writes the list.
 pub const MIGRATIONS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/migrations.rs"));
-/// The outbox, also for the databases of applications.
-const OUTBOX: &str = include_str!("../../../../migrations/outbox.sql");
 /// Names the files that must never change.
 const RELEASED: &str = include_str!("../../../../migrations/released.txt");
 
@@ -89,14 +85,6 @@ async fn migrate_locked(
     };
 
     create_relay_schema(connection, &owner).await?;
-    let outbox_schema = create_schema(connection, "hooks", &owner).await;
-    if let Err(error) = &outbox_schema {
-        report.warnings.push(format!(
-            "the schema `hooks` cannot be created, so applications cannot publish from this \
-             database; its owner can create the schema, then migrate again: {error}"
-        ));
-    }
-
     if roles.is_some() {
         connection
             .batch_execute(&format!("set role {owner}"))
@@ -113,7 +101,6 @@ async fn migrate_locked(
         let upgrade = Upgrade {
             roles: roles.as_ref(),
             needs_migrations: !missing.is_empty(),
-            has_outbox_schema: outbox_schema.is_ok(),
         };
         report.applied = upgrade.apply(connection).await?;
     }
@@ -144,22 +131,19 @@ struct Upgrade<'a> {
     /// `None` for an installation with a single role.
     roles: Option<&'a Roles>,
     needs_migrations: bool,
-    has_outbox_schema: bool,
 }
 
 impl Upgrade<'_> {
     /// Applies the changes, and returns the names of the migrations and files among them.
     async fn apply(&self, connection: &mut Connection) -> Result<Vec<String>> {
+        // This comes first, because 1.2.0 can't drain an outbox once a migration has run.
+        if has_table(connection, "outboxes").await? {
+            outbox::remove(connection).await?;
+        }
+
         let mut names = repeatable::install_helpers(connection).await?;
         if self.needs_migrations {
             names.extend(run_migrations(connection).await?);
-        }
-
-        if self.has_outbox_schema {
-            let mover = self.roles.map(|roles| roles.name("ingest"));
-            install_outbox(connection, mover.as_deref())
-                .await
-                .context("installing the outbox failed")?;
         }
 
         let grants = self.roles.map(Roles::grants);
@@ -256,45 +240,18 @@ async fn check_rights(connection: &Connection) -> Result<()> {
     .into())
 }
 
-/// Creates the outbox, or updates it. `mover` is the role as which ingest connects, if it does not
-/// own the outbox.
-pub(crate) async fn install_outbox(connection: &Connection, mover: Option<&str>) -> Result<()> {
-    let installing = async {
-        connection
-            .execute("select pg_advisory_xact_lock($1)", &[&MIGRATION_LOCK])
-            .await?;
-        connection.batch_execute(OUTBOX).await?;
-        if let Some(role) = mover {
-            connection
-                .execute("select hooks.allow_moving($1)", &[&role])
-                .await?;
-        }
-        Ok(())
-    };
-
-    transaction(connection, installing)
-        .await
-        .map_err(|error: tokio_postgres::Error| readable(error))
-}
-
-/// Creates a schema if it is missing.
-///
-/// `create schema if not exists` would need the right to create one even if it exists.
-async fn create_schema(connection: &Connection, name: &str, owner: &str) -> Result<()> {
-    let sql = format!(
-        "do $$ begin
-            if to_regnamespace('{name}') is null then
-                create schema {name} authorization {owner};
-            end if;
-        end $$"
-    );
-    connection.batch_execute(&sql).await.map_err(readable)
-}
-
 /// Creates `hooks_relay`. If an administrator has created it for this user, lets `owner` use it and
 /// grant its use.
 async fn create_relay_schema(connection: &Connection, owner: &str) -> Result<()> {
-    create_schema(connection, "hooks_relay", owner).await?;
+    // `create schema if not exists` would need the right to create one even if it exists.
+    let create = format!(
+        "do $$ begin
+            if to_regnamespace('hooks_relay') is null then
+                create schema hooks_relay authorization {owner};
+            end if;
+        end $$"
+    );
+    connection.batch_execute(&create).await.map_err(readable)?;
 
     let query = "select exists (
         select from pg_namespace, pg_roles

@@ -384,15 +384,11 @@ impl Roles {
         let sql = format!(
             "grant all on schema hooks_relay to {owner};
              reassign owned by {former_owner} to {owner};
-             do $$ declare name text; begin
-               for name in
-                 select nspname from pg_namespace where nspname in ('hooks_relay', 'hooks')
-               loop
-                 execute format('revoke all on all tables in schema %1$I from {former_logins};
-                   revoke all on all sequences in schema %1$I from {former_logins};
-                   revoke all on all functions in schema %1$I from {former_logins};
-                   revoke all on schema %1$I from {former_logins}, {former_owner} cascade', name);
-               end loop;
+             revoke all on all tables in schema hooks_relay from {former_logins};
+             revoke all on all sequences in schema hooks_relay from {former_logins};
+             revoke all on all functions in schema hooks_relay from {former_logins};
+             revoke all on schema hooks_relay from {former_logins}, {former_owner} cascade;
+             do $$ begin
                if shobj_description('{former_owner}'::regrole, 'pg_authid')
                  = '{OWNER_COMMENT}' || current_database()
                then
@@ -429,9 +425,9 @@ async fn silence_copy(connection: &Connection) -> Result<Vec<String>> {
         ));
     }
     warnings.push(format!(
-        "recovery, outboxes and the heartbeat would still reach the accounts and databases of the \
-         original. If this is a copy, remove `heartbeat_url`, `outboxes` and each `recover` from \
-         its hooks.yaml. Then start only the inspector, and run `{}` for the managed sources",
+        "recovery and the heartbeat would still reach the accounts of the original. If this is a \
+         copy, remove `heartbeat_url` and each `recover` from its hooks.yaml. Then start only the \
+         inspector, and run `{}` for the managed sources",
         hooksctl!("sources update NAME --unset recover")
     ));
     Ok(warnings)

@@ -7,12 +7,10 @@ mod tests;
 
 use hooks_core::config::{Config, ReadConfig, Table};
 use hooks_ingest_api::config::IngestSettings;
-use hooks_ingest_api::outbox::{self, Outbox};
 use hooks_inspector_api::config::InspectorSettings;
 use hooks_push_api::config::PushSettings;
 use hooks_subscribe_api::config::SubscribeSettings;
 use sha2::{Digest, Sha256};
-use std::collections::BTreeMap;
 
 /// The whole of hooks.yaml: each service's section, and the common keys, to which it dereferences.
 #[derive(Debug, Clone, derive_more::Deref)]
@@ -20,7 +18,6 @@ pub struct WholeConfig {
     #[deref]
     pub common: Config,
     pub ingest: IngestSettings,
-    pub outboxes: BTreeMap<String, Outbox>,
     pub subscribe: SubscribeSettings,
     pub inspector: InspectorSettings,
     pub push: PushSettings,
@@ -32,7 +29,6 @@ impl ReadConfig for WholeConfig {
     fn read(common: Config, root: &Table<'_>) -> Self {
         Self {
             ingest: IngestSettings::read(root.table("ingest")),
-            outboxes: outbox::read(root, &common),
             subscribe: SubscribeSettings::read(root.table("subscribe")),
             inspector: InspectorSettings::read(root.table("inspector"), common.service),
             push: PushSettings::read(root.table("push"), &common.retention),
@@ -43,7 +39,7 @@ impl ReadConfig for WholeConfig {
 }
 
 impl WholeConfig {
-    /// Whether this file differs from `previous` in more than sources, their defaults, outboxes and
+    /// Whether this file differs from `previous` in more than sources, their defaults and
     /// subscriptions.
     pub fn needs_restart(&self, previous: &Self) -> bool {
         self.restart_hash != previous.restart_hash
@@ -51,10 +47,9 @@ impl WholeConfig {
 }
 
 /// The top-level keys that every service applies while it runs.
-const APPLIED_IN_PLACE: [&str; 7] = [
+const APPLIED_IN_PLACE: [&str; 6] = [
     "sources",
     "managed_sources",
-    "outboxes",
     "retention",
     "body_size_limit",
     "dedupe_window",

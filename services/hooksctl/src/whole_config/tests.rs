@@ -560,52 +560,13 @@ fn secret_file_loses_byte_order_mark_and_one_line_break() {
 }
 
 #[test]
-fn outboxes_name_published_sources_and_roles() {
-    let sources = "sources:\n  a: {verifier: publish}\n  b: {verifier: github, secret: s}\n";
-    let text =
-        |outboxes: &str| format!("database_url: postgres://h/d\n{sources}outboxes: {outboxes}\n");
-    let good = text(
-        "{shop: {database: \"postgres://${PW}@h/shop\", publish: {a: [x, y]}}, own: {publish: {a: \
-         public}}}",
-    );
+fn outbox_is_an_error_that_says_how_to_save_its_events() {
+    let text = "database_url: postgres://h/d\noutboxes: {shop: {publish: {shop: [public]}}}\n";
 
-    let config = read(&good, Service::Ingest).expect("good");
-    let url = config.outboxes["shop"]
-        .database
-        .as_ref()
-        .map(|url| url.expose_secret().to_owned());
-    assert_eq!(url.as_deref(), Some("postgres://p@h/shop"));
-    assert_eq!(config.outboxes["shop"].publish["a"], ["x", "y"]);
-    assert_eq!(config.outboxes["own"].publish["a"], ["public"]);
+    for service in [Service::Ingest, Service::Subscribe, Service::Hooksctl] {
+        let message = errors(text, service);
 
-    // Other services do not see the password.
-    assert!(
-        read(&good, Service::Inspector).expect("good").outboxes["shop"]
-            .database
-            .is_none()
-    );
-
-    for (outboxes, error) in [
-        ("[x]", "outboxes: must be a mapping"),
-        ("{x: {}}", "outboxes.x.publish: must say"),
-        (
-            "{x: {publish: {b: [r]}}}",
-            "outboxes.x.publish.b: there is no source `b` with `verifier: publish`",
-        ),
-        (
-            "{x: {publish: {c: [r]}}}",
-            "outboxes.x.publish.c: there is no source",
-        ),
-        (
-            "{x: {publish: {a: []}}}",
-            "outboxes.x.publish.a: must name at least one",
-        ),
-        (
-            "{x: {publish: {a: [r]}, url: u}}",
-            "outboxes.x.url: unknown key",
-        ),
-    ] {
-        let message = errors(&text(outboxes), Service::Ingest);
-        assert!(message.contains(error), "{outboxes}: {message}");
+        assert!(message.contains("has 1 error"), "{message}");
+        assert!(message.contains("let 1.2.0 drain the outbox"), "{message}");
     }
 }

@@ -2,43 +2,20 @@
 
 use crate::support::relay::{add_subscription, as_admin, assert_says, whole_relay};
 use hooks_testkit::TIMEOUT;
-use hooks_testkit::http::{RawResponse, exchange, request};
+use hooks_testkit::http::{csrf_token, post_form};
 use hooks_testkit::process::{Launch, Output, run};
-use hooks_testkit::relay::{ADMIN, Program, Relay};
-use serde_json::{Value, json};
+use hooks_testkit::relay::{ADMIN, PASSWORD, Program, Relay};
+use serde_json::json;
 
-const PASSWORD: &str = "correct horse battery";
 const ADA: &str = "ada@example.com";
 
-/// Posts JSON to the inspector as a browser would.
-async fn post(relay: &Relay, path: &str, headers: &[(&str, &str)], body: &Value) -> RawResponse {
-    let address = relay.address(Program::Inspector);
-    let host = address.to_string();
-    let origin = format!("http://{address}");
-    let browser_headers = [
-        ("Host", host.as_str()),
-        ("Origin", origin.as_str()),
-        ("Content-Type", "application/json"),
-    ];
-    let all_headers = [&browser_headers[..], headers, &[("Connection", "close")]].concat();
-
-    exchange(
-        address,
-        &request("POST", path, &all_headers, body.to_string().as_bytes()),
-    )
-    .await
-}
-
-/// Signs up with the link of an invite.
-async fn sign_up(relay: &Relay, link: &str, email: &str) {
+/// Signs up with the link of an invite, and returns the status.
+async fn sign_up(relay: &Relay, link: &str, name: &str) -> u16 {
     let (_, code) = link
         .trim()
         .split_once("/signup?code=")
         .unwrap_or_else(|| panic!("{link}"));
-    let body = json!({"code": code, "email": email, "name": "Somebody", "password": PASSWORD});
-
-    let response = post(relay, "/api/auth/signup", &[], &body).await;
-    assert_eq!(response.status, 201, "{}", response.text());
+    relay.sign_up(&json!(code), name).await
 }
 
 async fn admin_init(relay: &Relay, more: &[&str]) -> Output {
@@ -67,24 +44,20 @@ async fn first_administrator_signs_up_by_invite_and_invites_others() {
     );
 
     let unused = admin_init(&relay, &[]).await.expect_success();
-    sign_up(&relay, &init.stdout, ADA).await;
+    assert_eq!(sign_up(&relay, &init.stdout, "ada").await, 303);
 
     let output = admin_init(&relay, &[]).await;
     assert_says(&output, 4, &["users invites add", "--force"]);
 
     admin_init(&relay, &["--force"]).await.expect_success();
 
-    let (_, code) = unused.stdout.trim().split_once("code=").expect("a code");
-    let body =
-        json!({"code": code, "email": "eve@example.com", "name": "Eve", "password": PASSWORD});
-    let late = post(&relay, "/api/auth/signup", &[], &body).await;
-    assert_eq!(late.status, 409, "{}", late.text());
+    assert_eq!(sign_up(&relay, &unused.stdout, "eve").await, 409);
 
     let invite = as_admin(&relay)
         .run(&["users", "invites", "add", "--scope", "demo"])
         .await
         .expect_success();
-    sign_up(&relay, &invite.stdout, "bob@example.com").await;
+    assert_eq!(sign_up(&relay, &invite.stdout, "bob").await, 303);
 
     let users = as_admin(&relay)
         .run(&["users", "list"])
@@ -170,7 +143,7 @@ async fn first_administrator_signs_up_by_invite_and_invites_others() {
 async fn login_stores_a_token_and_logout_removes_it() {
     let relay = whole_relay("inspector: {subscribe_url: 'http://127.0.0.1:9/stream'}\n").await;
     let init = admin_init(&relay, &[]).await.expect_success();
-    sign_up(&relay, &init.stdout, ADA).await;
+    assert_eq!(sign_up(&relay, &init.stdout, "ada").await, 303);
     let home = tempfile::tempdir().expect("a folder");
     let ctl = |args: &[&str]| {
         let launch = Launch::binary("hooksctl").args(args.iter().copied());
@@ -181,30 +154,18 @@ async fn login_stores_a_token_and_logout_removes_it() {
     let prompt = login.wait_log("and confirm the code", TIMEOUT).await;
     let code = prompt.trim().rsplit(' ').next().expect("a code").to_owned();
 
-    let signed_in = post(
-        &relay,
-        "/api/auth/login",
-        &[],
-        &json!({"email": ADA, "password": PASSWORD}),
-    )
-    .await;
-    let cookie = signed_in
-        .header("set-cookie")
-        .expect("a cookie")
-        .split(';')
-        .next()
-        .expect("it")
-        .to_owned();
-    let csrf = signed_in.json()["csrf_token"]
-        .as_str()
-        .expect("a token")
-        .to_owned();
-    let browser = [("Cookie", cookie.as_str()), ("X-Hooks-CSRF", csrf.as_str())];
-
-    let body =
-        json!({"user_code": code, "password": PASSWORD, "granted_scopes": ["account", "admin"]});
-    let approved = post(&relay, "/api/auth/device/approve", &browser, &body).await;
-    assert_eq!(approved.status, 200, "{}", approved.text());
+    let inspector = relay.address(Program::Inspector);
+    let cookie = relay.sign_in("ada").await.cookies().remove(0);
+    let csrf = csrf_token(inspector, &cookie).await;
+    let fields = [
+        ("csrf_token", csrf.as_str()),
+        ("user_code", &code),
+        ("password", PASSWORD),
+        ("granted_scopes", "account"),
+        ("granted_scopes", "admin"),
+    ];
+    let approved = post_form(inspector, "/device", &[("Cookie", &cookie)], &fields).await;
+    assert_eq!(approved.status, 303, "{}", approved.text());
     assert!(login.wait_exit(TIMEOUT).await.success(), "{}", login.logs());
     assert!(
         login.stdout().contains(ADA) && !login.logs().contains("hk_"),

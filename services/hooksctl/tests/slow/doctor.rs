@@ -409,42 +409,6 @@ async fn different_configurations_are_reported() {
 }
 
 #[tokio::test]
-async fn outbox_that_is_away_is_reported() {
-    let relay = stream_relay_from(&format!(
-        "outboxes:
-  near: {{publish: {{billing: [public]}}}}
-  far: {{database: 'postgres://127.0.0.1:{}/shop', publish: {{billing: [public]}}}}
-sources: {{billing: {{verifier: publish}}}}",
-        port::free()
-    ))
-    .await;
-    until(TIMEOUT, "both reports", async || {
-        relay
-            .db
-            .query_one("select count(*) from outboxes", &[])
-            .await
-            .get::<_, i64>(0)
-            == 2
-    })
-    .await;
-
-    let output = doctor(
-        &relay,
-        &[],
-        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
-    )
-    .await;
-
-    for (state, detail) in [
-        ("ok", "near: events are moved"),
-        ("bad", "far: cannot connect: error connecting"),
-    ] {
-        let line = output.stdout.lines().find(|line| line.contains(detail));
-        assert!(line.is_some_and(|line| line.contains(state)), "{output:?}");
-    }
-}
-
-#[tokio::test]
 async fn limit_of_a_role_and_what_holds_back_vacuum_are_reported_with_their_remedies() {
     let options = ClusterOptions::default()
         .with("wal_level", "logical")

@@ -85,22 +85,17 @@ async fn schema_is_not_ready_until_its_files_and_grants_are_applied() {
 }
 
 #[tokio::test]
-async fn unchanged_files_take_no_lock_and_grants_and_outbox_block_no_service() {
+async fn unchanged_files_take_no_lock_and_grants_block_no_service() {
     let db = migrated_database().await;
 
-    // `exclusive` conflicts with every lock except a reader's, and `row exclusive` with every lock
-    // that blocks a writer. No service writes `schema_versions`, and locking `store_problems` would
-    // lock the catalog.
-    let lock_all = "begin; do $$ declare name text; mode text; begin
-        for name, mode in
-            select oid::regclass,
-                case when relnamespace = 'hooks'::regnamespace then 'row exclusive'
-                    else 'exclusive' end
-            from pg_class
-            where relnamespace in ('hooks_relay'::regnamespace, 'hooks'::regnamespace)
-                and relkind in ('r', 'p', 'v')
+    // `exclusive` conflicts with every lock except a reader's. No service writes `schema_versions`,
+    // and locking `store_problems` would lock the catalog.
+    let lock_all = "begin; do $$ declare name text; begin
+        for name in
+            select oid::regclass from pg_class
+            where relnamespace = 'hooks_relay'::regnamespace and relkind in ('r', 'p', 'v')
                 and relname not in ('schema_versions', 'store_problems')
-        loop execute format('lock table %s in %s mode', name, mode); end loop;
+        loop execute format('lock table %s in exclusive mode', name); end loop;
     end $$";
     let holder = db.client().await;
     holder.batch_execute(lock_all).await.expect("the locks");
@@ -119,8 +114,7 @@ async fn newer_database_keeps_its_functions_and_grants() {
         "insert into schema_versions (version, oldest_build)
          values ({SCHEMA_VERSION} + 1, {SCHEMA_VERSION});
          update repeatable_files set checksum = 'other';
-         alter function lock_for_migration strict;
-         alter function hooks.take_turn strict"
+         alter function lock_for_migration strict"
     );
     execute(&db, &newer).await;
     let before = dump(&db, &[]).await;

@@ -3,7 +3,6 @@
 
 pub mod config;
 pub mod cookies;
-pub mod outbox;
 pub mod publish;
 pub mod recovery;
 pub mod store_problems;

@@ -1,5 +1,4 @@
-//! Divides `ingest.max_connections` among the parts of the service. Outboxes have their own
-//! connections.
+//! Divides `ingest.max_connections` among the parts of the service.
 
 use hooks_core::db::{self, ConnectionOptions, Pool, Target};
 use hooks_ingest_api::config::IngestSettings;

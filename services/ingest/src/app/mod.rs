@@ -12,7 +12,6 @@ use crate::lane::{LaneSettings, Lanes};
 use crate::metrics::Metrics;
 use crate::outage::Outages;
 use crate::outage::report::Reporter;
-use crate::outbox::{self, Movers};
 use crate::side_tasks::SideTasks;
 use crate::sources::rows::SourceRows;
 use crate::sources::vault::Vault;
@@ -67,7 +66,6 @@ pub struct Running {
     rows: SourceRows,
     server: Server,
     probes: web::Data<ProxyProbes>,
-    movers: Movers,
     lane_task: LaneTask,
     /// Stops recovery when it is cancelled or dropped.
     stop_recovery: DropGuard,
@@ -211,8 +209,7 @@ pub async fn build(
     };
 
     let readiness = skeleton.readiness.clone();
-    ready::start(pool.clone(), rows.clone(), readiness, stopping);
-    let movers = Movers::start(ingest.clone(), pool, &config).await?;
+    ready::start(pool, rows.clone(), readiness, stopping);
 
     let stop_recovery = CancellationToken::new().drop_guard();
     recover::start(direct, ingest.clone(), stop_recovery.token().clone())?;
@@ -233,7 +230,6 @@ pub async fn build(
         rows,
         server,
         probes,
-        movers,
         lane_task,
         stop_recovery,
         spans: dependencies.spans,
@@ -342,7 +338,6 @@ impl service::RunningService for Running {
         sources::check(config)?;
         Target::primary(config)?;
         Target::for_listening(config)?;
-        outbox::targets(config)?;
         Ok(())
     }
 
@@ -350,9 +345,8 @@ impl service::RunningService for Running {
         &self.skeleton
     }
 
-    /// Applies changes to the sources and the outboxes. All other settings need a restart.
+    /// Applies changes to the sources. All other settings need a restart.
     async fn reload(&self, config: &IngestConfig) -> Result<ReloadOutcome, StartError> {
-        outbox::targets(config)?;
         sources::check(config)?;
 
         let before = self.live.current();
@@ -368,7 +362,6 @@ impl service::RunningService for Running {
             );
         }
 
-        self.movers.reload(config).await?;
         if let Err(reason) = self.rows.write_changed().await {
             self.skeleton.readiness.report(ready::HEADS, Err(&reason));
         }
@@ -381,10 +374,9 @@ impl service::RunningService for Running {
         self.skeleton.readiness.stop();
         self.probes.close().await;
 
-        // Recovery, the server and the movers own the last clones of `Lanes`.
+        // Recovery and the server own the last clones of `Lanes`.
         self.stop_recovery.token().cancel();
         self.server.stop().await;
-        self.movers.stop().await;
         self.lane_task.stop(stopping_since).await;
 
         self.spans.stop().await;

@@ -1,5 +1,4 @@
-//! Code shared by all four ways in which events enter the log: webhooks, publishing, outboxes and
-//! recovery.
+//! Code shared by all three ways in which events enter the log: webhooks, publishing and recovery.
 
 mod malformed;
 pub mod request;

@@ -1,4 +1,4 @@
-//! The state that webhooks, published events, outboxes and recovery share.
+//! The state that webhooks, published events and recovery share.
 
 use crate::intake::span::IngestSpan;
 use crate::lane::{Lanes, Origin, StoreOutcome};

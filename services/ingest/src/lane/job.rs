@@ -40,7 +40,7 @@ impl StoreOutcome {
 /// Who has sent an event. This decides what happens after `ingest.commit_deadline`.
 #[derive(Debug)]
 pub enum Origin {
-    /// A publisher, an outbox or recovery. They send it again, so nothing is lost.
+    /// A publisher or recovery. They send it again, so nothing is lost.
     Retrying,
     /// A provider, which may never send it again.
     Webhook(Webhook),

@@ -1,5 +1,4 @@
-//! Turns a published event into one that a lane can store. `migrations/outbox.sql` makes the same
-//! checks.
+//! Turns a published event into one that a lane can store.
 
 use crate::sources::ReadySource;
 use crate::store::event::{DedupeRule, Identity, NewEvent};
@@ -9,12 +8,10 @@ use hooks_core::FieldError;
 use hooks_core::event::encode_headers;
 use hooks_ingest_api::cookies;
 use hooks_verify::{Dedupe, DuplicatePolicy, Header};
-use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use std::borrow::Cow;
 use std::net::IpAddr;
-use std::time::Duration;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -36,14 +33,11 @@ const RESERVED_HEADERS: [&str; 5] = [
 pub struct PublishedEvent {
     pub event_id: String,
     pub event_type: String,
-    pub content_type: String,
     /// Two events with the same key, type and body are duplicates.
     pub key: Option<String>,
     pub headers: Map<String, Value>,
     pub body: Bytes,
     pub remote_addr: Option<IpAddr>,
-    /// How long ago it was published. Since then, an earlier attempt may have stored it.
-    pub age: Duration,
 }
 
 impl PublishedEvent {
@@ -53,7 +47,7 @@ impl PublishedEvent {
     /// Names the member that cannot be used.
     pub fn into_event(mut self, source: &ReadySource) -> Result<NewEvent, FieldError> {
         self.check_limits(source)?;
-        let headers = self.headers_to_store(source)?;
+        let headers = self.headers_to_store()?;
 
         // Duplicates are compared on the data, because their envelopes have different times.
         let mut body_sha256 = Sha256::digest(&self.body).into();
@@ -69,15 +63,14 @@ impl PublishedEvent {
         );
 
         if source.envelope {
-            self.body = self.in_envelope()?;
+            self.body = self.in_envelope();
             body_sha256 = Sha256::digest(&self.body).into();
         }
 
         Ok(NewEvent {
             source: source.name.clone(),
             dedupe_key: identity.dedupe_key,
-            // The log is searched this far back, also for the event's own id.
-            window_seconds: identity.window_seconds.max(search_seconds(self.age)),
+            window_seconds: identity.window_seconds,
             event_id: self.event_id,
             provider_id: self.key,
             event_type: Some(self.event_type),
@@ -110,13 +103,8 @@ impl PublishedEvent {
         Ok(())
     }
 
-    fn headers_to_store(&self, source: &ReadySource) -> Result<Vec<Header>, FieldError> {
-        let content_type = if source.envelope {
-            "application/json"
-        } else {
-            &self.content_type
-        };
-        let mut headers: Vec<Header> = validate_headers(content_type, &self.headers)?
+    fn headers_to_store(&self) -> Result<Vec<Header>, FieldError> {
+        let mut headers: Vec<Header> = validate_headers(&self.headers)?
             .into_iter()
             .map(|(name, value)| (name.into(), value.into()))
             .collect();
@@ -129,19 +117,8 @@ impl PublishedEvent {
 
     /// Wraps the data in the structure that Standard Webhooks recommends ("Payload structure"). The
     /// data keeps its bytes.
-    fn in_envelope(&self) -> Result<Bytes, FieldError> {
-        let is_json = std::str::from_utf8(&self.body)
-            .is_ok_and(|text| serde_json::from_str::<&RawValue>(text).is_ok());
-        if !is_json {
-            return Err("the data must be JSON, because the source has `envelope: true`".into());
-        }
-
-        let now = OffsetDateTime::now_utc();
-        let published_at = time::Duration::try_from(self.age)
-            .ok()
-            .and_then(|age| now.checked_sub(age));
-        let timestamp = published_at
-            .unwrap_or(now)
+    fn in_envelope(&self) -> Bytes {
+        let timestamp = OffsetDateTime::now_utc()
             .truncate_to_millisecond()
             .format(&Rfc3339)
             .unwrap_or_default();
@@ -150,22 +127,7 @@ impl PublishedEvent {
             r#"{{"type":{},"timestamp":"{timestamp}","data":"#,
             Value::from(&*self.event_type)
         );
-        Ok([start.as_bytes(), &self.body, b"}"].concat().into())
-    }
-}
-
-/// How far back an earlier attempt may have stored an event of this age.
-fn search_seconds(age: Duration) -> i64 {
-    // The event gets older while it waits for its lane. A young one needs no margin, because the
-    // log is always searched for ten minutes.
-    const MARGIN_SECONDS: u64 = 300;
-    // The age comes from the application's database. A search of centuries would block the lane for
-    // all its sources.
-    const MAX_AGE_SECONDS: u64 = 366 * 86_400;
-
-    match age.as_secs() {
-        ..MARGIN_SECONDS => 0,
-        seconds => (seconds.min(MAX_AGE_SECONDS) + MARGIN_SECONDS) as i64,
+        [start.as_bytes(), &self.body, b"}"].concat().into()
     }
 }
 
@@ -181,10 +143,9 @@ fn check_text(name: &str, text: &str) -> Result<(), FieldError> {
 
 /// Checks the application's headers, and returns them after `Content-Type`.
 fn validate_headers(
-    content_type: &str,
     custom_headers: &Map<String, Value>,
 ) -> Result<Vec<(String, String)>, FieldError> {
-    let mut headers = vec![("Content-Type".to_owned(), content_type.to_owned())];
+    let mut headers = vec![("Content-Type".to_owned(), "application/json".to_owned())];
 
     for (name, value) in custom_headers {
         let lowercase_name = name.to_ascii_lowercase();

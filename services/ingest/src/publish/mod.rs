@@ -3,5 +3,4 @@
 mod event;
 mod route;
 
-pub use event::PublishedEvent;
 pub use route::publish;

@@ -1,6 +1,6 @@
 //! Handles `POST /publish/{source}`. The body is one event as JSON, or several, one after another.
 
-use super::PublishedEvent;
+use super::event::PublishedEvent;
 use crate::http::body::{self, BodyError};
 use crate::http::error::IngestError;
 use crate::intake::request::content_length;
@@ -17,7 +17,7 @@ use hooks_core::secrets::token;
 use hooks_core::{FieldError, server};
 use hooks_ingest_api::publish::{PublishRequest, PublishResponse};
 use std::collections::HashMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// Maximum number of events per request.
 const MAX_EVENTS: usize = 1_000;
@@ -125,12 +125,10 @@ impl Ingest {
             events.push(PublishedEvent {
                 event_id: ids::event_id(self.clock.now()),
                 event_type: line.event_type,
-                content_type: "application/json".to_owned(),
                 key: line.key.or(key_from_header),
                 headers: line.headers,
                 body: body.slice_ref(line.data.get().as_bytes()),
                 remote_addr: self.sender(request),
-                age: Duration::ZERO,
             });
         }
 

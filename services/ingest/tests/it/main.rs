@@ -18,7 +18,6 @@ mod lanes;
 mod limits;
 mod managed;
 mod outages;
-mod outbox;
 mod panics;
 mod poison;
 mod promotion;

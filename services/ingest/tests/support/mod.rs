@@ -6,7 +6,6 @@ pub mod duplicates;
 pub mod holding;
 pub mod managed;
 pub mod outages;
-pub mod outbox;
 pub mod poison;
 #[path = "../provider/mod.rs"]
 pub mod provider;

@@ -77,7 +77,7 @@ pub fn split_first_sentence(text: &str) -> (&str, &str) {
 pub struct Subject {
     /// Whether it is a source, a subscription or a part of the relay.
     pub kind: SubjectKind,
-    /// Name of the source, subscription, service or outbox.
+    /// Name of the source, subscription or service.
     pub name: String,
     /// The source itself, or that of the subscription.
     pub source: Option<String>,
@@ -88,7 +88,7 @@ pub struct Subject {
 text_enum! {
     /// What can have a problem.
     SubjectKind {
-        /// A service, an outbox or the configuration.
+        /// A service, the database or the configuration.
         Relay = "relay",
         /// A source.
         Source = "source",
@@ -186,8 +186,6 @@ text_enum! {
         /// Ingest accepts smaller bodies than the source's settings or its preset allow. Ends when
         /// ingest's limit is raised, or the source's is lowered.
         BodyLimitLowered = "body_limit_lowered",
-        /// Ingest cannot move an outbox's events. Ends when it can. Only for administrators.
-        OutboxStalled = "outbox_stalled",
         /// Services use different versions of hooks.yaml. Ends when all have read the same one.
         /// Only for administrators.
         ConfigurationsDiffer = "configurations_differ",

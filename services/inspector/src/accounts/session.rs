@@ -30,8 +30,6 @@ const SECRET_LENGTH: usize = 43;
 /// The result of a sign-in.
 #[derive(Debug)]
 pub struct SignedIn {
-    pub user: User,
-    pub csrf: String,
     /// The `Set-Cookie` header of the session.
     pub session_cookie: String,
     /// The `Set-Cookie` header that makes the browser known.
@@ -257,10 +255,9 @@ pub(crate) async fn begin(
     };
     store::sessions::create(db, &new).await?;
 
-    let csrf = csrf::session_token(&secret);
     let browser = Browser {
         session_id: id,
-        csrf: csrf.clone(),
+        csrf: csrf::session_token(&secret),
     };
     let caller = Caller::in_browser(user.clone(), browser);
     let entry = AuditEntry::new(AuditAction::SessionCreate, format!("session:{id}"));
@@ -269,8 +266,6 @@ pub(crate) async fn begin(
     Ok(SignedIn {
         session_cookie: session_cookie(state, incoming, &format!("{id}.{secret}")),
         browser_cookie: known_browser::remember(state, db, incoming, user.id).await?,
-        user,
-        csrf,
     })
 }
 

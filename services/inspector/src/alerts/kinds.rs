@@ -283,16 +283,6 @@ pub fn describe(kind: ProblemKind) -> Description {
             advice: "Raise ingest's limit, or lower `body_size_limit`.",
             end: "The limits agree.",
         },
-        ProblemKind::OutboxStalled => Description {
-            alerting: Alerting::Basic {
-                delay: USUAL_DELAY,
-                opens: "outbox.stalled",
-                ends: "outbox.recovered",
-            },
-            sentence: "Ingest cannot move the outbox's events.",
-            advice: "Correct the cause that the problem names.",
-            end: "Ingest can move them.",
-        },
         ProblemKind::ConfigurationsDiffer => Description {
             alerting: LATER,
             sentence: "Services run with different versions of hooks.yaml.",

@@ -112,7 +112,7 @@ fn security_schemes() -> Value {
             "type": "apiKey",
             "in": "header",
             "name": "X-Hooks-CSRF",
-            "description": "`csrf_token` from the response of `signIn`. Changes made with the \
+            "description": "The field `csrf_token` of the console's forms. Changes made with the \
                 session cookie need it, and an `Origin` (or `Referer`) header that names this \
                 host. Browsers add `Origin` by themselves.",
         },

@@ -247,7 +247,6 @@ fn usual_label(kind: ProblemKind) -> &'static str {
         ProblemKind::RequestsRejected => "Rejected requests",
         ProblemKind::UnknownSources => "Unknown sources",
         ProblemKind::MaintenanceOverdue => "Overdue",
-        ProblemKind::OutboxStalled => "Stalled",
         ProblemKind::ConfigurationsDiffer => "Configurations differ",
         ProblemKind::DatabaseRestored => "Restored",
         ProblemKind::WebhooksMissing => "Webhooks may be missing",

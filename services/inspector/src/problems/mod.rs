@@ -250,13 +250,6 @@ impl Examiner<'_> {
         for (index, period) in periods.iter().enumerate() {
             problems.push(period.assessment(&periods[..index], self.state));
         }
-
-        let configured: Vec<&String> = self.state.config.outboxes.iter().collect();
-        for outbox in store::outboxes(self.db, &configured).await? {
-            let drafts = Vec::from_iter(relay::stalled(&outbox));
-            let subject = relay::subject(&outbox.name);
-            problems.extend(drafts.into_iter().map(|draft| draft.about(&subject)));
-        }
         Ok(problems)
     }
 

@@ -1,8 +1,8 @@
-//! The rules for services, outboxes, the database and the configuration.
+//! The rules for services, the database and the configuration.
 
 use super::draft::{Assessment, Draft, span, with_cause};
 use super::resend;
-use super::store::{MaintenanceFacts, OutboxFacts, ServiceFacts, UnknownSource};
+use super::store::{MaintenanceFacts, ServiceFacts, UnknownSource};
 use crate::state::State;
 use crate::ui::words::{grouped, sentence_case};
 use hooks_ingest_api::store_problems::StoreProblem;
@@ -265,15 +265,6 @@ pub fn restored() -> Assessment {
     Draft::new(ProblemKind::DatabaseRestored, Severity::Warning, message)
         .advice(advice)
         .about(&subject("Database"))
-}
-
-pub fn stalled(outbox: &OutboxFacts) -> Option<Draft> {
-    let cause = outbox.problem.as_deref()?;
-    let message = with_cause("Outbox is failing", Some(cause));
-    let draft = Draft::new(ProblemKind::OutboxStalled, Severity::Error, message)
-        .since(outbox.healthy_at)
-        .advice("Its events wait in the outbox until you correct that.");
-    Some(draft)
 }
 
 pub fn subject(name: &str) -> Subject {

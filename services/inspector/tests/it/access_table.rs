@@ -7,8 +7,6 @@ use std::collections::BTreeSet;
 
 /// Anyone: everything that is needed before signing in.
 const PUBLIC: &[&str] = &[
-    "POST /api/auth/login",
-    "POST /api/auth/signup",
     "POST /api/auth/device/start",
     "POST /api/auth/device/poll",
     "GET /api/openapi.json",
@@ -26,10 +24,6 @@ const PUBLIC: &[&str] = &[
 
 /// Users who are signed in in a browser.
 const BROWSER: &[&str] = &[
-    "POST /api/auth/logout",
-    "POST /api/auth/device/approve",
-    "POST /api/auth/device/deny",
-    "POST /api/me/password",
     "POST /logout",
     "GET /device",
     "POST /device",
@@ -47,11 +41,8 @@ const BROWSER: &[&str] = &[
 const PERSON: &[&str] = &[
     "GET /api/me",
     "PATCH /api/me",
-    "GET /api/me/tokens",
     "POST /api/me/tokens",
     "POST /api/me/tokens/{id}/revoke",
-    "GET /api/me/sessions",
-    "DELETE /api/me/sessions/{id}",
 ];
 
 /// Anyone who may see a source. The handler limits what they see.

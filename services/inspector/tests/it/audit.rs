@@ -1,7 +1,7 @@
 //! The audit log contains every operator's action and every sign-in, including rejected ones, and
 //! never a secret.
 
-use crate::support::test_app::{As, Browser, PASSWORD, Stored, TestApp, parse_browser};
+use crate::support::test_app::{As, Browser, PASSWORD, Stored, TestApp};
 use hooks_inspector_api::audit::AuditAction;
 use hooks_testkit::http::RawResponse;
 use serde_json::{Value, json};
@@ -74,11 +74,8 @@ impl Scenario {
         )
     }
 
-    async fn assert_rejected(&self, path: &str, body: Value, status: u16) {
-        let response = self
-            .app
-            .call(As::Browser(&self.ada), "POST", path, body)
-            .await;
+    async fn submit(&self, path: &str, fields: &[(&str, &str)], status: u16) {
+        let response = self.app.form(Some(&self.ada), path, fields).await;
         assert_eq!(response.status, status, "{path}: {}", response.text());
     }
 
@@ -92,18 +89,12 @@ impl Scenario {
         self.act("DELETE", &format!("/api/invites/{code}"), Value::Null)
             .await;
 
-        let signup = json!({
-            "code": code,
-            "email": "x@example.com",
-            "name": "X",
-            "password": "never made, this one",
-        });
-        self.secrets.note(&signup["password"]);
+        let password = self.secrets.note(&json!("never made, this one"));
         let response = self
             .app
-            .call(As::Nobody, "POST", "/api/auth/signup", signup)
+            .sign_up(&spare["code"], "x@example.com", &password)
             .await;
-        assert_ne!(response.status, 201);
+        assert_eq!(response.status, 410);
 
         let bob = self.app.user("member", "bob@example.com", &["alpha"]).await;
         self.secrets.note_browser(&bob);
@@ -111,11 +102,7 @@ impl Scenario {
             ("bob@example.com", "a wrong guess"),
             ("a password typed as address", "x"),
         ] {
-            let input = json!({"email": email, "password": password});
-            let response = self
-                .app
-                .call(As::Nobody, "POST", "/api/auth/login", input)
-                .await;
+            let response = self.app.try_sign_in(email, password, &[]).await;
             assert_eq!(response.status, 401);
             self.secrets.0.push("a wrong guess".to_owned());
             self.secrets
@@ -123,12 +110,7 @@ impl Scenario {
                 .push("a password typed as address".to_owned());
         }
 
-        successful_json(
-            &self
-                .app
-                .call(As::Browser(&bob), "POST", "/api/auth/logout", Value::Null)
-                .await,
-        );
+        assert_eq!(self.app.form(Some(&bob), "/logout", &[]).await.status, 303);
 
         let user = format!("/api/users/{}", bob.user_id);
         self.act("PATCH", &user, json!({"sources": ["alpha", "beta"]}))
@@ -144,22 +126,20 @@ impl Scenario {
             json!({"confirm": "bob@example.com"}),
         )
         .await;
-        let login = json!({"email": "bob@example.com", "password": "quite another phrase"});
         let response = self
             .app
-            .call(As::Nobody, "POST", "/api/auth/login", login)
+            .try_sign_in("bob@example.com", "quite another phrase", &[])
             .await;
         assert_eq!(response.status, 403);
         self.act("POST", &format!("{user}/reactivate"), Value::Null)
             .await;
 
-        let change =
-            json!({"current_password": "not the right one", "new_password": "a phrase of her own"});
-        self.secrets.note(&change["current_password"]);
-        self.assert_rejected("/api/me/password", change, 401).await;
-        let change = json!({"current_password": PASSWORD, "new_password": "a phrase of her own"});
-        self.secrets.note(&change["new_password"]);
-        self.act("POST", "/api/me/password", change).await;
+        let wrong = self.secrets.note(&json!("not the right one"));
+        let new = self.secrets.note(&json!("a phrase of her own"));
+        for (current, status) in [(wrong.as_str(), 401), (PASSWORD, 303)] {
+            let change = [("current_password", current), ("new_password", &new)];
+            self.submit("/me/password", &change, status).await;
+        }
     }
 
     /// Creates and revokes tokens with and without an owner; approves and denies pairings.
@@ -215,24 +195,16 @@ impl Scenario {
             self.secrets.note(&started["device_code"]);
             let code = self.secrets.note(&started["user_code"]);
 
-            let approve = "/api/auth/device/approve";
-            self.assert_rejected(
-                approve,
-                json!({"user_code": code, "password": "x", "granted_scopes": ["alpha"]}),
-                401,
-            )
-            .await;
-
-            let input = if decision == "deny" {
-                json!({"user_code": code})
-            } else {
-                json!({
-                    "user_code": code,
-                    "password": "a phrase of her own",
-                    "granted_scopes": ["alpha"],
-                })
+            let form = |action, password| {
+                [
+                    ("user_code", code.as_str()),
+                    ("granted_scopes", "alpha"),
+                    ("action", action),
+                    ("password", password),
+                ]
             };
-            self.act("POST", &format!("/api/auth/device/{decision}"), input)
+            self.submit("/device", &form("approve", "x"), 401).await;
+            self.submit("/device", &form(decision, "a phrase of her own"), 303)
                 .await;
 
             if decision == "approve" {
@@ -471,13 +443,11 @@ async fn every_action_and_sign_in_is_audited_without_secrets() {
         0
     );
 
-    let again = json!({"email": "ada@example.com", "password": "a phrase of her own"});
-    parse_browser(
-        &scenario
-            .app
-            .call(As::Nobody, "POST", "/api/auth/login", again)
-            .await,
-    );
+    let again = scenario
+        .app
+        .try_sign_in("ada@example.com", "a phrase of her own", &[])
+        .await;
+    assert_eq!(again.status, 303);
 }
 
 #[tokio::test]
@@ -485,8 +455,9 @@ async fn failed_sign_in_has_the_outcome_rejected() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
 
-    let wrong = json!({"email": "ada@example.com", "password": "not her password"});
-    let response = app.call(As::Nobody, "POST", "/api/auth/login", wrong).await;
+    let response = app
+        .try_sign_in("ada@example.com", "not her password", &[])
+        .await;
     assert_eq!(response.status, 401);
 
     let entries = successful_json(

@@ -22,9 +22,9 @@ async fn slow_body_gets_408_and_closes_the_connection() {
     ];
     let whole = request(
         "POST",
-        "/api/auth/login",
+        "/api/auth/device/poll",
         &head,
-        b"{\"email\": \"a@example.com\", \"password\": \"b\"}",
+        b"{\"device_code\": \"a\"}",
     );
 
     let mut connection = RawConnection::connect(app.address()).await;

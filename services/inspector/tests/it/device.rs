@@ -28,18 +28,12 @@ async fn approve(
     browser: &Browser,
     pairing: &Value,
     password: &str,
-    scopes: Value,
+    scopes: &[&str],
 ) -> u16 {
-    let body =
-        json!({"user_code": pairing["user_code"], "password": password, "granted_scopes": scopes});
-    app.call(
-        As::Browser(browser),
-        "POST",
-        "/api/auth/device/approve",
-        body,
-    )
-    .await
-    .status
+    let code = pairing["user_code"].as_str().expect("a code");
+    let mut fields = vec![("user_code", code), ("password", password)];
+    fields.extend(scopes.iter().map(|scope| ("granted_scopes", *scope)));
+    app.form(Some(browser), "/device", &fields).await.status
 }
 
 #[tokio::test]
@@ -61,24 +55,21 @@ async fn paired_command_line_gets_the_granted_scopes() {
     );
 
     assert_eq!(
-        approve(&app, &ada, &pairing, "wrong", json!(["alpha"])).await,
+        approve(&app, &ada, &pairing, "wrong", &["alpha"]).await,
         401
     );
+    assert_eq!(approve(&app, &ada, &pairing, PASSWORD, &[]).await, 400);
     assert_eq!(
-        approve(&app, &ada, &pairing, PASSWORD, json!([])).await,
-        400
-    );
-    assert_eq!(
-        approve(&app, &ada, &pairing, PASSWORD, json!(["beta"])).await,
+        approve(&app, &ada, &pairing, PASSWORD, &["beta"]).await,
         403
     );
 
     assert_eq!(
-        approve(&app, &ada, &pairing, PASSWORD, json!(["alpha"])).await,
-        200
+        approve(&app, &ada, &pairing, PASSWORD, &["alpha"]).await,
+        303
     );
     assert_eq!(
-        approve(&app, &ada, &pairing, PASSWORD, json!(["alpha"])).await,
+        approve(&app, &ada, &pairing, PASSWORD, &["alpha"]).await,
         409
     );
 
@@ -108,8 +99,8 @@ async fn concurrent_polls_fetch_only_one_token() {
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let pairing = start(&app, json!({})).await;
     assert_eq!(
-        approve(&app, &ada, &pairing, PASSWORD, json!(["account"])).await,
-        200
+        approve(&app, &ada, &pairing, PASSWORD, &["account"]).await,
+        303
     );
 
     let ((first_status, first_body), (second_status, second_body)) =
@@ -138,23 +129,20 @@ async fn user_cannot_grant_scopes_they_lack() {
     let pairing = start(&app, json!({"scopes": ["alpha", "beta"], "admin": true})).await;
 
     assert_eq!(
-        approve(&app, &member, &pairing, PASSWORD, json!(["admin"])).await,
+        approve(&app, &member, &pairing, PASSWORD, &["admin"]).await,
         403
     );
     assert_eq!(
-        approve(&app, &member, &pairing, PASSWORD, json!(["beta"])).await,
+        approve(&app, &member, &pairing, PASSWORD, &["beta"]).await,
         403
     );
 
-    let deny = app
-        .call(
-            As::Browser(&member),
-            "POST",
-            "/api/auth/device/deny",
-            json!({"user_code": pairing["user_code"]}),
-        )
-        .await;
-    assert_eq!(deny.status, 204);
+    let code = pairing["user_code"].as_str().expect("a code");
+    let fields = [("user_code", code), ("action", "deny")];
+    assert_eq!(
+        app.form(Some(&member), "/device", &fields).await.status,
+        303
+    );
     assert_eq!(poll(&app, &pairing).await.0, 403);
 }
 
@@ -170,7 +158,7 @@ async fn pairing_codes_expire() {
 
     assert_eq!(poll(&app, &pairing).await.0, 410);
     assert_eq!(
-        approve(&app, &ada, &pairing, PASSWORD, json!(["account"])).await,
+        approve(&app, &ada, &pairing, PASSWORD, &["account"]).await,
         410
     );
     assert_eq!(poll(&app, &json!({"device_code": "x"})).await.0, 404);

@@ -8,7 +8,7 @@ async fn member_sees_outages_and_no_incident_without_a_problem() {
     let (app, member) = with_subscriptions(1).await;
     let incidents = "insert into incidents (kind, subject, since, opened_at)
         select kind, subject, now(), now() from (values ('source.silent', 'alpha'),
-            ('source.silent', 'beta'), ('outbox.stalled', 'alpha'),
+            ('source.silent', 'beta'),
             ('subscription.failing', 'sub_alpha1'), ('subscription.failing', 'sub_beta1')
         ) as given (kind, subject)";
     app.db.execute(incidents, &[]).await;

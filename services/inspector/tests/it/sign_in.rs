@@ -1,7 +1,7 @@
 //! Tests sign-in, sessions and the protection of both.
 
 use crate::support::sign_in::{exhaust_limits, sign_in_with};
-use crate::support::test_app::{As, PASSWORD, TestApp, parse_browser};
+use crate::support::test_app::{As, PASSWORD, TestApp};
 use serde_json::json;
 
 #[tokio::test]
@@ -14,10 +14,8 @@ async fn invited_user_signs_in_and_out() {
     assert_eq!(me.json()["email"], "ada@example.com");
     assert_eq!(me.json()["held_scopes"], json!(["account", "admin"]));
 
-    let out = app
-        .call(As::Browser(&ada), "POST", "/api/auth/logout", json!({}))
-        .await;
-    assert_eq!(out.status, 204);
+    let out = app.form(Some(&ada), "/logout", &[]).await;
+    assert_eq!(out.status, 303);
     assert!(
         out.header("set-cookie")
             .is_some_and(|cookie| cookie.contains("Max-Age=0"))
@@ -43,35 +41,16 @@ async fn invited_user_signs_in_and_out() {
 async fn session_cookie_is_restricted_to_this_site() {
     let app = TestApp::open_with("trusted_proxies: [127.0.0.1]").await;
     app.user("admin", "ada@example.com", &[]).await;
-    let input = json!({"email": "ADA@example.com ", "password": PASSWORD}).to_string();
 
-    let plain = app
-        .call(
-            As::Nobody,
-            "POST",
-            "/api/auth/login",
-            json!({"email": "ADA@example.com ", "password": PASSWORD}),
-        )
-        .await;
+    let plain = app.try_sign_in("ADA@example.com ", PASSWORD, &[]).await;
     let cookie = plain.header("set-cookie").expect("a cookie").to_owned();
     for part in ["HttpOnly", "SameSite=Lax", "Path=/", "Max-Age=2592000"] {
         assert!(cookie.contains(part), "{cookie}");
     }
     assert!(!cookie.contains("Secure"), "{cookie}");
 
-    let headers = [
-        ("Content-Type", "application/json"),
-        ("X-Forwarded-Proto", "https"),
-    ];
-    let behind_tls = app
-        .send(
-            As::Nobody,
-            "POST",
-            "/api/auth/login",
-            &headers,
-            input.as_bytes(),
-        )
-        .await;
+    let headers = [("X-Forwarded-Proto", "https")];
+    let behind_tls = app.try_sign_in("ada@example.com", PASSWORD, &headers).await;
     assert!(
         behind_tls
             .header("set-cookie")
@@ -87,19 +66,9 @@ async fn wrong_password_and_unknown_account_get_the_same_response() {
 
     let mut texts = Vec::new();
     for email in ["ada@example.com", "nobody@example.com"] {
-        let response = app
-            .call(
-                As::Nobody,
-                "POST",
-                "/api/auth/login",
-                json!({"email": email, "password": "wrong wrong wrong"}),
-            )
-            .await;
+        let response = app.try_sign_in(email, "wrong wrong wrong", &[]).await;
         assert_eq!(response.status, 401);
-        texts.push((
-            response.json()["error"]["code"].clone(),
-            response.json()["error"]["message"].clone(),
-        ));
+        texts.push(response.text().replace(email, ""));
     }
 
     assert_eq!(texts[0], texts[1]);
@@ -120,37 +89,17 @@ async fn password_guessing_is_limited_per_account_across_addresses() {
     let mut statuses = Vec::new();
     for n in 0..12 {
         let address = format!("203.0.113.{n}");
-        let headers = [
-            ("Content-Type", "application/json"),
-            ("X-Forwarded-For", address.as_str()),
-        ];
-        let body = json!({"email": "ada@example.com", "password": format!("guess number {n}")})
-            .to_string();
-        statuses.push(
-            app.send(
-                As::Nobody,
-                "POST",
-                "/api/auth/login",
-                &headers,
-                body.as_bytes(),
-            )
-            .await
-            .status,
-        );
+        let headers = [("X-Forwarded-For", address.as_str())];
+        let guess = format!("guess number {n}");
+        let response = app.try_sign_in("ada@example.com", &guess, &headers).await;
+        statuses.push(response.status);
     }
 
     assert_eq!(statuses[..8], [401; 8], "{statuses:?}");
     assert_eq!(statuses[8..], [429; 4], "{statuses:?}");
 
     // Even the right password is rejected, so an attacker cannot tell a correct guess.
-    let right = app
-        .call(
-            As::Nobody,
-            "POST",
-            "/api/auth/login",
-            json!({"email": "ada@example.com", "password": PASSWORD}),
-        )
-        .await;
+    let right = app.try_sign_in("ada@example.com", PASSWORD, &[]).await;
     assert_eq!(right.status, 429);
     assert!(
         right
@@ -166,15 +115,8 @@ async fn password_guessing_is_limited_per_account_across_addresses() {
             &[],
         )
         .await;
-    let later = app
-        .call(
-            As::Nobody,
-            "POST",
-            "/api/auth/login",
-            json!({"email": "ada@example.com", "password": PASSWORD}),
-        )
-        .await;
-    assert_eq!(later.status, 200, "{}", later.text());
+    let later = app.try_sign_in("ada@example.com", PASSWORD, &[]).await;
+    assert_eq!(later.status, 303, "{}", later.text());
 }
 
 #[tokio::test]
@@ -184,23 +126,9 @@ async fn sign_in_replaces_a_planted_session() {
 
     // The browser sends a session cookie that an attacker may have planted. Signing in must create
     // a new session and end that one.
-    let body = json!({"email": "ada@example.com", "password": PASSWORD}).to_string();
-    let headers = [
-        ("Content-Type", "application/json"),
-        ("Cookie", first.cookie.as_str()),
-    ];
-    let response = app
-        .send(
-            As::Nobody,
-            "POST",
-            "/api/auth/login",
-            &headers,
-            body.as_bytes(),
-        )
-        .await;
+    let response = sign_in_with(&app, &first.cookie, "ada@example.com", PASSWORD).await;
 
-    assert_eq!(response.status, 200, "{}", response.text());
-    let second = parse_browser(&response);
+    let second = app.browser(&response).await;
     assert_ne!(first.cookie, second.cookie);
     assert_eq!(app.get(As::Browser(&first), "/api/me").await.status, 401);
     assert_eq!(app.get(As::Browser(&second), "/api/me").await.status, 200);
@@ -291,7 +219,7 @@ async fn oversized_and_malformed_bodies_are_rejected() {
     assert_eq!(response.status, 413);
 
     let response = app
-        .send(As::Nobody, "POST", "/api/auth/login", &json, &long)
+        .send(As::Nobody, "POST", "/api/auth/device/start", &json, &long)
         .await;
     assert_eq!(response.status, 413);
 
@@ -400,14 +328,9 @@ async fn unauthenticated_clients_do_not_block_a_sign_up_or_the_polls_of_a_pairin
     assert_eq!(poll(&app, &guess).await, 429);
     assert!(poll(&app, &started["device_code"]).await < 300);
 
-    let code = invite["code"].as_str().expect("a code");
-    let fields = [
-        ("code", code),
-        ("email", "ada@example.com"),
-        ("name", "Ada"),
-        ("password", PASSWORD),
-    ];
-    let response = app.form(None, "/signup", &fields).await;
+    let response = app
+        .sign_up(&invite["code"], "ada@example.com", PASSWORD)
+        .await;
     assert_eq!(response.status, 303);
     assert_eq!(response.head.header_all("set-cookie").len(), 2);
 }

@@ -6,7 +6,6 @@ use hooks_inspector::app::Dependencies;
 use hooks_inspector_api::dev::{Dev, SignInLinks};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::RawResponse;
-use serde_json::json;
 use std::fs::File;
 use std::time::{Duration, SystemTime};
 use tempfile::TempDir;
@@ -257,8 +256,7 @@ async fn first_link_creates_an_administrator_without_a_password() {
     assert_eq!(me["email"], "developer@localhost");
 
     for password in ["!", PASSWORD] {
-        let input = json!({"email": "developer@localhost", "password": password});
-        let response = app.call(As::Nobody, "POST", "/api/auth/login", input).await;
+        let response = app.try_sign_in("developer@localhost", password, &[]).await;
         assert_eq!(response.status, 401, "{password:?}");
     }
 

@@ -3,10 +3,6 @@
 use crate::support::test_app::{As, PASSWORD, TestApp};
 use serde_json::json;
 
-fn signup_body(code: &str, email: &str, password: &str) -> serde_json::Value {
-    json!({"code": code, "email": email, "name": "N", "password": password})
-}
-
 #[tokio::test]
 async fn invite_works_only_once() {
     let app = TestApp::open().await;
@@ -34,31 +30,18 @@ async fn invite_works_only_once() {
         .get(0);
     assert_eq!(stored, 0);
 
-    let input = |email: &str, password: &str| signup_body(&code.to_lowercase(), email, password);
-    let signup = "/api/auth/signup";
-    let response = app
-        .call(As::Nobody, "POST", signup, input("n@example.com", "short"))
-        .await;
+    let code = json!(code.to_lowercase());
+    let response = app.sign_up(&code, "n@example.com", "short").await;
     assert_eq!(response.status, 400);
 
-    let inputs = [
-        input("n@example.com", PASSWORD),
-        input("m@example.com", PASSWORD),
-    ];
-    let [first, second] = inputs.map(|input| app.call(As::Nobody, "POST", signup, input));
+    let emails = ["n@example.com", "m@example.com"];
+    let [first, second] = emails.map(|email| app.sign_up(&code, email, PASSWORD));
     let (first, second) = tokio::join!(first, second);
     let mut statuses = [first.status, second.status];
     statuses.sort();
-    assert_eq!(statuses, [201, 409], "{} {}", first.text(), second.text());
+    assert_eq!(statuses, [303, 409], "{} {}", first.text(), second.text());
 
-    let response = app
-        .call(
-            As::Nobody,
-            "POST",
-            signup,
-            signup_body("AAAA", "x@example.com", PASSWORD),
-        )
-        .await;
+    let response = app.sign_up(&json!("AAAA"), "x@example.com", PASSWORD).await;
     assert_eq!(response.status, 404);
 
     let delete = format!("/api/invites/{}", invite["id"].as_str().expect("an id"));
@@ -90,14 +73,8 @@ async fn revoked_invite_cannot_be_used() {
             .await;
         assert_eq!(response.status, 204);
 
-        let input = json!({
-            "code": invite["code"],
-            "email": "n@example.com",
-            "name": "N",
-            "password": PASSWORD,
-        });
         let response = app
-            .call(As::Nobody, "POST", "/api/auth/signup", input)
+            .sign_up(&invite["code"], "n@example.com", PASSWORD)
             .await;
         assert_eq!(response.status, 410);
     }
@@ -148,10 +125,7 @@ async fn deactivation_ends_all_access_but_spares_the_last_administrator() {
         .await;
     assert_eq!(response.status, 409);
 
-    let login = json!({"email": "mem@example.com", "password": PASSWORD});
-    let response = app
-        .call(As::Nobody, "POST", "/api/auth/login", login.clone())
-        .await;
+    let response = app.try_sign_in("mem@example.com", PASSWORD, &[]).await;
     assert_eq!(response.status, 403);
 
     let own = format!("/api/users/{}/deactivate", ada.user_id);
@@ -182,8 +156,7 @@ async fn deactivation_ends_all_access_but_spares_the_last_administrator() {
         .await;
     assert_eq!(response.status, 204);
 
-    let response = app.call(As::Nobody, "POST", "/api/auth/login", login).await;
-    assert_eq!(response.status, 200);
+    app.sign_in("mem@example.com").await;
 }
 
 #[tokio::test]
@@ -191,34 +164,16 @@ async fn password_change_ends_the_other_sessions() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let elsewhere = app.sign_in("ada@example.com").await;
-    let input =
-        |current: &str, new: &str| json!({"current_password": current, "new_password": new});
-    let path = "/api/me/password";
 
-    let response = app
-        .call(
-            As::Browser(&ada),
-            "POST",
-            path,
-            input("wrong", "another fine password"),
-        )
-        .await;
-    assert_eq!(response.status, 401);
-
-    let response = app
-        .call(As::Browser(&ada), "POST", path, input(PASSWORD, "short"))
-        .await;
-    assert_eq!(response.status, 400);
-
-    let response = app
-        .call(
-            As::Browser(&ada),
-            "POST",
-            path,
-            input(PASSWORD, "another fine password"),
-        )
-        .await;
-    assert_eq!(response.status, 204);
+    for (current, new, status) in [
+        ("wrong", "another fine password", 401),
+        (PASSWORD, "short", 400),
+        (PASSWORD, "another fine password", 303),
+    ] {
+        let fields = [("current_password", current), ("new_password", new)];
+        let response = app.form(Some(&ada), "/me/password", &fields).await;
+        assert_eq!(response.status, status, "{}", response.text());
+    }
     assert_eq!(
         app.get(As::Browser(&elsewhere), "/api/me").await.status,
         401
@@ -314,20 +269,15 @@ async fn first_administrator_signs_up_with_a_bootstrap_invite() {
 
     let unused = bootstrap_invite(&app).await.expect("an invite");
     let code = bootstrap_invite(&app).await.expect("another");
-    let input = |code: &str, email: &str| signup_body(code, email, PASSWORD);
 
-    let signup = "/api/auth/signup";
-    let created = app
-        .call(As::Nobody, "POST", signup, input(&code, "ada@example.com"))
-        .await;
-    assert_eq!(created.status, 201, "{}", created.text());
-    assert_eq!(created.json()["role"], "admin", "{}", created.text());
+    let created = app.sign_up(&json!(code), "ada@example.com", PASSWORD).await;
+    let ada = app.browser(&created).await;
+    let me = app.get(As::Browser(&ada), "/api/me").await.json();
+    assert_eq!(me["role"], "admin");
 
     assert!(bootstrap_invite(&app).await.is_none());
 
-    let response = app
-        .call(As::Nobody, "POST", signup, input(&unused, "a@example.com"))
-        .await;
+    let response = app.sign_up(&json!(unused), "a@example.com", PASSWORD).await;
     assert_eq!(response.status, 409);
 
     assert_eq!(

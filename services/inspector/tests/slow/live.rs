@@ -137,11 +137,7 @@ async fn live_stream_ends_when_its_reader_loses_access() {
                 let input = serde_json::json!({"sources": ["beta"]});
                 app.call(As::Token(&admin), "PATCH", &path, input).await
             }
-            "session" => {
-                let null = serde_json::json!(null);
-                app.call(As::Browser(&member), "POST", "/api/auth/logout", null)
-                    .await
-            }
+            "session" => app.form(Some(&member), "/logout", &[]).await,
             _ => app.get(As::Token(&admin), &path).await,
         };
         assert!(done.status < 300, "{change}: {}", done.text());

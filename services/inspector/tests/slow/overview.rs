@@ -78,28 +78,20 @@ async fn process_that_was_replaced_needs_no_attention() {
 }
 
 #[tokio::test]
-async fn failing_outbox_and_recovery_need_an_administrators_attention() {
+async fn failing_recovery_needs_an_administrators_attention() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
     app.store("alpha", "10 minutes", &[EVENT]).await;
     add_process(&app, "ingest", "1 hour", "-1 hour").await;
-    for sql in [
-        "insert into outboxes (name, seen_at, problem)
-         values ('shop', now(), 'cannot connect'), ('fine', now(), null),
-             ('silent', now() - interval '1 hour', null)",
-        "insert into recoveries (source, ran_at, problem)
-         values ('alpha', now(), 'invalid token'), ('beta', now(), null),
-             ('removed', now() - interval '2 days', 'old')",
-    ] {
-        app.db.execute(sql, &[]).await;
-    }
+    let recoveries = "insert into recoveries (source, ran_at, problem)
+        values ('alpha', now(), 'invalid token'), ('beta', now(), null),
+            ('removed', now() - interval '2 days', 'old')";
+    app.db.execute(recoveries, &[]).await;
 
     let page = page_text(&app.get(As::Browser(&ada), "/").await);
     for text in [
-        "3 things need attention",
-        "silent Outbox is failing: ingest does not report",
-        "shop Outbox is failing: cannot connect.",
+        "1 thing needs attention",
         "alpha Recovery failed: invalid token.",
     ] {
         assert!(page.contains(text), "{text}: {page}");

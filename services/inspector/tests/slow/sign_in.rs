@@ -1,16 +1,14 @@
 //! Tests sign-in, sessions and the protection of both.
 
 use crate::support::sign_in::{exhaust_limits, sign_in_with};
-use crate::support::test_app::{As, PASSWORD, TestApp, parse_browser};
+use crate::support::test_app::{As, PASSWORD, TestApp};
 use hooks_core::service::Addresses;
-use serde_json::json;
 
 #[tokio::test]
 async fn sign_ins_beyond_the_limit_do_not_fill_the_audit_log() {
     let app = TestApp::open().await;
-    let body = json!({"email": "ada@example.com", "password": "guess guess guess"});
     let sign_in = async || {
-        app.call(As::Nobody, "POST", "/api/auth/login", body.clone())
+        app.try_sign_in("ada@example.com", "guess guess guess", &[])
             .await
             .status
     };
@@ -61,22 +59,11 @@ async fn password_guessing_is_limited_per_address_across_accounts_and_instances(
     let mut rejected = 0;
     // On a slow machine, attempts are regained meanwhile, so more than 20 may succeed.
     while rejected < 3 && tried < 100 {
-        let body =
-            json!({"email": format!("user{tried}@example.com"), "password": "guess guess guess"})
-                .to_string();
-        let headers = [
-            ("Content-Type", "application/json"),
-            ("X-Forwarded-For", "198.51.100.7"),
-        ];
+        let email = format!("user{tried}@example.com");
+        let headers = [("X-Forwarded-For", "198.51.100.7")];
         let instance = if tried % 2 == 0 { &app } else { &second };
         let response = instance
-            .send(
-                As::Nobody,
-                "POST",
-                "/api/auth/login",
-                &headers,
-                body.as_bytes(),
-            )
+            .try_sign_in(&email, "guess guess guess", &headers)
             .await;
         rejected += usize::from(response.status == 429);
         tried += 1;
@@ -84,19 +71,9 @@ async fn password_guessing_is_limited_per_address_across_accounts_and_instances(
 
     assert!(rejected == 3, "{rejected} of {tried} were refused");
 
-    let other = [
-        ("Content-Type", "application/json"),
-        ("X-Forwarded-For", "198.51.100.8"),
-    ];
-    let body = json!({"email": "x@example.com", "password": "guess guess guess"}).to_string();
+    let other = [("X-Forwarded-For", "198.51.100.8")];
     let response = app
-        .send(
-            As::Nobody,
-            "POST",
-            "/api/auth/login",
-            &other,
-            body.as_bytes(),
-        )
+        .try_sign_in("x@example.com", "guess guess guess", &other)
         .await;
     assert_eq!(response.status, 401);
 }
@@ -156,17 +133,14 @@ async fn wrong_passwords_do_not_lock_out_a_known_browser() {
     exhaust_limits(&app).await;
     assert_eq!(sign_in_with(&app, &phone, ADA, PASSWORD).await.status, 429);
     let response = sign_in_with(&app, &laptop, ADA, PASSWORD).await;
-    assert_eq!(response.status, 200, "{}", response.text());
 
     // A new password makes the other browsers unknown.
-    let mut ada = parse_browser(&response);
+    let mut ada = app.browser(&response).await;
     ada.cookie = format!("{}; {laptop}", ada.cookie);
     let new = "another long phrase";
-    let change = json!({"current_password": PASSWORD, "new_password": new});
-    let changed = app
-        .call(As::Browser(&ada), "POST", "/api/me/password", change)
-        .await;
-    assert!(changed.status < 300, "{}", changed.text());
+    let change = [("current_password", PASSWORD), ("new_password", new)];
+    let changed = app.form(Some(&ada), "/me/password", &change).await;
+    assert_eq!(changed.status, 303, "{}", changed.text());
 
     app.db
         .execute(
@@ -175,5 +149,5 @@ async fn wrong_passwords_do_not_lock_out_a_known_browser() {
         )
         .await;
     assert_eq!(sign_in_with(&app, &phone, ADA, new).await.status, 429);
-    assert_eq!(sign_in_with(&app, &laptop, ADA, new).await.status, 200);
+    assert_eq!(sign_in_with(&app, &laptop, ADA, new).await.status, 303);
 }

@@ -8,7 +8,7 @@ use hooks_inspector::app::{self, Dependencies, Running};
 use hooks_inspector::config::InspectorConfig;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::events::NewEvent;
-use hooks_testkit::http::{RawConnection, RawResponse, exchange, request};
+use hooks_testkit::http::{RawConnection, RawResponse, csrf_token, exchange, post_form, request};
 use hooks_testkit::relay::KEYS;
 use hooks_testkit::tokens::NewToken;
 use hooks_testkit::{TIMEOUT, until};
@@ -209,20 +209,13 @@ impl TestApp {
         path: &str,
         fields: &[(&str, &str)],
     ) -> RawResponse {
-        let mut body = url::form_urlencoded::Serializer::new(String::new());
-        body.extend_pairs(fields);
-        if let Some(browser) = browser {
-            body.append_pair("csrf_token", &browser.csrf);
-        }
+        let Some(browser) = browser else {
+            return post_form(self.address(), path, &[], fields).await;
+        };
 
-        let caller = browser.map_or(As::Nobody, As::BrowserWithoutCsrf);
-        let origin = format!("http://{}", self.address());
-        let headers = [
-            ("Content-Type", "application/x-www-form-urlencoded"),
-            ("Origin", origin.as_str()),
-        ];
-        self.send(caller, "POST", path, &headers, body.finish().as_bytes())
-            .await
+        let fields = [fields, &[("csrf_token", browser.csrf.as_str())]].concat();
+        let headers = [("Cookie", browser.cookie.as_str())];
+        post_form(self.address(), path, &headers, &fields).await
     }
 
     /// Stores a token and returns its text.
@@ -246,7 +239,7 @@ impl TestApp {
         self.token("pat", &["admin"], None).await
     }
 
-    /// Creates a user as in reality: with an invite, a sign-up and a sign-in.
+    /// Creates a user as in reality: with an invite and a sign-up.
     pub async fn user(&self, role: &str, email: &str, sources: &[&str]) -> Browser {
         let admin = self.admin_token().await;
         let invite = self
@@ -259,23 +252,51 @@ impl TestApp {
             .await;
         assert_eq!(invite.status, 201, "{}", invite.text());
 
-        let code = invite.json()["code"].as_str().expect("a code").to_owned();
-        let input = json!({"code": code, "email": email, "name": "Somebody", "password": PASSWORD});
-        let created = self
-            .call(As::Nobody, "POST", "/api/auth/signup", input)
-            .await;
-        assert_eq!(created.status, 201, "{}", created.text());
+        let created = self.sign_up(&invite.json()["code"], email, PASSWORD).await;
+        self.browser(&created).await
+    }
 
-        self.sign_in(email).await
+    /// Submits the form for signing up with the code of an invite.
+    pub async fn sign_up(&self, code: &Value, email: &str, password: &str) -> RawResponse {
+        let fields = [
+            ("code", code.as_str().expect("a code")),
+            ("email", email),
+            ("name", "Somebody"),
+            ("password", password),
+        ];
+        self.form(None, "/signup", &fields).await
     }
 
     pub async fn sign_in(&self, email: &str) -> Browser {
-        let input = json!({"email": email, "password": PASSWORD});
-        let response = self
-            .call(As::Nobody, "POST", "/api/auth/login", input)
-            .await;
-        assert_eq!(response.status, 200, "{}", response.text());
-        parse_browser(&response)
+        let response = self.try_sign_in(email, PASSWORD, &[]).await;
+        self.browser(&response).await
+    }
+
+    /// Submits the form for signing in, with additional headers.
+    pub async fn try_sign_in(
+        &self,
+        email: &str,
+        password: &str,
+        headers: &[(&str, &str)],
+    ) -> RawResponse {
+        let fields = [("email", email), ("password", password)];
+        post_form(self.address(), "/login", headers, &fields).await
+    }
+
+    /// The browser that has got this response to signing in or up.
+    pub async fn browser(&self, response: &RawResponse) -> Browser {
+        assert_eq!(response.status, 303, "{}", response.text());
+        let cookie = response.cookies().remove(0);
+
+        let headers = [("Cookie", cookie.as_str())];
+        let me = self.send(As::Nobody, "GET", "/api/me", &headers, b"").await;
+        let user_id = serde_json::from_value(me.json()["user_id"].take()).expect("an id");
+
+        Browser {
+            csrf: csrf_token(self.address(), &cookie).await,
+            cookie,
+            user_id,
+        }
     }
 
     /// Stores events of this age as ingest does. Each is a millisecond newer than the one before.
@@ -355,25 +376,5 @@ impl<'a> Stored<'a> {
             body,
             ..Self::default()
         }
-    }
-}
-
-/// The browser session in the response to a sign-in.
-pub fn parse_browser(response: &RawResponse) -> Browser {
-    let cookie = response
-        .header("set-cookie")
-        .expect("a cookie")
-        .split(';')
-        .next()
-        .unwrap_or_default();
-    let json = response.json();
-
-    Browser {
-        cookie: cookie.to_owned(),
-        csrf: json["csrf_token"].as_str().expect("a token").to_owned(),
-        user_id: json["user_id"]
-            .as_str()
-            .and_then(|id| id.parse().ok())
-            .expect("an id"),
     }
 }

@@ -114,7 +114,7 @@ impl HeadWatcher {
                     Hint::Replay => self.hub.replay_hint.notify_one(),
                     Hint::Tokens => self.hub.token_hint.notify_one(),
                     Hint::ManagedSources => self.hub.live.hint(),
-                    Hint::Push | Hint::Outbox => {}
+                    Hint::Push => {}
                 },
                 () = self.hub.link.lost(connection) => return WakeUp::LinkLost,
                 () = sleep_until(next_poll) => {}

@@ -96,7 +96,7 @@ impl Service {
         }
     }
 
-    /// Whether the program reads the secrets of sources and outboxes.
+    /// Whether the program reads the secrets of sources.
     pub fn needs_secrets(self) -> bool {
         matches!(self, Service::Ingest | Service::Hooksctl)
     }
@@ -114,7 +114,12 @@ pub enum Listen {
 }
 
 /// The sections that belong to services. A program ignores those that it does not read.
-const SECTIONS: [&str; 5] = ["ingest", "outboxes", "subscribe", "push", "inspector"];
+const SECTIONS: [&str; 4] = ["ingest", "subscribe", "push", "inspector"];
+
+/// The error for the section `outboxes`. Whoever just deletes it would strand the outbox's events.
+const OUTBOX_REMOVED: &str = "hooks no longer has an outbox. Switch your application to publishing \
+    over HTTP, let 1.2.0 drain the outbox, and then drop the schema `hooks` in that database and \
+    remove this section. The upgrade guide has the steps";
 
 /// The keys of hooks.yaml that one program reads: the common ones, and those of some sections.
 pub trait ReadConfig {
@@ -302,6 +307,9 @@ pub fn parse<T: ReadConfig>(
     let mut common = reader.read(&root);
     common.hash = hex::encode(&Sha256::digest(text.as_bytes())[..8]);
     let config = T::read(common, &root);
+    if root.raw("outboxes").is_some() {
+        root.reject("outboxes", OUTBOX_REMOVED);
+    }
     root.skip(&SECTIONS);
     root.finish();
 

@@ -23,8 +23,6 @@ pub enum Hint {
     Push,
     /// Tokens were revoked.
     Tokens,
-    /// An application published events.
-    Outbox,
     /// A managed source has changed.
     ManagedSources,
 }
@@ -38,7 +36,6 @@ impl Hint {
             "!replay" => Some(Hint::Replay),
             "!push" => Some(Hint::Push),
             "!tokens" => Some(Hint::Tokens),
-            "!outbox" => Some(Hint::Outbox),
             "!sources" => Some(Hint::ManagedSources),
             word if word.starts_with('!') => None,
             names => Some(Hint::Sources(

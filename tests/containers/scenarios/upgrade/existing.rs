@@ -3,8 +3,8 @@
 use crate::stack::Stack;
 use crate::{ledger, load};
 use hooks_testkit::TIMEOUT;
-use hooks_testkit::http::{self, RawResponse};
-use serde_json::{Value, json};
+use hooks_testkit::http;
+use serde_json::Value;
 
 /// How many deliveries wait for a retry during the upgrade. Their events are the first in the log.
 pub const WAITING_RETRIES: usize = 3;
@@ -111,26 +111,24 @@ pub struct Session {
 }
 
 impl Session {
-    /// Invites a user, who signs up and signs in.
+    /// Invites a user, who signs up and is then signed in.
     pub async fn start(stack: &Stack) -> Self {
         let invite = stack
             .hooksctl(&["users", "invites", "add", "--role=admin", "--json"])
             .await;
         let invite: Value = serde_json::from_str(&invite).expect("an invite");
 
-        let email = "ada@example.com";
-        let password = "correct horse battery staple";
-        let user =
-            json!({"code": invite["code"], "name": "Ada", "email": email, "password": password});
-        post(stack, "/api/auth/signup", &user).await;
-
-        let credentials = json!({"email": email, "password": password});
-        let response = post(stack, "/api/auth/login", &credentials).await;
-        let header = response.header("set-cookie").expect("a session cookie");
-        let (cookie, _) = header.split_once(';').expect("a cookie with attributes");
+        let fields = [
+            ("code", invite["code"].as_str().expect("a code")),
+            ("email", "ada@example.com"),
+            ("name", "Ada"),
+            ("password", "correct horse battery staple"),
+        ];
+        let response = http::post_form(stack.inspector(), "/signup", &[], &fields).await;
+        assert_eq!(response.status, 303, "{}", response.text());
 
         Self {
-            cookie: cookie.to_owned(),
+            cookie: response.cookies().remove(0),
         }
     }
 
@@ -141,13 +139,4 @@ impl Session {
             assert_eq!(response.status, 200, "{path}: {}", response.text());
         }
     }
-}
-
-async fn post(stack: &Stack, path: &str, body: &Value) -> RawResponse {
-    let headers = [("Content-Type", "application/json")];
-    let request = http::request("POST", path, &headers, body.to_string().as_bytes());
-
-    let response = http::exchange(stack.inspector(), &request).await;
-    assert_eq!(response.status / 100, 2, "{path}: {}", response.text());
-    response
 }

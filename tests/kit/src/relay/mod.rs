@@ -23,6 +23,8 @@ use crate::receiver::Receiver;
 
 /// An administrator's token. [`Builder::with_admin`] stores it.
 pub const ADMIN: &str = "hk_admin_of_the_tests_00000000000000000000000";
+/// The password of every user that [`Relay::sign_up`] creates.
+pub const PASSWORD: &str = "a long enough phrase";
 
 /// A running relay. Dropping it kills the services and drops the database.
 ///

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{ADMIN, Program, Relay};
-use crate::http::{RawResponse, exchange, request};
+use super::{ADMIN, PASSWORD, Program, Relay};
+use crate::http::{RawResponse, exchange, post_form, request};
 use crate::sign::{Headers, borrowed};
 use crate::sse::Stream;
 use crate::tokens::NewToken;
@@ -53,7 +53,7 @@ impl Relay {
     pub async fn user(&self, name: &str, role: &str, sources: &[&str]) -> (String, String) {
         let rights = json!({"role": role, "sources": sources});
         let invite = self.call(ADMIN, "POST", "/api/invites", rights).await;
-        assert_eq!(self.sign_up(&invite.json()["code"], name).await, 201);
+        assert_eq!(self.sign_up(&invite.json()["code"], name).await, 303);
 
         let user = self
             .db
@@ -74,17 +74,23 @@ impl Relay {
         (id.to_string(), text)
     }
 
-    /// Uses an invite for `<name>@example.com`, and returns the status.
+    /// Uses an invite for `<name>@example.com`, and returns the status, which is 303 for a success.
     pub async fn sign_up(&self, code: &Value, name: &str) -> u16 {
-        let user = json!({
-            "code": code,
-            "email": format!("{name}@example.com"),
-            "name": name,
-            "password": "a long enough phrase",
-        });
+        let email = format!("{name}@example.com");
+        let fields = [
+            ("code", code.as_str().expect("a code")),
+            ("email", &email),
+            ("name", name),
+            ("password", PASSWORD),
+        ];
+        let inspector = self.address(Program::Inspector);
+        post_form(inspector, "/signup", &[], &fields).await.status
+    }
 
-        self.call(ADMIN, "POST", "/api/auth/signup", user)
-            .await
-            .status
+    /// Signs in as the user whom [`Self::sign_up`] has created with this name.
+    pub async fn sign_in(&self, name: &str) -> RawResponse {
+        let email = format!("{name}@example.com");
+        let fields = [("email", email.as_str()), ("password", PASSWORD)];
+        post_form(self.address(Program::Inspector), "/login", &[], &fields).await
     }
 }

@@ -79,12 +79,6 @@ async fn commits_stay_durable_if_the_server_turns_that_off_while_services_run() 
         relay.db.query_one(levels, &[]).await.get::<_, &str>(0),
         "claim on, erase on, pause on, revoke on, store on"
     );
-
-    let doctor = relay.try_ctl_on_database(&["doctor"]).await;
-    assert!(
-        doctor.stdout.contains("synchronous_commit is off"),
-        "{doctor:?}"
-    );
 }
 
 #[tokio::test]

@@ -15,17 +15,9 @@ const SOURCES: &str = "
 /// Signs in, and returns the cookies that the browser then sends to every path of the host.
 async fn browser_cookies(relay: &Relay) -> String {
     relay.user("ada", "admin", &[]).await;
-    let input = json!({"email": "ada@example.com", "password": "a long enough phrase"});
-    let response = relay.call(ADMIN, "POST", "/api/auth/login", input).await;
+    let response = relay.sign_in("ada").await;
 
-    let set_cookie_headers = response
-        .head
-        .header_all("set-cookie")
-        .into_iter()
-        .map(String::from_utf8_lossy);
-    let cookies: Vec<String> = set_cookie_headers
-        .map(|cookie| cookie.split(';').next().expect("a cookie").to_owned())
-        .collect();
+    let cookies = response.cookies();
     assert_eq!(cookies.len(), 2, "{}", response.text());
     cookies.join("; ")
 }

@@ -6,7 +6,7 @@ use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::pg::ROLE_PASSWORD;
 use hooks_testkit::process::{Signal, run};
-use hooks_testkit::relay::{ADMIN, KEYS, Program};
+use hooks_testkit::relay::{ADMIN, KEYS, PASSWORD, Program};
 use hooks_testkit::sign::{borrowed, hmac_sha256};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -14,7 +14,6 @@ use sha2::{Digest, Sha256};
 const BODY: &[u8] = br#"{"customer":"body-of-an-accepted-event"}"#;
 const REJECTED_BODY: &[u8] = br#"{"customer":"body-of-a-rejected-request"}"#;
 const AUTHORIZATION: &str = "Bearer credential-of-a-provider";
-const PASSWORD: &str = "password of a person";
 
 /// Makes every service handle private data. Returns the logs of all services and of
 /// `hooksctl migrate`.
@@ -47,18 +46,8 @@ async fn log_of_everything(level: &str) -> String {
         .call(ADMIN, "POST", "/api/invites", json!({"role": "admin"}))
         .await
         .json();
-    let user = json!({
-        "code": invite["code"],
-        "email": "ada@example.com",
-        "name": "Ada",
-        "password": PASSWORD,
-    });
-    let signup = relay.call(ADMIN, "POST", "/api/auth/signup", user).await;
-    assert_eq!(signup.status, 201);
-
-    let user = json!({"email": "ada@example.com", "password": PASSWORD});
-    let login = relay.call(ADMIN, "POST", "/api/auth/login", user).await;
-    assert_eq!(login.status, 200);
+    assert_eq!(relay.sign_up(&invite["code"], "ada").await, 303);
+    assert_eq!(relay.sign_in("ada").await.status, 303);
 
     let database = relay.db.url();
     let env = [

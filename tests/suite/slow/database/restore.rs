@@ -100,17 +100,8 @@ async fn migrate_raises_the_sequences_that_logical_replication_leaves_behind() {
     relay.push_add("one", "first", &[]).await;
     relay.push_add("one", "second", &[]).await;
 
-    let copy = "insert into hooks.outbox (turn, position, event_id, source, event_type,
-        content_type, headers, body)
-        values (1, 7, 'evt_', 'one', 'a', 'b', '{}', '');
-        alter sequence audit_id_seq restart";
-    relay
-        .db
-        .client()
-        .await
-        .batch_execute(copy)
-        .await
-        .expect(copy);
+    let as_in_a_copy = "alter sequence audit_id_seq restart";
+    relay.db.execute(as_in_a_copy, &[]).await;
 
     let pause = relay.try_ctl_with(&["push", "pause", "first"], &[]).await;
     assert!(
@@ -126,7 +117,7 @@ async fn migrate_raises_the_sequences_that_logical_replication_leaves_behind() {
         .expect_success();
     assert_eq!(
         migrate.stdout.matches("raised the sequence").count(),
-        2,
+        1,
         "{migrate:?}"
     );
     relay.ctl(&["push", "pause", "first"]).await;

@@ -398,7 +398,7 @@ async fn reject_for_six_minutes(relay: &Relay) {
 }
 
 #[tokio::test]
-async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_they_recover() {
+async fn rejecting_and_silent_sources_are_reported_until_they_recover() {
     let relay = push_relay(&format!(
         "{API_KEY_SOURCE}\n  beat: {{verifier: generic_api_key, secret: KEY, expect_every: 5m}}"
     ))
@@ -420,34 +420,15 @@ async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_th
         )
         .await;
 
-    let stalled = format!(
-        "insert into outboxes values ('shop', now(), 'cannot connect', now() - {SIX_MINUTES})"
-    );
-    relay.db.execute(&stalled, &[]).await;
-    let opened = "source.rejecting source.recovered source.silent outbox.stalled";
+    let opened = "source.rejecting source.recovered source.silent";
     system_events(&relay, opened).await;
 
     store_event(&relay, "beat", &[], b"{}").await;
-    relay
-        .db
-        .execute(
-            "update outboxes set problem = null, healthy_at = now()",
-            &[],
-        )
-        .await;
-    let events = system_events(
-        &relay,
-        &format!("{opened} source.recovered outbox.recovered"),
-    )
-    .await;
+    let events = system_events(&relay, &format!("{opened} source.recovered")).await;
 
     assert_text(&events[0], "Source door has rejected 3 requests");
     assert_text(
         &events[2],
         "Source beat has received no event for 6 minutes",
-    );
-    assert_text(
-        &events[3],
-        "Outbox shop has been stalled for 6 minutes: cannot connect.",
     );
 }

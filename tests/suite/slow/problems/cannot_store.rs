@@ -33,12 +33,11 @@ async fn wait_for_problems(relay: &Relay, expected: Value) {
 ///
 /// Sign-ins are writes that anybody can cause. They must not use up the inspector's connections.
 async fn wait_for_rejected_sign_in(relay: &Relay, words: &str) {
-    let attempt = json!({"email": "nobody@example.com", "password": "a wrong password"});
     until(
         TIMEOUT,
         "sign-ins to be rejected with the cause",
         async || {
-            let sign_in = relay.call(ADMIN, "POST", "/api/auth/login", attempt.clone());
+            let sign_in = relay.sign_in("nobody");
             tokio::time::timeout(Duration::from_secs(5), sign_in)
                 .await
                 .is_ok_and(|response| response.text().contains(words))

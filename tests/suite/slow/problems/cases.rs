@@ -504,20 +504,6 @@ pub const INDEPENDENT: &[Case] = &[
         repair: &[StripeSends("enabled", "invoice.paid"), RECOVER],
         ..PLAIN
     },
-    Case {
-        kind: "outbox_stalled",
-        subject: Some("app"),
-        cause: &[Sql("drop schema hooks cascade")],
-        delay: &[Sql(
-            "update outboxes set healthy_at = now() - interval '6 minutes'",
-        )],
-        repair: &[Run(
-            "admin install-outbox --database DATABASE --mover hooks_ingest",
-        )],
-        alert: Some("outbox.stalled"),
-        all_clear: Some("outbox.recovered"),
-        ..PLAIN
-    },
 ];
 
 /// Problems of services that run, but with the wrong keys or settings.

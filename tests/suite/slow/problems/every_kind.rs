@@ -32,9 +32,6 @@ impl Scenario {
                 yaml += &format!("  {}: {{{settings}}}\n", case.name());
             }
         }
-        if cases.iter().any(|case| case.kind == "outbox_stalled") {
-            yaml += "outboxes: {app: {publish: {own: [public]}}}\n";
-        }
 
         let config = &relay.config;
         config.rewrite(&with_sources(&yaml));

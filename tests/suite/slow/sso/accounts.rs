@@ -361,7 +361,7 @@ async fn required_rejects_passwords_until_the_recovery() {
         .expect_success()
         .stdout;
     let rescue_code = json!(link.trim().split_once("code=").expect("a link").1);
-    assert_eq!(relay.sign_up(&rescue_code, "rescue").await, 201);
+    assert_eq!(relay.sign_up(&rescue_code, "rescue").await, 303);
     let mut rescue = with_password(&setup, "rescue").await;
     assert_eq!(rescue.get("/api/users").await.status, 200);
 

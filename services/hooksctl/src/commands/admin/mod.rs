@@ -2,7 +2,6 @@
 
 mod check_bodies;
 mod init;
-mod install_outbox;
 mod prepare_container;
 mod reencrypt;
 
@@ -21,7 +20,6 @@ pub enum Command {
     ///
     /// Talks to the database.
     Reencrypt,
-    InstallOutbox(install_outbox::Args),
     CheckBodies(check_bodies::Args),
     #[command(hide = true)]
     PrepareContainer(prepare_container::Args),
@@ -32,7 +30,6 @@ pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
         Command::Init(args) => init::run(global, args).await,
         Command::PrepareContainer(args) => prepare_container::run(args).await,
         Command::Reencrypt => reencrypt::run(global).await,
-        Command::InstallOutbox(args) => install_outbox::run(args).await,
         Command::CheckBodies(args) => check_bodies::run(global, args).await,
     }
 }

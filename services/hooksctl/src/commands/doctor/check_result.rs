@@ -111,7 +111,6 @@ impl CheckResult {
         match self.name {
             "config" => "Configuration",
             "sources" | "removed source" | "recovery" | "future" => "Sources",
-            "outbox" => "Outboxes",
             "maintenance" | "last maintenance" | "retention" => "Maintenance",
             "numbers" => "Numbers",
             "restore" => "Restore",
@@ -124,7 +123,6 @@ impl CheckResult {
             "database"
             | "writable"
             | "durability"
-            | "synchronous commit"
             | "clock"
             | "listen"
             | "schema"

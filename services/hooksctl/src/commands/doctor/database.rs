@@ -124,7 +124,6 @@ async fn examine_relay(
     }
     unknown_sources(connection, report).await?;
     recovery(connection, report).await?;
-    outboxes(connection, config, report).await?;
     if !report.has_list() {
         open_incidents(connection, report).await?;
     }
@@ -198,13 +197,6 @@ async fn server(
         report.add(CheckResult::warning(
             "durability",
             "fsync is off: a crash of the machine loses accepted events",
-        ))?;
-    }
-    if !row.get::<_, bool>("synchronous_commit") {
-        report.add(CheckResult::warning(
-            "synchronous commit",
-            "synchronous_commit is off. Accepted events still wait for the disk, but a crash can \
-             lose the last commits of an application, with the events in its outbox; switch it on",
         ))?;
     }
     Ok(())
@@ -307,41 +299,6 @@ async fn recovery(connection: &Connection, report: &mut DoctorReport) -> Result<
         let retry = hooksctl!("sources recover {source}");
         let result = CheckResult::bad("recovery", format!("{source}: {problem}")).command(retry);
         report.add_unless_listed(ProblemKind::RecoveryFailed, source, result)?;
-    }
-    Ok(())
-}
-
-/// Reports outboxes from which ingest cannot move events.
-async fn outboxes(
-    connection: &Connection,
-    config: Option<&WholeConfig>,
-    report: &mut DoctorReport,
-) -> Result<()> {
-    let configured: Vec<&String> = config
-        .iter()
-        .flat_map(|config| config.outboxes.keys())
-        .collect();
-    let rows = connection
-        .rows(query!(store::OUTBOXES {
-            configured_names: configured
-        }))
-        .await
-        .map_err(failed)?;
-
-    for row in rows {
-        let name: String = row.get("name");
-        let problem: Option<String> = row.get("problem");
-        let result = match problem {
-            // Ingest's text may name this command, but not as it runs in Compose.
-            Some(problem) if hooks_core::service::dev::in_compose() => {
-                let install = hooksctl!("admin install-outbox --mover ROLE");
-                let advice = format!("With Compose, `{install}` installs an outbox");
-                CheckResult::bad("outbox", format!("{name}: {problem}. {advice}"))
-            }
-            Some(problem) => CheckResult::bad("outbox", format!("{name}: {problem}")),
-            None => CheckResult::good("outbox", format!("{name}: events are moved")).brief(&name),
-        };
-        report.add_unless_listed(ProblemKind::OutboxStalled, &name, result)?;
     }
     Ok(())
 }

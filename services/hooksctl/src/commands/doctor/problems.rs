@@ -99,7 +99,6 @@ fn check_name(problem: &Problem) -> &'static str {
         ProblemKind::ConfigurationsDiffer => "same config",
         ProblemKind::DatabaseRestored => "restore",
         ProblemKind::WebhooksMissing => "missing webhooks",
-        ProblemKind::OutboxStalled => "outbox",
         ProblemKind::AlertsUndelivered => "alerts",
         ProblemKind::RecoveryFailed => "recovery",
         ProblemKind::SourceRemoved => "removed source",

@@ -26,8 +26,6 @@ const SERVICES: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
 pub const MAX_SILENCE_SECONDS: f64 = 30.0;
 /// How long a service may take to respond to a health check.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
-/// How many connections ingest opens for each outbox, in addition to its `max_connections`.
-const CONNECTIONS_PER_OUTBOX: i64 = 2;
 /// How proxies respond if the service behind them does not.
 const GATEWAY_ERRORS: [StatusCode; 3] = [
     StatusCode::BAD_GATEWAY,
@@ -220,18 +218,6 @@ struct Instance {
     role_limit: Option<i64>,
 }
 
-impl Instance {
-    /// How many connections the process opens at most.
-    fn max_open(&self, outboxes: i64) -> i64 {
-        let max_connections = self.max_connections.unwrap_or(0);
-        if self.service == "ingest" {
-            max_connections + CONNECTIONS_PER_OUTBOX * outboxes
-        } else {
-            max_connections
-        }
-    }
-}
-
 /// Checks the rows in which running services report themselves.
 pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let instances: Vec<Instance> = connection
@@ -257,9 +243,8 @@ pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport
         .await
         .map_err(failed)?;
     if let Some(row) = limit {
-        let outboxes = row.get("outboxes");
-        report.add(connections(&alive, outboxes, row.get("allowed")))?;
-        for result in role_limits(&alive, outboxes) {
+        report.add(connections(&alive, row.get("allowed")))?;
+        for result in role_limits(&alive) {
             report.add(result)?;
         }
     }
@@ -291,12 +276,11 @@ fn mixed_versions(alive: &[&Instance]) -> Option<CheckResult> {
     Some(CheckResult::warning("same version", printable(&detail)))
 }
 
-/// Compares what the running services may open with what the server allows. Outboxes may be on
-/// other servers.
-fn connections(alive: &[&Instance], outboxes: i64, allowed: i64) -> CheckResult {
+/// Compares what the running services may open with what the server allows.
+fn connections(alive: &[&Instance], allowed: i64) -> CheckResult {
     let total: i64 = alive
         .iter()
-        .map(|instance| instance.max_open(outboxes))
+        .filter_map(|instance| instance.max_connections)
         .sum();
     if total <= allowed {
         return CheckResult::good(
@@ -314,13 +298,13 @@ fn connections(alive: &[&Instance], outboxes: i64, allowed: i64) -> CheckResult 
 }
 
 /// Reports each role whose processes may open more connections than it allows.
-fn role_limits(alive: &[&Instance], outboxes: i64) -> Vec<CheckResult> {
+fn role_limits(alive: &[&Instance]) -> Vec<CheckResult> {
     let mut totals = BTreeMap::new();
     for instance in alive {
         if let Some(role) = &instance.role
             && let Some(limit) = instance.role_limit
         {
-            *totals.entry((role, limit)).or_insert(0) += instance.max_open(outboxes);
+            *totals.entry((role, limit)).or_insert(0) += instance.max_connections.unwrap_or(0);
         }
     }
 

@@ -26,8 +26,8 @@ use std::time::Duration;
 /// If the provider shows its secret only after you enter the URL, add the source without one. It
 /// responds with 503 until you run `sources set-secret`.
 ///
-/// You need hooks.yaml for outboxes, a verifier with secrets of its own (to fetch Plaid's keys),
-/// and recovery from GitHub Enterprise Server.
+/// You need hooks.yaml for a verifier with secrets of its own (to fetch Plaid's keys), and for
+/// recovery from GitHub Enterprise Server.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]

@@ -141,8 +141,6 @@ hooks_core::statements! {
              current_setting('transaction_read_only') = 'on' as read_only,
              current_setting('fsync') = 'on' as fsync,
              coalesce(current_setting('neon.timeline_id', true), '') <> '' as is_neon,
-             (select reset_val <> 'off' from pg_settings where name = 'synchronous_commit')
-                 as synchronous_commit,
              current_setting('autovacuum') = 'on' as autovacuum,
              current_user::text as role";
 
@@ -166,10 +164,6 @@ hooks_core::statements! {
     /// Raises every number past those that a lost server, or the time after a backup, may have
     /// assigned.
     pub RAISE_HEADS = "select hooks_relay.raise_heads(true) as raised";
-
-    /// The outboxes that ingest knows, and the configured ones.
-    pub OUTBOXES =
-        "select name, problem from hooks_relay.outbox_problems($configured_names) order by name";
 
     /// The last complete run of maintenance. Returns no row if there was none.
     pub LAST_MAINTENANCE =
@@ -198,13 +192,11 @@ hooks_core::statements! {
          where seen_at > now() - interval '1 hour'
          order by service, started_at";
 
-    /// How many connections users without special rights can open to this database, and how many
-    /// outboxes ingest has.
+    /// How many connections users without special rights can open to this database.
     pub CONNECTION_LIMIT =
         "select least(nullif(datconnlimit, -1), current_setting('max_connections')::int
              - current_setting('superuser_reserved_connections')::int
-             - coalesce(current_setting('reserved_connections', true)::int, 0))::bigint as allowed,
-         (select count(*) from hooks_relay.outboxes) as outboxes
+             - coalesce(current_setting('reserved_connections', true)::int, 0))::bigint as allowed
          from pg_database where datname = current_database()";
 
     /// Sources whose last recovery failed. Ingest runs it at least once a day.

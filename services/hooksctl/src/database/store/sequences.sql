@@ -1,5 +1,5 @@
--- The sequences that fill a column of the relay or of its outbox, if this role may read them. All
--- names are quoted.
+-- The sequences that fill a column of the relay, if this role may read them. All names
+-- are quoted.
 with filled_column as (
     -- Identity columns.
     select objid as sequence_id, refobjid as table_id, refobjsubid as column_number
@@ -23,8 +23,7 @@ join pg_class as relation on relation.oid = filled_column.table_id
 join pg_namespace as namespace on namespace.oid = relation.relnamespace
 join pg_attribute as attribute
     on attribute.attrelid = relation.oid and attribute.attnum = filled_column.column_number
-where (namespace.nspname = 'hooks_relay'
-        or (namespace.nspname = 'hooks' and relation.relname = 'outbox'))
+where namespace.nspname = 'hooks_relay'
     and has_sequence_privilege(pg_sequence.seqrelid, 'select')
     and has_table_privilege(relation.oid, 'select')
 order by name

@@ -190,7 +190,6 @@ pub fn effect(file: &Value) -> Result<String, Vec<FieldError>> {
         &config.retention,
         &config.warnings,
         &config.ingest,
-        &config.outboxes,
         &config.subscribe,
         &config.inspector,
         &config.push,

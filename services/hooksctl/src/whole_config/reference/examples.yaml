@@ -6,7 +6,6 @@ minimal:
   - inspector:
       oidc: {issuer: "https://id.example.com", client_id: a, client_secret: s, redirect_url: "https://example.com/login/oidc"}
   - push: {subscriptions: {shop: {source: demo, url: "https://example.com"}}}
-  - {sources: {shop: {verifier: publish}}, outboxes: {shop: {publish: {shop: [public]}}}}
   - sources:
       a: {verifier: github, secret: s, recover: {with: github, repository: a/b, hook: 1, token: t}}
       b: {verifier: github, secret: s, recover: {with: github, organization: a, hook: 1, token: t}}
@@ -96,7 +95,6 @@ invalid:
   sources.a.verifier.header: {sources: {a: {verifier: {preset: github, header: X-Signature}, secret: s}}}
   sources.a.verifier.of: {sources: {a: {verifier: {combine: all, of: [github]}, secret: s}}}
   sources.a.verifier.timestamp.max_age: {sources: {a: {verifier: {preset: stripe, timestamp: {max_age: 5m}}, secret: s}}}
-  outboxes.a.publish: {outboxes: {a: {database: "postgres://db/shop"}}}
   ingest.lanes: {ingest: {lanes: 65}}
   subscribe.allowed_origins: {subscribe: {allowed_origins: ["https://example.com"]}}
   inspector.secure_cookies: {inspector: {secure_cookies: always}}

@@ -23,8 +23,8 @@ introduction: |
   or empty. Write `$${` for a literal `${`; other dollar signs need no escaping. Inside `{…}` and `[…]`, put a reference
   in quotes.
 
-  - Only ingest and `hooksctl` need the variables in a source's secrets, `verifier` and `recover`, and in an outbox's
-    `database`. Write a preset's name literally, because subscribe reads it, too.
+  - Only ingest and `hooksctl` need the variables in a source's secrets, `verifier` and `recover`. Write a preset's
+    name literally, because subscribe reads it, too.
   - The file cannot use `HOOKS_TOKEN`.
   - Only `hooksctl push apply` needs the variables and files in `push.subscriptions`.
   - Numbers and booleans in `verifier`, `ack` and `reject` cannot come from variables.
@@ -48,7 +48,7 @@ introduction: |
   The schema checks names and types. Some limits, and rules between keys, are only checked by `hooksctl sources check`.
 
 advanced_introduction: |
-  Most installations need none of these keys. They are for standby reads, outboxes, tuning, and signature schemes without a preset.
+  Most installations need none of these keys. They are for standby reads, tuning, and signature schemes without a preset.
   [Traces](environment.md#traces) and [groups of sources](../guides/scale-out.md#4-split-the-sources-into-groups) have no keys.
 
 types:
@@ -120,9 +120,6 @@ types:
   mapping:
     label: mapping
     schema: {type: object}
-  roles:
-    label: mapping
-    schema: {type: object, minProperties: 1, additionalProperties: {$ref: "#/definitions/strings"}}
   requirements:
     label: list of `{at, equals}`
     schema:
@@ -277,13 +274,6 @@ sections:
         about: >-
           A streaming standby that serves stored events. `HOOKS_SUBSCRIBE_READ_DATABASE_URL` and
           `HOOKS_INSPECTOR_READ_DATABASE_URL` override it.
-      outboxes:
-        advanced: true
-        type: outbox
-        many: by_name
-        read_by: [ingest, inspector]
-        in_place: true
-        about: Databases in which your applications publish events.
       push: {type: push, read_by: [push-worker, inspector], about: Delivery to your URLs.}
       ingest: {advanced: true, type: ingest, read_by: [ingest], about: Tuning of ingest.}
       subscribe: {type: subscribe, read_by: [subscribe], about: Event streams.}
@@ -446,22 +436,6 @@ sections:
         type: url
         otherwise: the provider's public API
         about: For GitHub Enterprise Server, such as `https://github.example.com/api/v3`. It needs HTTPS, except on loopback.
-
-  - id: outbox
-    title: Outboxes
-    advanced: true
-    about: Under `outboxes.<name>`. See [Publish your own events](../guides/publish.md).
-    read_by: [ingest]
-    in_place: true
-    nullable: true
-    keys:
-      database: {type: string, otherwise: the relay's database, about: The URL of the application's database.}
-      publish:
-        type: roles
-        required: true
-        about: >-
-          The database roles that may publish to each source, such as `{billing: [shop]}`. `public` is every role. Each
-          source needs `verifier: publish`.
 
   - id: push
     title: Push

@@ -1,9 +1,9 @@
-//! Users, invites, tokens, and the ways to sign in.
+//! Users, invites, tokens, and the pairing of a command line.
 
-mod login;
+mod pairing;
 mod tokens;
 mod users;
 
-pub use login::*;
+pub use pairing::*;
 pub use tokens::*;
 pub use users::*;

@@ -89,24 +89,6 @@ pub struct TokenQuery {
     pub cursor: Option<String>,
 }
 
-/// The parameters of `GET /api/me/tokens`.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
-#[serde(default)]
-pub struct OwnTokenQuery {
-    /// Whether to include revoked and expired tokens.
-    #[serde(deserialize_with = "query::flag")]
-    pub include_revoked: bool,
-    /// Only tokens of this kind.
-    #[param(inline)]
-    pub kind: Option<TokenKind>,
-    /// Maximum number of results per page, 1 to 500. Default: 100.
-    #[serde(deserialize_with = "query::number::<_, MAX_PAGE_SIZE>")]
-    #[param(minimum = 1, maximum = 500)]
-    pub limit: Option<i64>,
-    /// Start of the page. Follow the `next` link instead of setting it yourself.
-    pub cursor: Option<String>,
-}
-
 /// Whose tokens to list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, derive_more::Display)]
 pub enum TokenOwner {

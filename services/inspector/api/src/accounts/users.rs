@@ -136,16 +136,6 @@ pub struct UpdateMeRequest {
     pub name: String,
 }
 
-/// Your current and your new password.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct ChangePasswordRequest {
-    /// The password until now, as a confirmation.
-    pub current_password: String,
-    /// The password from now on.
-    pub new_password: String,
-}
-
 /// An invite without its code.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct Invite {

@@ -2,12 +2,11 @@
 
 use crate::accounts::device;
 use crate::http::error::Error;
-use crate::http::{Json, NoContent, OkOrAccepted, OptionalJson, RequestContext};
+use crate::http::{Json, OkOrAccepted, OptionalJson, RequestContext};
 use crate::state::State;
 use hooks_core::ExposeSecret as _;
 use hooks_inspector_api::accounts::{
-    ApprovePairingRequest, ApprovePairingResponse, DenyPairingRequest, PairingCodes, PairingState,
-    PollPairingRequest, PollPairingResponse, StartPairingRequest, clean_scopes,
+    PairingCodes, PairingState, PollPairingRequest, PollPairingResponse, StartPairingRequest,
 };
 
 pub(crate) async fn start(
@@ -74,40 +73,4 @@ pub(crate) async fn poll(
             Ok(OkOrAccepted::Ok(view))
         }
     }
-}
-
-pub(crate) async fn approve(
-    context: RequestContext,
-    Json(input): Json<ApprovePairingRequest>,
-) -> Result<Json<ApprovePairingResponse>, Error> {
-    let granted_scopes =
-        clean_scopes(&input.granted_scopes).map_err(|error| error.within("granted_scopes"))?;
-
-    device::approve(
-        &context.state,
-        &context.incoming,
-        &context.caller,
-        &input.user_code,
-        &input.password,
-        &granted_scopes,
-    )
-    .await?;
-
-    Ok(Json(ApprovePairingResponse {
-        status: PairingState::Approved,
-    }))
-}
-
-pub(crate) async fn deny(
-    context: RequestContext,
-    Json(input): Json<DenyPairingRequest>,
-) -> Result<NoContent, Error> {
-    device::deny(
-        &context.state,
-        &context.incoming,
-        &context.caller,
-        &input.user_code,
-    )
-    .await?;
-    Ok(NoContent)
 }

@@ -1,6 +1,5 @@
-//! The JSON API of users, tokens and sessions.
+//! The JSON API of users, invites and tokens.
 
-pub mod auth;
 pub mod device;
 pub mod invites;
 pub mod me;

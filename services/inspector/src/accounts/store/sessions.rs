@@ -41,7 +41,7 @@ hooks_core::statements! {
 
     /// The sessions of the user `$user_id` that have not expired, last used first.
     LIST =
-        "select id, created_at, last_used_at, expires_at, address, user_agent
+        "select id, last_used_at, address, user_agent
          from hooks_relay.sessions where user_id = $user_id and expires_at > now()
          order by last_used_at desc limit 200";
 }
@@ -68,9 +68,7 @@ pub struct NewSession<'a> {
 #[derive(Debug, FromRow)]
 pub struct SessionRow {
     pub id: Uuid,
-    pub created_at: OffsetDateTime,
     pub last_used_at: OffsetDateTime,
-    pub expires_at: OffsetDateTime,
     pub address: Option<IpAddr>,
     pub user_agent: String,
 }

@@ -13,6 +13,8 @@ use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{csrf, error_note, page_with};
 use crate::ui::words::time_ago;
 use hooks_inspector_api::accounts::{TokenOwner, TokenQuery, User};
+use hooks_inspector_api::audit::AuditAction;
+use hooks_inspector_api::store::audit::{AuditEntry, record};
 use maud::{Markup, html};
 use uuid::Uuid;
 
@@ -278,7 +280,16 @@ pub(crate) async fn confirm_end_session(context: RequestContext) -> Result<Respo
 }
 
 pub(crate) async fn end_session(context: RequestContext) -> Result<Response, Error> {
-    crate::accounts::api::me::end_session(context).await?;
+    let id = context.uuid("id", "session")?;
+    let owner = context.user()?.id;
+
+    let db = context.connection().await?;
+    if !store::sessions::delete(&db, id, Some(owner)).await? {
+        return Err(Error::NotFound("session"));
+    }
+
+    let entry = AuditEntry::new(AuditAction::SessionDelete, format!("session:{id}"));
+    record(&db, &context.actor(), entry).await?;
     Ok(Response::see_other("/me?done=ended"))
 }
 

@@ -33,12 +33,6 @@ hooks_core::statements! {
              and service <> 'ingest' and seen_at <= now() - interval '30 seconds'
          returning service";
 
-    /// The outboxes that ingest knows, and the configured ones (`$configured`).
-    OUTBOX_FACTS =
-        "select name, diagnosis.problem, outbox.healthy_at
-         from hooks_relay.outbox_problems($configured) diagnosis
-         left join hooks_relay.outboxes outbox using (name)";
-
     /// The first run is late an hour after the installation.
     MAINTENANCE_FACTS =
         "select max(completed_at) as completed_at,
@@ -326,21 +320,6 @@ pub(crate) async fn forget_processes(
 ) -> Result<Option<String>, StoreError> {
     let rows = db.rows(query!(FORGET_PROCESSES { id })).await?;
     Ok(rows.first().map(|row| row.get("service")))
-}
-
-/// The state of an outbox.
-#[derive(Debug, FromRow)]
-pub struct OutboxFacts {
-    pub name: String,
-    pub problem: Option<String>,
-    pub healthy_at: Option<OffsetDateTime>,
-}
-
-pub(crate) async fn outboxes(
-    db: &Connection,
-    configured: &[&String],
-) -> Result<Vec<OutboxFacts>, StoreError> {
-    Ok(db.list(query!(OUTBOX_FACTS { configured })).await?)
 }
 
 /// Whether the database is a restored dump for which nobody has run `doctor --after-restore`.

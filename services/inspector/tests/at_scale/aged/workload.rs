@@ -2,7 +2,6 @@
 
 use super::read;
 use crate::load::SECRET;
-use crate::test_app::{PASSWORD, parse_browser};
 use crate::walk::{self, Places};
 use crate::{evaluate_once, load, places};
 use hooks_testkit::db::TestDb;
@@ -164,7 +163,6 @@ impl Workload {
 
     /// Signs up a user with this role, who then requests every page.
     async fn pages(&mut self, role: &str) {
-        let email = format!("{role}@example.com");
         let is_admin = role == "admin";
         let sources = if is_admin { vec![] } else { vec!["alpha"] };
         let input = json!({"role": role, "sources": sources});
@@ -173,16 +171,8 @@ impl Workload {
             .await
             .json();
 
-        let user =
-            json!({"code": invite["code"], "email": email, "name": role, "password": PASSWORD});
-        self.call("inspector", "POST", "/api/auth/signup", &user.to_string())
-            .await;
-        let login = json!({"email": email, "password": PASSWORD}).to_string();
-        let browser = parse_browser(
-            &self
-                .call("inspector", "POST", "/api/auth/login", &login)
-                .await,
-        );
+        assert_eq!(self.relay.sign_up(&invite["code"], role).await, 303);
+        let cookie = self.relay.sign_in(role).await.cookies().remove(0);
 
         if is_admin {
             self.observer
@@ -196,7 +186,7 @@ impl Workload {
             .filter(|(_, is_for_members)| is_admin || *is_for_members)
         {
             let response = self
-                .send("inspector", "GET", path, &[("Cookie", &browser.cookie)], "")
+                .send("inspector", "GET", path, &[("Cookie", &cookie)], "")
                 .await;
             if !crate::is_expected(path, response.status) {
                 self.faults

@@ -14,7 +14,7 @@ const PAUSED: &str = "Subscription shop has been paused for 60 minutes. 227 even
 struct SystemEvent {
     kind: &'static str,
     when: &'static str,
-    /// The id of a subscription, or the name of a source or an outbox.
+    /// The id of a subscription, or the name of a source.
     subject: &'static str,
     count: i32,
     /// JSON. If its `since` is null, that becomes five minutes before the event.
@@ -143,24 +143,6 @@ const EVENTS: &[SystemEvent] = &[
         subject: "github",
         count: 1,
         data: r#"{"source": "github", "after": "source.silent", "reason": "repaired",
-            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
-    },
-    SystemEvent {
-        kind: "outbox.stalled",
-        when: "An outbox has had a problem for five minutes. `error` describes it.",
-        subject: "shop",
-        count: 1,
-        data: concat!(
-            r#"{"outbox": "shop", "since": null, "error": "ingest does not report on it: "#,
-            r#"check that ingest runs with this outbox, and read its log"}"#
-        ),
-    },
-    SystemEvent {
-        kind: "outbox.recovered",
-        when: "An outbox works again after `outbox.stalled`.",
-        subject: "shop",
-        count: 1,
-        data: r#"{"outbox": "shop", "reason": "repaired",
             "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
     },
     SystemEvent {

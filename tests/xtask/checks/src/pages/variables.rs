@@ -224,12 +224,6 @@ const HOOKSCTL: &[Variable] = &[
         ..PLAIN
     },
     Variable {
-        names: &["HOOKS_OUTBOX_DATABASE_URL"],
-        read_by: "`hooksctl admin install-outbox`",
-        meaning: "Your application's database.",
-        ..PLAIN
-    },
-    Variable {
         names: &["HOOKS_PG_BINDIR"],
         read_by: "`hooksctl dev`",
         default: "the newest installed PostgreSQL",

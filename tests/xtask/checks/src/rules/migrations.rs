@@ -169,8 +169,7 @@ pub async fn compare_with(db: &TestDb) -> Result<(), String> {
     let files = migrations::all();
     let mut homes = BTreeMap::new();
 
-    // The outbox has its own schema, and its functions are overloaded.
-    for file in files.iter().filter(|file| file.path != "outbox.sql") {
+    for file in &files {
         for (kind, name) in file.objects() {
             let is_repeatable = ["function", "view", "trigger"].contains(&kind);
             let path = &file.path;

@@ -1,6 +1,5 @@
 //! `hooksctl events export`: writes stored events as JSON lines.
 
-mod distinct;
 mod target;
 
 use super::hints::search_hints;
@@ -13,14 +12,12 @@ use crate::client::export::{ExportPages, only_event};
 use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;
 use crate::output::{
-    Screen, counted, done, grouped, hooksctl, note, size, stdout_is_terminal, warn_of_redirection,
+    Screen, counted, done, hooksctl, note, size, stdout_is_terminal, warn_of_redirection,
 };
 use anyhow::Result;
-use distinct::Distinct;
 use hooks_core::Timestamp;
 use hooks_inspector_api::erasure::ErasurePlan;
 use hooks_subscribe_api::ListQuery;
-use std::collections::HashSet;
 use std::path::PathBuf;
 use std::time::Duration;
 use target::ExportTarget;
@@ -32,8 +29,6 @@ use target::ExportTarget;
 /// follow one another.
 ///
 ///   hooksctl events export demo --since 30d --output demo.jsonl
-///
-///   hooksctl events export github --since 30d --distinct -o cases.jsonl
 ///
 ///   hooksctl events export --containing ada@example.com --output ada.jsonl
 ///
@@ -53,22 +48,12 @@ pub struct ExportArgs {
     /// complete, this adds the events that have arrived since. It needs a source.
     #[arg(long = "continue", requires = "output", conflicts_with = "containing")]
     continues: bool,
-    /// Keep only events that show something new
-    ///
-    /// Chooses test cases for `replay --file`. Within each source and event type, it keeps the
-    /// first event in which a field has a new kind of value, is missing, or has another of a few
-    /// words, such as a second currency.
-    #[arg(long, conflicts_with_all = ["continues", "containing"])]
-    distinct: bool,
 }
 
 impl ExportArgs {
     /// Whether the same command would work with `--continue`.
     fn can_continue(&self, selection: &Selection) -> bool {
-        self.output.is_some()
-            && selection.source.is_some()
-            && selection.containing.is_none()
-            && !self.distinct
+        self.output.is_some() && selection.source.is_some() && selection.containing.is_none()
     }
 }
 
@@ -83,8 +68,6 @@ pub(crate) async fn run(global: &Global, args: ExportArgs) -> Result<()> {
         screen: Screen::plain(false),
         events: 0,
         bytes: 0,
-        compared_events: 0,
-        kept_types: 0,
     };
 
     let writing = export.write(global, &args, &selection);
@@ -98,10 +81,6 @@ pub(crate) async fn run(global: &Global, args: ExportArgs) -> Result<()> {
     match &result {
         Ok(()) => export.summarize(global, &selection).await,
         Err(_) if export.events == 0 => export.target.abandon(),
-        Err(_) if args.distinct && args.output.is_some() => {
-            export.target.discard();
-            note("The incomplete export was discarded. Run the command again.");
-        }
         Err(_) if args.can_continue(&selection) => {
             note("The export is incomplete. Run the command again with --continue.")
         }
@@ -140,10 +119,6 @@ struct Export {
     events: i64,
     /// How many bytes this run has written.
     bytes: u64,
-    /// How many events `--distinct` has chosen from.
-    compared_events: i64,
-    /// How many types `--distinct` has written events of.
-    kept_types: i64,
 }
 
 impl Export {
@@ -182,10 +157,6 @@ impl Export {
             ));
         }
 
-        if args.distinct {
-            return self.write_distinct(args, &sources, &query).await;
-        }
-
         self.start_writing(args);
         for source in &sources {
             self.write_source(source, &query).await?;
@@ -195,7 +166,6 @@ impl Export {
 
     /// Shows a status line from now on, unless the events themselves go to the terminal.
     fn start_writing(&mut self, args: &ExportArgs) {
-        self.screen.clear();
         self.screen = if args.output.is_some() || !stdout_is_terminal() {
             Screen::with_status(false)
         } else {
@@ -217,64 +187,6 @@ impl Export {
             }
         }
         Ok(())
-    }
-
-    /// Compares the events of all sources, and then fetches the chosen ones again.
-    async fn write_distinct(
-        &mut self,
-        args: &ExportArgs,
-        sources: &[String],
-        query: &ListQuery,
-    ) -> Result<()> {
-        self.screen = Screen::with_status(false);
-        let mut chosen = Vec::new();
-        for source in sources {
-            let distinct = distinct::choose(&self.endpoint, source, query, &self.screen).await?;
-            self.compared_events += distinct.events_read;
-            chosen.push((source, distinct));
-        }
-
-        self.start_writing(args);
-        let mut gone = Vec::new();
-        for (source, distinct) in chosen {
-            gone.extend(self.write_chosen(source, &distinct).await?);
-        }
-        self.target.finish()?;
-
-        if let Some(first) = gone.first() {
-            self.screen.note(&format!(
-                "warning: the export lacks {} that retention or an erasure has just removed, \
-                 starting with {first}. To choose others, export again. If events keep \
-                 expiring, use a shorter --since.",
-                counted(gone.len() as i64, "chosen event")
-            ));
-        }
-        Ok(())
-    }
-
-    /// Writes the chosen events of one source, and returns the names of those that have gone.
-    async fn write_chosen(&mut self, source: &str, distinct: &Distinct) -> Result<Vec<String>> {
-        let mut gone = Vec::new();
-        let mut types = HashSet::new();
-
-        for (sequence, type_number) in &distinct.events {
-            let page = self
-                .endpoint
-                .export_page(source, &only_event(*sequence))
-                .await?;
-            let Some(line) = page.open_lines else {
-                gone.push(format!("{source}/{sequence}"));
-                continue;
-            };
-
-            self.append(&line)?;
-            types.insert(type_number);
-            self.screen
-                .status(format!("{source}  {} written", self.amount()));
-        }
-
-        self.kept_types += types.len() as i64;
-        Ok(gone)
     }
 
     /// Writes the events that the inspector has found. The export is complete only if it could read
@@ -324,20 +236,6 @@ impl Export {
     }
 
     async fn summarize(&self, global: &Global, selection: &Selection) {
-        if self.compared_events > 0 {
-            done(&format!(
-                "Kept {} of {} ({}, {})",
-                grouped(self.events),
-                counted(self.compared_events, "event"),
-                counted(self.kept_types, "type"),
-                size(self.bytes)
-            ));
-            note(
-                "Bodies can hold personal data and credentials, so review them before you commit.",
-            );
-            return;
-        }
-
         done(&format!("Exported {}", self.amount()));
         if self.events == 0 {
             let Selection { source, text, .. } = selection;

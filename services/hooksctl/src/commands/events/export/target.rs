@@ -130,14 +130,6 @@ impl ExportTarget {
         }
     }
 
-    /// Removes all that was written to a file from [`Self::new_file`].
-    pub fn discard(self) {
-        if let Some(output) = &self.file {
-            let _ = output.file.set_len(0);
-        }
-        self.abandon();
-    }
-
     fn write(&mut self, bytes: &[u8]) -> Result<()> {
         let Some(OutputFile { path, file, .. }) = &mut self.file else {
             return raw(bytes);

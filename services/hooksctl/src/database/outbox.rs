@@ -1,0 +1,94 @@
+//! Removes the outbox of 1.x from the relay's database, unless that would strand events.
+
+use super::failed;
+use crate::error::CommandError;
+use anyhow::{Context, Result};
+use hooks_core::db::Connection;
+
+/// Names every object instead of using `cascade`, because an application may keep its own objects
+/// in a schema of this name, or have views and triggers that depend on the outbox.
+const DROP_OUTBOX: &str = "
+    drop function if exists
+        hooks.publish(text, text, bytea, text, text, jsonb),
+        hooks.publish(text, text, jsonb, text, jsonb),
+        hooks.publish(text, text, json, text, jsonb),
+        hooks.publish(text, text, text, text, jsonb),
+        hooks.allow_publishing, hooks.allow_moving, hooks.take_turn;
+    drop table if exists hooks.outbox, hooks.outbox_mover, hooks.publish_sources;
+    drop sequence if exists hooks.outbox_turn, hooks.outbox_listening, hooks.outbox_position;
+    do $$ begin
+        drop schema hooks;
+    exception when dependent_objects_still_exist or insufficient_privilege then
+        null;
+    end $$";
+
+/// Drops the schema `hooks`.
+///
+/// # Errors
+/// If it holds events, or if 1.2.0 also reads an outbox in another database, which may hold some.
+/// Nothing is dropped then.
+pub(crate) async fn remove(connection: &Connection) -> Result<()> {
+    let begin = "begin isolation level read committed";
+    connection.batch_execute(begin).await.map_err(failed)?;
+    let result = check_and_drop(connection).await;
+
+    let end = if result.is_ok() { "commit" } else { "rollback" };
+    connection.batch_execute(end).await.map_err(failed)?;
+    result
+}
+
+async fn check_and_drop(connection: &Connection) -> Result<()> {
+    let query = "select exists (
+        select from pg_tables where schemaname = 'hooks' and tablename = 'outbox_mover')";
+    let row = connection.query_one(query, &[]).await.map_err(failed)?;
+    let is_installed: bool = row.get(0);
+    if !is_installed {
+        return check_other_databases(connection, false).await;
+    }
+
+    // The lock waits for transactions that have published, and keeps new ones out.
+    let lock = "set local lock_timeout = '50s'; lock table hooks.publish_sources, hooks.outbox";
+    let locked = connection.batch_execute(lock).await.map_err(failed);
+    locked.context("the outbox in the schema `hooks` cannot be locked. No migration has run")?;
+
+    let query = "select (select count(*) from hooks.outbox),
+        exists (select from hooks.publish_sources)";
+    let row = connection.query_one(query, &[]).await.map_err(failed)?;
+    let events: i64 = row.get(0);
+    let is_configured: bool = row.get(1);
+    if events > 0 {
+        let message = format!(
+            "hooks no longer has an outbox, but the table hooks.outbox still holds events \
+             ({events}). Switch your application to publishing over HTTP, let 1.2.0 drain the \
+             outbox, and migrate again. No migration has run"
+        );
+        return Err(CommandError::rejected(message).into());
+    }
+    check_other_databases(connection, is_configured).await?;
+
+    let dropped = connection.batch_execute(DROP_OUTBOX).await.map_err(failed);
+    dropped.context("the outbox in the schema `hooks` cannot be dropped. No migration has run")
+}
+
+/// Fails if the last ingest of 1.2.0 had an outbox other than the one in this database.
+async fn check_other_databases(connection: &Connection, has_local_outbox: bool) -> Result<()> {
+    let query = "select name from hooks_relay.outboxes order by name";
+    let rows = connection.query(query, &[]).await.map_err(failed)?;
+    let names: Vec<&str> = rows.iter().map(|row| row.get(0)).collect();
+
+    // The rows don't say where each outbox is, but a database can have only one.
+    if names.len() <= usize::from(has_local_outbox) {
+        return Ok(());
+    }
+
+    let message = format!(
+        "hooks no longer has an outbox, but 1.2.0 last ran with `outboxes` ({}), and `migrate` \
+         can't see whether events wait in another database. Switch your application to publishing \
+         over HTTP, let 1.2.0 drain the outbox, and then drop the schema `hooks` there. Remove \
+         `outboxes` from hooks.yaml, reload the ingest of 1.2.0, and migrate again. If the outbox \
+         is empty and 1.2.0 is already stopped, run `delete from hooks_relay.outboxes` instead. \
+         No migration has run",
+        names.join(", ")
+    );
+    Err(CommandError::rejected(message).into())
+}
