@@ -3,7 +3,7 @@
 #   docker compose up --build                   # ends with a sign-in link and the first steps
 #   docker compose --profile demo up            # plus a demo provider that sends a signed event every few seconds
 #   docker compose up --scale push-worker=4     # more push-workers
-#   docker compose run --rm hooksctl events list try
+#   docker compose run --rm hooksctl send demo
 #
 # Every secret has a development default; set your own in `.env` (see .env.example). For production, add
 # deploy/docker-compose.production.yml: its services refuse to start with the defaults.
@@ -57,7 +57,6 @@ x-local: &local
   HOOKS_DEV_FOLDER: /var/lib/hooks/dev
   HOOKS_DEV_INGEST_URL: http://localhost:${INGEST_PORT:-8080}
   HOOKS_DEV_INSPECTOR_URL: http://localhost:${INSPECTOR_PORT:-8082}
-  HOOKS_TRY_URL: http://localhost:${INGEST_PORT:-8080}/ingest/try?key=${TRY_KEY:-development-only-try}
 
 services:
   postgres:
@@ -129,7 +128,6 @@ services:
       HOOKS_SECRET_KEYS: ${HOOKS_SECRET_KEYS:-development-only:ZGV2ZWxvcG1lbnQtb25seS1rZXktMzItYnl0ZXMhISE=}
       HOOKS_ACCEPT_NEW_KEY: ${HOOKS_ACCEPT_NEW_KEY:-}
       # Only ingest needs the secrets of the sources in hooks.yaml. Put further ones into .secrets/.
-      TRY_KEY: ${TRY_KEY:-development-only-try}
       DEMO_WEBHOOK_SECRET: ${DEMO_WEBHOOK_SECRET:-whsec_ZGV2ZWxvcG1lbnQtb25seS1kZW1vLXNlY3JldA==}
       GITHUB_WEBHOOK_SECRET: ${GITHUB_WEBHOOK_SECRET:-development-only-github}
     volumes: [*config, *secrets]
@@ -234,7 +232,6 @@ services:
     stop_grace_period: 1s
     environment:
       HOOKS_INGEST: http://ingest:8080
-      TRY_KEY: ${TRY_KEY:-development-only-try}
       GITHUB_WEBHOOK_SECRET: ${GITHUB_WEBHOOK_SECRET:-development-only-github}
       DEMO_INTERVAL: ${DEMO_INTERVAL:-5}
       DEMO_WEBHOOK_SECRET: ${DEMO_WEBHOOK_SECRET:-whsec_ZGV2ZWxvcG1lbnQtb25seS1kZW1vLXNlY3JldA==}
@@ -257,7 +254,6 @@ services:
       # If this is empty, it uses the bootstrap token, but only in development.
       HOOKS_TOKEN: ${HOOKS_TOKEN:-}
       HOOKS_SECRET_KEYS: ${HOOKS_SECRET_KEYS:-development-only:ZGV2ZWxvcG1lbnQtb25seS1rZXktMzItYnl0ZXMhISE=}
-      TRY_KEY: ${TRY_KEY:-development-only-try}
       DEMO_WEBHOOK_SECRET: ${DEMO_WEBHOOK_SECRET:-whsec_ZGV2ZWxvcG1lbnQtb25seS1kZW1vLXNlY3JldA==}
       GITHUB_WEBHOOK_SECRET: ${GITHUB_WEBHOOK_SECRET:-development-only-github}
     volumes: [*config, *secrets, "links:/var/lib/hooks/dev", "hooksctl:/var/lib/hooks/home"]

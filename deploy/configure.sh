@@ -28,7 +28,7 @@ variables() {
       HOOKS_BOOTSTRAP_TOKEN=*) line=${line%%=*}=hk_$(openssl rand -hex 24) ;;
       HOOKS_SECRET_KEYS=*) line=${line%%=*}=k1:$(openssl rand -base64 32) ;;
       HOOKS_CONFIG_FILE=*) line=${line%%=*}=./hooks.yaml ;;
-      *_WEBHOOK_SECRET=* | TRY_KEY=*) line=${line%%=*}= ;;
+      *_WEBHOOK_SECRET=*) line=${line%%=*}= ;;
     esac || exit
     printf '%s\n' "$line"
   done

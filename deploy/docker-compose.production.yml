@@ -8,8 +8,6 @@
 x-production: &production
   HOOKS_ENVIRONMENT: production
   HOOKS_LOG_FORMAT: json
-  TRY_KEY: ""
-  HOOKS_TRY_URL: ""
 
 # The default tag differs from that of development, so that production does not start an unoptimised build.
 x-build: &build

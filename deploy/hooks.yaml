@@ -10,12 +10,6 @@ skew_window: 5m
 retention: 30d
 
 sources:
-  # Accepts every request with the key in its address. `docker compose up` prints the address.
-  try:
-    verifier: {type: token, from: "query:key"}
-    secret: ${TRY_KEY}
-    methods: [GET, POST, PUT, PATCH, DELETE]
-
   # `hooksctl send demo` and the compose profile `demo` send here.
   demo:
     verifier: standard_webhooks

@@ -72,14 +72,15 @@ grant execute
 
 -- Subscribe.
 grant select
-    on hooks_relay.events, hooks_relay.duplicates, hooks_relay.replay_requests,
-        hooks_relay.replay_head
+    on hooks_relay.events, hooks_relay.duplicates, hooks_relay.replay_head
     to PREFIX_subscribe;
 grant select (id, last_used_at), update (last_used_at) on hooks_relay.tokens to PREFIX_subscribe;
 grant select on hooks_relay.token_rights to PREFIX_subscribe, PREFIX_inspector;
 grant select, insert, update, delete on hooks_relay.listeners to PREFIX_subscribe;
+-- 1.2.0 could read the whole table, which then had no tokens and targets.
+revoke select on hooks_relay.replay_requests from PREFIX_subscribe;
 grant select (number, source, sequence, received_at, listener_id)
-    on hooks_relay.forward_requests
+    on hooks_relay.replay_requests
     to PREFIX_subscribe;
 grant execute on function hooks_relay.record_forward_results to PREFIX_subscribe;
 
@@ -88,8 +89,7 @@ grant select on hooks_relay.events to PREFIX_push_worker;
 
 -- The inspector.
 grant select
-    on hooks_relay.events, hooks_relay.duplicates, hooks_relay.listeners, hooks_relay.handshakes,
-        hooks_relay.replay_requests
+    on hooks_relay.events, hooks_relay.duplicates, hooks_relay.listeners, hooks_relay.handshakes
     to PREFIX_inspector;
 grant select, delete on hooks_relay.rejected_requests to PREFIX_inspector;
 grant select
@@ -112,9 +112,7 @@ grant select on hooks_relay.recent_unknown_sources to PREFIX_ingest, PREFIX_insp
 grant select on hooks_relay.last_maintenance to PREFIX_inspector;
 grant update (renewable_until) on hooks_relay.captured_secrets to PREFIX_inspector;
 grant update (handshake_opened_at) on hooks_relay.sources to PREFIX_inspector;
-grant select, insert
-    on hooks_relay.replay_requests, hooks_relay.forward_requests
-    to PREFIX_inspector;
+grant select, insert on hooks_relay.replay_requests to PREFIX_inspector;
 grant select on hooks_relay.forward_results to PREFIX_inspector;
 grant select, update on hooks_relay.replay_head to PREFIX_inspector;
 grant select, insert, update on hooks_relay.tokens to PREFIX_inspector;

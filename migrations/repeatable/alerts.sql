@@ -189,8 +189,7 @@ $$;
 
 -- The message of a system event. `name` is that of the subscription or source.
 --
--- Every message says what happened, how large it is and what to do. It must also read well with
--- the `data` of the previous release.
+-- Every message says what happened, how large it is and what to do.
 create or replace function hooks_relay.system_event_text(
     type text, name text, occurrences int, data jsonb
 ) returns text

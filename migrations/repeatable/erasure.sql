@@ -193,10 +193,6 @@ begin
     using unnest(source_names, sequences) as requested (source, sequence)
     where replay.source = requested.source and replay.sequence = requested.sequence;
 
-    delete from hooks_relay.forward_requests request
-    using unnest(source_names, sequences) as requested (source, sequence)
-    where request.source = requested.source and request.sequence = requested.sequence;
-
     -- Waits for the reports that have not seen this erasure, and holds back later ones.
     lock table hooks_relay.forward_results in share row exclusive mode;
     delete from hooks_relay.forward_results result

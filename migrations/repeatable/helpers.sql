@@ -19,22 +19,6 @@ exception when others then
 end
 $$;
 
--- On Neon, 1.1.0 remembered the WAL's timeline, so the function above would make the upgrade look
--- like a failover. A migration would correct that too late, because the services keep running. With
--- the lock, they see the new function and the new value at the same moment.
-do $$
-begin
-    if hooks_relay.current_timeline() like 'neon/%'
-        and to_regclass('hooks_relay.log_state') is not null
-    then
-        lock table hooks_relay.log_state;
-        update hooks_relay.log_state
-        set timeline = hooks_relay.current_timeline()
-        where timeline is null or timeline not like 'neon/%';
-    end if;
-end
-$$;
-
 -- Creates the partition of one UTC day, or returns false if it exists. Creating the table first and
 -- then attaching it locks the parent only briefly. Ingest and push-workers may read partitions by
 -- name, so that a statement that is planned once locks no others. Their roles have the same prefix

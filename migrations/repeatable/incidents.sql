@@ -184,9 +184,7 @@ begin
     on conflict (kind, subject) do update
     set severity = excluded.severity, since = excluded.since, opened_at = excluded.opened_at,
         absent_since = excluded.absent_since, delivery_id = excluded.delivery_id,
-        -- An inspector of 1.0.0 passes none of these.
-        announced_at = coalesce(excluded.announced_at, tracked.announced_at),
-        size = coalesce(excluded.size, tracked.size),
+        announced_at = excluded.announced_at, size = excluded.size,
         grown_since = excluded.grown_since, shrunk_since = excluded.shrunk_since;
 
     insert into hooks_relay.incidents (kind, subject, since, opened_at)
@@ -281,8 +279,8 @@ $$;
 revoke execute on function hooks_relay.record_evaluation from public;
 
 -- Workers call this every few seconds. It stores `evaluation.stopped` once if no evaluation has
--- succeeded for ten minutes, and then returns that type and its subject. It uses only the first id.
-create or replace function hooks_relay.report_incidents(event_ids text[], public_url text)
+-- succeeded for ten minutes, and then returns that type and its subject.
+create or replace function hooks_relay.report_incidents(event_id text, public_url text)
     returns setof text
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
@@ -302,7 +300,7 @@ begin
     end if;
 
     if hooks_relay.store_system_event(
-        'inspector', 'evaluation.stopped', event_ids[1],
+        'inspector', 'evaluation.stopped', event_id,
         jsonb_build_object(
             'since', coalesce(evaluation.evaluated_at, now() - evaluation.missed_for)
         ),

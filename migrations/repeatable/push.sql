@@ -636,8 +636,8 @@ begin
     update hooks_relay.replay_head
     set last_number = last_number + 1
     returning last_number into number;
-    insert into hooks_relay.replay_requests (number, source, sequence, received_at, requested_by)
-    values (number, source_name, event_sequence, event_at, actor);
+    insert into hooks_relay.replay_requests (number, source, sequence, received_at)
+    values (number, source_name, event_sequence, event_at);
 
     insert into hooks_relay.audit (actor, action, subject, affected, details)
     values (

@@ -308,7 +308,7 @@ create or replace function hooks_relay.rejections_since(since timestamptz)
     returns table (source text, requests bigint, last_reason text)
     language sql stable as $$
     select rejections.source, rejections.total - first_minute.total_before,
-        coalesce(rejections.newest_reason, rejections.last_reason)
+        rejections.newest_reason
     from hooks_relay.source_rejections rejections
     cross join lateral (
         select total_before

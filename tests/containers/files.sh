@@ -76,7 +76,7 @@ for file in hooks.yaml hooks.production.yaml helm/hooks.yaml; do
   for service in ingest subscribe push-worker inspector; do
     docker run --rm -v "$PWD/deploy:/deploy:ro" -v "$scratch/secrets:/run/secrets:ro" -e HOOKS_DATABASE_URL=postgres://u@h/x \
       -e DEMO_WEBHOOK_SECRET=whsec_c2VjcmV0 -e GITHUB_WEBHOOK_SECRET=x -e RENDER_WEBHOOK_SECRET=whsec_c2VjcmV0 \
-      -e STRIPE_WEBHOOK_SECRET=whsec_x -e TRY_KEY=x "hooks-$service:$tag" --check-config --config "/deploy/$file" >/dev/null
+      -e STRIPE_WEBHOOK_SECRET=whsec_x "hooks-$service:$tag" --check-config --config "/deploy/$file" >/dev/null
   done
   echo "deploy/$file: valid for every service"
 done

@@ -11,6 +11,7 @@ services:
       HOOKS_PUBLIC_URL: https://hooks.example.com
       RENDER_WEBHOOK_SECRET: whsec_c2VjcmV0
       STRIPE_WEBHOOK_SECRET: whsec_example
+      TRY_KEY: a-key-of-the-previous-release
   subscribe: *variables
   inspector: *variables
   push-worker: *variables

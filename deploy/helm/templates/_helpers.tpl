@@ -7,8 +7,6 @@ The templates below that describe one component take a dictionary with these key
   image      The last part of its image's name.
   secrets    The keys of `existingSecret` that it may read, apart from the encryption key.
   hasKeys    Whether it gets the encryption key.
-
-Values that are newer than 1.1 may be missing, because `helm upgrade --reuse-values` ignores this chart's defaults.
 */}}
 
 {{/* What all names begin with. It leaves room for a component and a hash within 63 characters. */}}
@@ -40,8 +38,8 @@ name: {{ include "hooks.fullname" .root }}-{{ .name }}{{ .suffix | default "" }}
 {{- end }}
 
 {{/*
-Selects a component's pods. The name tells releases apart, and not the instance, so that a release called `hooks` can
-take over the pods of 1.0.0's manifests.
+Selects a component's pods. The name tells releases apart. Never change it, because a Deployment's selector is
+immutable.
 */}}
 {{- define "hooks.selector" -}}
 app.kubernetes.io/name: {{ include "hooks.fullname" .root | quote }}
@@ -123,7 +121,7 @@ annotations:
 
 {{/* The name of the pods' service account, or nothing for the namespace's default. */}}
 {{- define "hooks.serviceAccountName" -}}
-{{- $account := .Values.serviceAccount | default dict -}}
+{{- $account := .Values.serviceAccount -}}
 {{- if $account.name -}}
   {{- $account.name -}}
 {{- else if $account.create -}}
@@ -137,7 +135,7 @@ annotations:
 {{- $ids := dict "runAsUser" $imageUser "runAsGroup" $imageUser "fsGroup" $imageUser -}}
 {{- $context := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") -}}
 
-{{- range $key, $value := .root.Values.securityContext | default $ids -}}
+{{- range $key, $value := .root.Values.securityContext -}}
   {{- if and $.userId (hasKey $ids $key) (eq (int $value) $imageUser) -}}
     {{- $context = set $context $key $.userId -}}
   {{- else if not (has $value (list nil "")) -}}

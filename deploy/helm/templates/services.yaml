@@ -6,7 +6,7 @@
   (dict "name" "push-worker" "settings" .Values.pushWorker "port" 8083 "adminPort" 9083 "hasKeys" true "isPublic" false)
 }}
 {{- $usualPause := 5 }}
-{{- $pause := .Values.preStopSeconds | default $usualPause | int }}
+{{- $pause := .Values.preStopSeconds | int }}
 {{- range $services }}
 {{- $service := merge (dict "image" .name "secrets" (list (.name | replace "-" "_"))) . }}
 {{- $service = set $service "root" $ }}

@@ -20,6 +20,7 @@ mod platform;
 #[cfg(unix)]
 mod process;
 mod ranges;
+mod results;
 mod whole_config;
 
 use args::help;

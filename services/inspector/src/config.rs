@@ -31,7 +31,7 @@ impl ReadConfig for InspectorConfig {
         Self {
             inspector: InspectorSettings::read(root.table("inspector"), common.service),
             push: DeliverySettings::read(&push),
-            time_limits: TimeLimits::read_available(&push),
+            time_limits: TimeLimits::read(&push),
             common,
         }
     }

@@ -82,11 +82,15 @@ fn events_api() -> Vec<Route> {
             .about("replayEvents", "Replay a batch of events to subscriptions"),
         route!(Post "/api/events/replay-results" Operator bulk_replay::results_api).about(
             "getReplayResults",
-            "Count the results of replayed events; changes nothing",
+            "Count the results of a replay or a retry; changes nothing",
         ),
-        route!(Post "/api/events/{source}/{sequence}/replay" Reader api::replay).about(
-            "replayEvent",
-            "Replay an event to listeners or subscriptions",
+        route!(
+            Post "/api/events/{source}/{sequence}/replay-to-listeners"
+            Reader api::replay_to_listeners
+        )
+        .about(
+            "replayToListeners",
+            "Replay an event to the connected listeners",
         ),
     ]
 }
@@ -99,17 +103,14 @@ fn events_pages() -> Vec<Route> {
         route!(Get "/events/laptop" Reader list::live::laptop_results),
         route!(Get "/events/export" Reader list::export::download)
             .media(&[hooks_subscribe_api::export::MEDIA_TYPE]),
-        route!(Get "/events/replay" Reader replay::chosen::plan),
-        route!(Post "/events/replay" Reader replay::chosen::many),
-        route!(Get "/events/replay-all" Operator replay::all::show),
-        route!(Post "/events/replay-all" Operator replay::all::advance),
+        route!(Get "/events/replay" Reader replay::show),
+        route!(Post "/events/replay" Operator replay::progress::advance),
         route!(Get "/events/compare" Reader event::compare::pick),
         route!(Get "/events/{source}/{sequence}" Reader event::detail::show),
         route!(Get "/events/{source}/{sequence}/body" Reader event::detail::raw),
         route!(Get "/events/{source}/{sequence}/compare" Reader event::compare::show),
-        route!(Post "/events/{source}/{sequence}/forward" Reader event::laptop::send),
         route!(Get "/events/{source}/{sequence}/replay" Reader event::replay::confirm),
-        route!(Post "/events/{source}/{sequence}/replay" Reader replay::chosen::single),
+        route!(Post "/events/{source}/{sequence}/replay" Reader event::replay::replay),
     ]
 }
 
@@ -220,8 +221,6 @@ fn deliveries_api() -> Vec<Route> {
             "getDelivery",
             "Show a delivery with its status and its attempts",
         ),
-        route!(Post "/api/deliveries/{id}/retry" Operator api::deliveries::retry)
-            .about("retryDelivery", "Send a `failed` or `pending` delivery now"),
         route!(Post "/api/deliveries/{id}/cancel" Operator api::deliveries::cancel)
             .about("cancelDelivery", "Cancel a `pending` or `failed` delivery"),
     ]
@@ -230,7 +229,6 @@ fn deliveries_api() -> Vec<Route> {
 fn push_pages() -> Vec<Route> {
     use crate::console::{deliveries, event, subscriptions};
     vec![
-        route!(Get "/deliveries" Reader deliveries::delivery::redirect_list),
         route!(Get "/deliveries/retry" Operator deliveries::bulk::plan_retry),
         route!(Post "/deliveries/retry" Operator deliveries::bulk::retry),
         route!(Post "/deliveries/retry/preview" Operator deliveries::bulk::preview_retry),
@@ -245,7 +243,6 @@ fn push_pages() -> Vec<Route> {
         route!(Get "/push/new" Admin subscriptions::new_subscription::show),
         route!(Post "/push/new" Admin subscriptions::new_subscription::preview).large_body(),
         route!(Get "/push/{id}" Reader subscriptions::subscription::show),
-        route!(Get "/push/{id}/deliveries" Reader deliveries::delivery::redirect_list),
         route!(Get "/push/{id}/settings" Admin subscriptions::settings::show),
         route!(Post "/push/{id}/change" Admin subscriptions::settings::change).large_body(),
         route!(Post "/push/{id}/try" Admin subscriptions::settings::preview).large_body(),
@@ -336,7 +333,6 @@ fn sources_pages() -> Vec<Route> {
         route!(Post "/sources/{source}/renew-secret" Admin sources::connection::renew_secret),
         route!(Get "/sources/{source}/rejected/{id}" Admin sources::rejected::show),
         route!(Get "/rejected" Admin list::rejected::list),
-        route!(Get "/listeners" Reader sources::list::listeners),
     ]
 }
 

@@ -65,7 +65,7 @@ pub async fn readme_leads_from_up_to_a_delivery_at_the_host() {
         let logs = stack
             .compose(&["logs", "--no-log-prefix", "--no-color", "welcome"])
             .await;
-        if logs.contains("forward try") {
+        if logs.contains("forward demo") {
             Ok(logs)
         } else {
             Err(logs)
@@ -73,12 +73,13 @@ pub async fn readme_leads_from_up_to_a_delivery_at_the_host() {
     })
     .await;
 
+    assert!(welcome.contains("hooksctl send demo"), "{welcome}");
     sign_in_links_work_once(&stack, &welcome).await;
 
     let application = Receiver::start_on(([0, 0, 0, 0], 0).into()).await;
-    push_reaches_the_host(&stack, &application, &welcome).await;
-    forward_continues_after_a_restart(&stack, &application, &welcome).await;
-    forward_runs_with_and_without_a_terminal(&stack, &application, &welcome).await;
+    push_reaches_the_host(&stack, &application).await;
+    forward_continues_after_a_restart(&stack, &application).await;
+    forward_runs_with_and_without_a_terminal(&stack, &application).await;
     script_runs_in_the_image(&stack, &application).await;
     managed_source_accepts_events(&stack).await;
     other_commands_work(&stack).await;
@@ -121,12 +122,16 @@ async fn sign_in_links_work_once(stack: &Stack, welcome: &str) {
     }
 }
 
-async fn push_reaches_the_host(stack: &Stack, application: &Receiver, welcome: &str) {
+async fn send_demo(stack: &Stack) {
+    stack.hooksctl(&["send", "demo"]).await;
+}
+
+async fn push_reaches_the_host(stack: &Stack, application: &Receiver) {
     let port = application.address().port();
     let local = format!("http://localhost:{port}/");
     for args in [
-        &["push", "add", "try", &local][..],
-        &["forward", "try", "--to", &local],
+        &["push", "add", "demo", &local][..],
+        &["forward", "demo", "--to", &local],
     ] {
         let error = stack
             .try_hooksctl(args)
@@ -139,20 +144,18 @@ async fn push_reaches_the_host(stack: &Stack, application: &Receiver, welcome: &
         .hooksctl(&[
             "push",
             "add",
-            "try",
+            "demo",
             &format!("http://host.docker.internal:{port}/pushed"),
         ])
         .await;
 
-    shell(&line_from(welcome, "curl")).await;
-    assert_eq!(
-        application.wait_for(1, TIMEOUT).await[0].json()["test"],
-        true
-    );
+    send_demo(stack).await;
+    let request = application.wait_for(1, TIMEOUT).await.remove(0);
+    assert_eq!(request.json()["type"], "demo.greeting");
 }
 
 /// The second run of `forward` continues after the event that the first one has sent.
-async fn forward_continues_after_a_restart(stack: &Stack, application: &Receiver, welcome: &str) {
+async fn forward_continues_after_a_restart(stack: &Stack, application: &Receiver) {
     let port = application.address().port();
     for sequence in 1..=2 {
         let name = format!("hooks-it-forward-{port}-{sequence}");
@@ -171,7 +174,7 @@ async fn forward_continues_after_a_restart(stack: &Stack, application: &Receiver
             &name,
             "hooksctl",
             "forward",
-            "try",
+            "demo",
             "--to",
             &to,
         ];
@@ -183,7 +186,7 @@ async fn forward_continues_after_a_restart(stack: &Stack, application: &Receiver
         .await;
 
         let _ = try_docker(&["stop", &name], &[]).await;
-        shell(&line_from(welcome, "curl")).await;
+        send_demo(stack).await;
     }
 
     let forwarded = application.requests_to("/forwarded");
@@ -196,20 +199,15 @@ async fn forward_continues_after_a_restart(stack: &Stack, application: &Receiver
 
 /// Under `docker compose run`, `forward` outlives the end of its input, and reads `r` from a
 /// terminal.
-async fn forward_runs_with_and_without_a_terminal(
-    stack: &Stack,
-    application: &Receiver,
-    welcome: &str,
-) {
+async fn forward_runs_with_and_without_a_terminal(stack: &Stack, application: &Receiver) {
     let port = application.address().port();
     let container = |path: &str| format!("hooks-it-forward-{port}-{path}");
     let forward = |path: &str| {
         stack
             .launch_compose(&["run", "--rm", "--no-deps", "--name", &container(path)])
-            .args(["hooksctl", "forward", "try", "--after", "latest"])
+            .args(["hooksctl", "forward", "demo", "--after", "latest"])
             .arg(format!("--to={port}/{path}"))
     };
-    let send = line_from(welcome, "curl");
     application.respond_in_turn("/terminal", [Script::status(400), Script::status(200)]);
 
     let piped = forward("piped").start();
@@ -217,12 +215,12 @@ async fn forward_runs_with_and_without_a_terminal(
     let terminal = forward("terminal").terminal(100).start();
     terminal.wait_log("Ctrl-C to stop", TIMEOUT).await;
 
-    shell(&send).await;
+    send_demo(stack).await;
     terminal.wait_log("r + Enter sends", TIMEOUT).await;
     terminal.write("r\n");
     terminal.wait_log("sent again", TIMEOUT).await;
 
-    shell(&send).await;
+    send_demo(stack).await;
     for (path, requests) in [("/piped", 2), ("/terminal", 3)] {
         until(TIMEOUT, &format!("the next event at {path}"), async || {
             application.requests_to(path).len() == requests
@@ -255,9 +253,8 @@ async fn managed_source_accepts_events(stack: &Stack) {
 
 async fn other_commands_work(stack: &Stack) {
     for command in [
-        "events list try",
+        "events list demo",
         "deliveries list",
-        "send demo",
         "sources check",
         "tokens list",
         "users list",
@@ -402,7 +399,6 @@ pub async fn production_rejects_development_secrets() {
         ),
         ("DEMO_WEBHOOK_SECRET", "whsec_c29tZWJvZHktcy1vd24tc2VjcmV0"),
         ("GITHUB_WEBHOOK_SECRET", "somebody's own"),
-        ("TRY_KEY", "a-key-of-somebody"),
     ];
     let mut stack = Stack::new(&[])
         .set("HOOKS_ENVIRONMENT", "production")

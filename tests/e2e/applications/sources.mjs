@@ -46,10 +46,10 @@ class Source {
     return terminal("push", "update", this.name, ...flags);
   }
 
-  /** Retries all deliveries now, unless the relay has already done so. */
+  /** Retries all deliveries now, unless the relay has already done so. They may fail again. */
   async retry() {
     await hooksctl("deliveries", "retry", "--subscription", this.name, "--yes").catch((error) =>
-      assert.match(error.stderr, /no matching delivery/),
+      assert.match(error.stderr, /no matching delivery|have failed/),
     );
   }
 

@@ -59,7 +59,8 @@ test("failed deliveries are retried by selection and by filter", async ({
   warehouse.status = 200;
   await ticks(page).first().check();
   await see(page, "1 selected");
-  await press(page, "Retry selected");
+  await press(page, "Retry selected…");
+  await press(page, "Retry 1 delivery");
   await see(page, "The event was delivered to warehouse");
   await relay.untilDeliveries(1, "delivered");
   await page.goto("/events?push=failed");
@@ -71,7 +72,7 @@ test("failed deliveries are retried by selection and by filter", async ({
   await relay.untilDeliveries(3, "delivered");
   await page.goto("/events?push=delivered");
   await expect(rows(page)).toHaveCount(3);
-  await expectAudited(page, "delivery.retry_many");
+  await expectAudited(page, "delivery.retry");
 });
 
 test("a paused subscription explains why events wait, and its page follows once it resumes", async ({

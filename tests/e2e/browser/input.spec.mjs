@@ -57,7 +57,9 @@ test("Tab and Enter are enough to sign in, retry a failed event, and pause a sub
   await page.goto("/events?push=failed");
   await expect(rows(page)).toContainText("given up");
   await tabAndPress(ticks(page), "Space");
-  await tabAndPress(button(page, "Retry selected"));
+  await tabAndPress(button(page, "Retry selected…"));
+  await expect(button(page, "Retry 1 delivery")).toBeFocused();
+  await page.keyboard.press("Enter");
   await see(page, "1 of 1 delivery to warehouse failed again");
 
   await tabAndPress(link(page, "Subscriptions"));

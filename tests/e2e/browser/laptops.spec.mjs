@@ -24,7 +24,7 @@ const test = base.extend({
       const page = await newMember(name, "billing");
       const handler = await newReceiver(status);
       await relay.forward(`${name}@example.com`, "billing", handler.url, ...flags);
-      await reloadUntil(page, EVENT, button(page, "Send to my laptop"));
+      await reloadUntil(page, EVENT, button(page, "Replay to my laptop"));
       return { page, handler };
     }),
 });
@@ -38,7 +38,7 @@ test("two developers send an event to their own laptops, and each sees whose res
   const dana = await newDeveloper("dana", 200, "--where", "type=refund.created");
   const emre = await newDeveloper("emre", 400);
 
-  await press(dana.page, "Send to my laptop");
+  await press(dana.page, "Replay to my laptop");
   await expect(dana.page.getByRole("link", { name: "Your laptop 200 OK" })).toBeVisible();
   await emre.page.keyboard.press("l");
   await see(emre.page, "Failed on your laptop");
@@ -72,7 +72,7 @@ test("an event that forward's filter excludes gets no result, and the page says 
   const emre = await newDeveloper("emre", 400);
 
   await dana.page.setViewportSize(PHONE);
-  await press(dana.page, "Send to my laptop");
+  await press(dana.page, "Replay to my laptop");
   await see(dana.page, "No result from your laptop");
   await checkView(dana.page, "laptop-no-result-phone");
   expect(dana.handler.bodies).toEqual([]);
@@ -104,7 +104,7 @@ test("rows follow each developer's own results, also when an old event is sent a
   await expectSamePage();
 
   await rows(dana.page).first().click();
-  await press(dana.page, "Send to my laptop");
+  await press(dana.page, "Replay to my laptop");
   await expect(rows(dana.page).first()).toContainText("Your laptop: 200");
 });
 
@@ -120,7 +120,7 @@ test("the laptop's result is in view above two failed subscriptions", async ({
   await relay.untilDeliveries(2, "failed");
   const { page } = await newDeveloper("dana", 200);
 
-  await press(page, "Send to my laptop");
+  await press(page, "Replay to my laptop");
   const results = page.locator("#result > *");
   await expect(results).toHaveText([/Your laptop 200 OK/, /Not delivered/, /Not delivered/]);
   await expect(results.first()).toBeInViewport({ ratio: 0.99 });

@@ -46,7 +46,7 @@ test("selected events are replayed with one choice of target", async ({
   await see(page, "Replay 2 events");
   await page.getByRole("dialog").getByLabel("warehouse 2 events").check();
   await press(page, "Replay events");
-  await see(page, "Replay started for 2 events.");
+  await see(page, "All 2 were delivered to warehouse");
 });
 
 test("one confirmation starts all batches of a replay", async ({ page, relay, newReceiver }) => {

@@ -53,7 +53,8 @@ async function retryAll(page) {
 
 async function retryTicked(page) {
   for (const tick of await ticks(page).all()) await tick.check();
-  await press(page, "Retry selected");
+  await press(page, "Retry selected…");
+  await page.getByRole("button", { name: /^Retry 3 / }).click();
 }
 
 for (const [name, retry] of Object.entries({ all: retryAll, ticked: retryTicked })) {

@@ -13,8 +13,9 @@ import * as network from "./network.mjs";
  * the newer events can overtake the old request.
  */
 const OUTAGE_MS = 35_000;
-/** An exit code of hooksctl. */
+/** Exit codes of hooksctl. */
 const NOTHING_MATCHES = 3;
+const FAILED = 1;
 const KEY_FILE = path("receiver.key");
 const CERTIFICATE_FILE = path("receiver.pem");
 
@@ -97,8 +98,8 @@ async function retryUntilNothingIsPending() {
     try {
       await hooksctl("deliveries", "retry", "--subscription", name, "--yes");
     } catch (error) {
-      // Nothing waits while an attempt is running.
-      assert.equal(error.code, NOTHING_MATCHES, error.message);
+      // Nothing waits while an attempt is running, and an attempt can fail again.
+      assert([NOTHING_MATCHES, FAILED].includes(error.code), error.message);
     }
   };
   const open = "select count(*) from deliveries where state in ('pending', 'processing')";

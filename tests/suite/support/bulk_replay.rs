@@ -66,11 +66,3 @@ pub async fn start_with_repeated_id(count: usize, options: &[&str]) -> Relay {
     relay.push_add("shop", "ledger", options).await;
     relay
 }
-
-pub fn json_lines(output: &Output) -> Vec<serde_json::Value> {
-    assert_eq!(output.code(), 0, "{output:?}");
-    let lines = output.stdout.lines();
-    lines
-        .map(|line| serde_json::from_str(line).expect(line))
-        .collect()
-}

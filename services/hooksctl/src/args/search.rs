@@ -9,16 +9,17 @@ pub struct SearchArgs {
     /// Source of the events [default: all]
     ///
     /// A first argument that cannot be a name, such as ada@example.com, starts the search. To
-    /// search all sources for a word such as cus_123, use --where.
+    /// search all sources for a word such as cus_123, use --search.
     source: Option<String>,
     /// Any value, or a condition such as body.amount>=1000
-    search: Vec<String>,
+    #[arg(value_name = "SEARCH")]
+    words: Vec<String>,
     /// The same search as an option
     ///
     /// Values, a filter in the short form, or both: 'cus_123 type=invoice.paid'. Or a filter in
     /// JSON.
-    #[arg(long = "where", value_name = "SEARCH")]
-    filter: Option<String>,
+    #[arg(long, value_name = "TEXT")]
+    search: Option<String>,
     /// Events with this text anywhere; - reads it
     ///
     /// Finds the same events as `events erase --containing`. It sees unmasked headers, so only
@@ -52,20 +53,20 @@ impl SearchArgs {
             Some(word) => words.push(word),
             None => {}
         }
-        words.extend(self.search.iter().map(String::as_str));
+        words.extend(self.words.iter().map(String::as_str));
 
         let ways = [
             !words.is_empty(),
-            self.filter.is_some(),
+            self.search.is_some(),
             self.containing.is_some(),
         ];
         if ways.into_iter().filter(|is_used| *is_used).count() > 1 {
             return Err(
-                CommandError::usage("use only one of a search, --where and --containing").into(),
+                CommandError::usage("use only one of a search, --search and --containing").into(),
             );
         }
 
-        let text = self.filter.clone().unwrap_or_else(|| words.join(" "));
+        let text = self.search.clone().unwrap_or_else(|| words.join(" "));
         let search =
             EventSearch::parse(&text).map_err(|errors| CommandError::usage(errors.to_string()))?;
 
@@ -90,7 +91,7 @@ impl Selection {
             && error.is_exit(Exit::NotFound)
         {
             let message =
-                format!("{error:#}\nTo search all sources for this value, use --where {word}");
+                format!("{error:#}\nTo search all sources for this value, use --search {word}");
             return CommandError::not_found(message).into();
         }
         error

@@ -82,10 +82,11 @@ fn wrong_suggestions_are_found() {
 }
 
 /// Reads all text files below `path`, except this one and the integration tests, which misuse
-/// commands on purpose.
+/// commands on purpose or run those of the previous release.
 fn text_files(path: &Path) -> Vec<(PathBuf, String)> {
     let excluded = [
         "args/suggestions.rs",
+        "scenarios/upgrade",
         "tests/it",
         "tests/slow",
         "tests/support",

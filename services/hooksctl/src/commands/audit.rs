@@ -164,7 +164,7 @@ fn cells(event: &AuditEvent) -> Vec<String> {
     ]
 }
 
-/// Renders JSON without its punctuation: `name: shop, scopes: demo try`.
+/// Renders JSON without its punctuation: `name: shop, scopes: demo github`.
 fn in_words(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
@@ -184,9 +184,5 @@ fn in_words(value: &Value) -> String {
 
 /// Turns an action such as `push.rotate_secret` into plain words: `push rotate secret`.
 fn action(name: &str) -> String {
-    match name {
-        "event.replay_to_listeners" => "event replay".to_owned(),
-        "event.send_to_forward" => "event sent to forward".to_owned(),
-        _ => name.replace(['.', '_'], " "),
-    }
+    name.replace(['.', '_'], " ")
 }

@@ -5,7 +5,7 @@ use crate::client::{ServiceKind, not_running};
 use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use crate::interrupt::Interrupts;
-use crate::output::{Hint, hooksctl, line, note, printable, quoted, with_commands};
+use crate::output::{Hint, hooksctl, line, note, printable, with_commands};
 use crate::platform::HAS_DEV;
 use anyhow::{Context as _, Result};
 use hooks_core::ExposeSecret as _;
@@ -122,13 +122,10 @@ async fn welcome(global: &Global) -> Result<()> {
         Err(why) => note(&format!("{why:#}")),
     }
 
-    if let Some(url) = dev_from_env().and_then(|dev| dev.try_url) {
+    if dev_from_env().is_some() {
         line("Try it in another terminal:")?;
-        line(&format!(
-            "  curl -i {} -d '{{\"test\":true}}'",
-            quoted(url.expose_secret())
-        ))?;
-        line(&format!("  {}", hooksctl!("forward try --to 3000")))?;
+        line(&format!("  {}", hooksctl!("send demo")))?;
+        line(&format!("  {}", hooksctl!("forward demo --to 3000")))?;
     }
 
     interrupts.next().await;

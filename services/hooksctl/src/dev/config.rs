@@ -3,7 +3,7 @@
 
 use super::folder::Folder;
 use super::secrets;
-use super::secrets::{DEMO_SECRET, TRY_SECRET};
+use super::secrets::DEMO_SECRET;
 use super::service::ConfigChange;
 use crate::client::signing;
 use crate::discovery::NAME;
@@ -13,14 +13,13 @@ use crate::output::indented_prose;
 use crate::whole_config::WholeConfig;
 use anyhow::{Context, Result};
 use hooks_core::config::{self, Service};
-use hooks_core::{ExposeSecret as _, Secret};
 use hooks_verify::mistaken_secrets;
-use serde_json::{Value, json};
+use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
 
-/// The source that accepts any request. Only a new configuration file contains it.
-const TRY_SOURCE: &str = "try";
+/// The source for test events in a new configuration file.
+const DEMO_SOURCE: &str = "demo";
 
 /// The JSON Schema in `.hooks` that lets editors complete and check `hooks.yaml`.
 const SCHEMA_FILE: &str = "hooks.schema.json";
@@ -50,7 +49,7 @@ pub struct ConfigFile {
 impl ConfigFile {
     /// Reads and checks the file. Creates it and its secrets first if they are missing.
     pub fn open(path: &Path, folder: &Folder) -> Result<Self> {
-        secrets::source_secrets(folder)?;
+        secrets::demo_secret(folder)?;
         folder.write(SCHEMA_FILE, SCHEMA)?;
 
         let is_new = !path.exists();
@@ -104,35 +103,13 @@ impl ConfigFile {
         Ok(Some(change))
     }
 
-    /// The source to show first, and its address. `try` needs no signature, only the key in its
-    /// address.
-    pub fn source_to_try(&self, ingest: &str) -> (&str, Secret) {
-        if let Some(path) = self.try_path() {
-            let address = format!("{ingest}{}", path.expose_secret());
-            return (TRY_SOURCE, Secret::from(address));
+    /// The source that the first commands name: `demo`, or else the first one.
+    pub fn example_source(&self) -> &str {
+        let sources = self.config.file_sources();
+        if sources.contains_key(DEMO_SOURCE) {
+            return DEMO_SOURCE;
         }
-
-        let first = self
-            .config
-            .file_sources()
-            .keys()
-            .next()
-            .map_or("SOURCE", String::as_str);
-        (first, Secret::from(format!("{ingest}/ingest/{first}")))
-    }
-
-    /// Path and query of the source `try`, if it is still as `dev` wrote it.
-    pub fn try_path(&self) -> Option<Secret> {
-        let source = self.config.file_sources().get(TRY_SOURCE)?;
-        if source.verifier != json!({"type": "token", "from": "query:key"}) {
-            return None;
-        }
-
-        let key = source.secrets.first()?;
-        let query = url::form_urlencoded::Serializer::new(String::new())
-            .append_pair("key", key.expose_secret())
-            .finish();
-        Some(Secret::from(format!("{}?{query}", source.path())))
+        sources.keys().next().map_or("SOURCE", String::as_str)
     }
 
     /// A warning for each secret that looks like another credential, such as an API key.
@@ -198,15 +175,8 @@ fn first_config() -> String {
          \x20 record_error_responses: true\n\
          \n\
          sources:\n\
-         \x20 # Accepts every request with the key in its address. `hooksctl dev` prints the \
-         address.\n\
-         \x20 {TRY_SOURCE}:\n\
-         \x20   verifier: {{type: token, from: \"query:key\"}}\n\
-         \x20   secret_file: {NAME}/{TRY_SECRET}\n\
-         \x20   methods: [GET, POST, PUT, PATCH, DELETE]\n\
-         \n\
          \x20 # `hooksctl send demo` sends signed test events.\n\
-         \x20 demo:\n\
+         \x20 {DEMO_SOURCE}:\n\
          \x20   verifier: standard_webhooks\n\
          \x20   secret_file: {NAME}/{DEMO_SECRET}\n\
          \n\
@@ -230,21 +200,15 @@ mod tests {
         let mut file = ConfigFile::open(&path, &folder).expect("written and read");
 
         assert!(file.is_new);
-        assert_eq!(file.sources(), ["demo", "try"]);
-
-        let key = folder.read(TRY_SECRET).expect("readable").expect("created");
-        let (source, address) = file.source_to_try("http://localhost:8080");
-        assert_eq!(
-            (source, address.expose_secret()),
-            (
-                "try",
-                &*format!("http://localhost:8080/ingest/try?key={key}")
-            )
-        );
+        assert_eq!(file.sources(), ["demo"]);
+        assert_eq!(file.example_source(), "demo");
         assert!(file.reload_if_changed().expect("unchanged").is_none());
 
         folder
-            .write(TRY_SECRET, "another-key-for-this-source\n")
+            .write(
+                DEMO_SECRET,
+                "whsec_YW5vdGhlci1zZWNyZXQtb2YtdGhpcy1zb3VyY2U=\n",
+            )
             .expect("write");
         assert_eq!(
             file.reload_if_changed().expect("valid"),
@@ -282,7 +246,7 @@ mod tests {
         let error = file.reload_if_changed().expect_err("faulty").to_string();
         assert!(error.contains("sources"), "{error}");
         assert!(file.reload_if_changed().expect("told already").is_none());
-        assert_eq!(file.sources(), ["demo", "more", "try"]);
+        assert_eq!(file.sources(), ["demo", "more"]);
 
         std::fs::write(
             &path,
@@ -290,11 +254,7 @@ mod tests {
         )
         .expect("write");
         file.reload_if_changed().expect("valid");
-        let (source, address) = file.source_to_try("http://localhost:8080");
-        assert_eq!(
-            (source, address.expose_secret()),
-            ("github", "http://localhost:8080/ingest/github")
-        );
+        assert_eq!(file.example_source(), "github");
     }
 
     #[test]

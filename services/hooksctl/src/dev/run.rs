@@ -164,7 +164,6 @@ impl Dev {
             base_port: self.base_port,
             secret_keys,
             maintenance_url: url_for("maintenance")?,
-            try_path: file.try_path(),
             drain: file.config.push.limits.drain,
             verbose: self.console.is_verbose(),
         };

@@ -16,13 +16,6 @@ use std::collections::BTreeMap;
 pub const SUPERUSER: &str = "postgres";
 /// The file with the demo source's secret.
 pub const DEMO_SECRET: &str = "demo_secret";
-/// The file with the key in the address of the source `try`.
-pub const TRY_SECRET: &str = "try_secret";
-/// The length of the key of `try`, which gives 50 random bits. It is short, so that the command
-/// that sends to its address fits in a terminal.
-const TRY_LENGTH: usize = 10;
-/// The characters of that key: none that is easily mistaken for another.
-const TRY_ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 /// The hint for a token up to this length shows none of its characters.
 const SHORT_TOKEN_BYTES: usize = 20;
 
@@ -117,17 +110,10 @@ pub fn secret_keys(folder: &Folder) -> Result<Secret> {
     Ok(Secret::from(text.trim()))
 }
 
-/// Creates the secrets of the sources in the first `hooks.yaml`, if they are missing.
-pub fn source_secrets(folder: &Folder) -> Result<()> {
+/// Creates the secret of the source `demo`, if it is missing.
+pub fn demo_secret(folder: &Folder) -> Result<()> {
     folder.read_or_create(DEMO_SECRET, || {
         format!("whsec_{}\n", STANDARD.encode(random::<24>()))
-    })?;
-
-    folder.read_or_create(TRY_SECRET, || {
-        random::<TRY_LENGTH>()
-            .iter()
-            .map(|byte| char::from(TRY_ALPHABET[usize::from(*byte) % TRY_ALPHABET.len()]))
-            .collect()
     })?;
     Ok(())
 }

@@ -7,9 +7,9 @@ use super::program::Program;
 use super::service::{ConfigChange, LaunchPlan, ServiceAddresses, Supervisor};
 use crate::error::CommandError;
 use anyhow::{Context, Result, anyhow, bail};
+use hooks_core::Secret;
 use hooks_core::service::dev::FOLDER;
-use hooks_core::{ExposeSecret as _, Secret};
-use hooks_inspector_api::dev::{INGEST_URL, SUBSCRIBE_URL, TRY_URL};
+use hooks_inspector_api::dev::{INGEST_URL, SUBSCRIBE_URL};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -67,8 +67,6 @@ pub struct CommonSettings {
     pub base_port: u16,
     pub secret_keys: Secret,
     pub maintenance_url: Secret,
-    /// Path and query of the source `try`, if there is one.
-    pub try_path: Option<Secret>,
     /// The setting `push.drain`.
     pub drain: Duration,
     pub verbose: bool,
@@ -160,7 +158,7 @@ impl Services {
                 // It needs the addresses of ingest and subscribe, which are the first two services.
                 let ingest = running[0].announced.clone();
                 let subscribe = running[1].announced.clone();
-                let variables = address_variables(ingest, subscribe, common.try_path.clone());
+                let variables = address_variables(ingest, subscribe);
                 tokio::spawn(async move {
                     supervisor.plan.env.extend(variables.await);
                     supervisor.run(shutdown).await;
@@ -237,16 +235,11 @@ impl Services {
 async fn address_variables(
     ingest: watch::Receiver<Option<ServiceAddresses>>,
     subscribe: watch::Receiver<Option<ServiceAddresses>>,
-    try_path: Option<Secret>,
 ) -> Vec<(&'static str, Secret)> {
     let (ingest, subscribe) = tokio::join!(local_url(ingest), local_url(subscribe));
 
     let mut variables = Vec::new();
     if let Some(url) = ingest {
-        if let Some(path) = try_path {
-            let try_url = format!("{url}{}", path.expose_secret());
-            variables.push((TRY_URL, Secret::from(try_url)));
-        }
         variables.push((INGEST_URL, Secret::from(url)));
     }
     if let Some(url) = subscribe {

@@ -4,9 +4,7 @@ use super::config::ConfigFile;
 use super::console::Console;
 use super::secrets::{Tokens, hint};
 use super::services::Services;
-use crate::output::{
-    Colour, Hint, Mark, hooksctl, is_unicode, launcher_command, quoted, stdout_width,
-};
+use crate::output::{Colour, Hint, Mark, hooksctl, is_unicode, launcher_command, stdout_width};
 use console::measure_text_width;
 use hooks_core::ExposeSecret as _;
 use std::path::Path;
@@ -77,17 +75,15 @@ pub struct Welcome<'a> {
     pub browser_url: &'a str,
 }
 
-/// Prints the addresses to open and to send to, and commands to try.
+/// Prints the address to open, and commands to try.
 pub fn show(console: Console, welcome: &Welcome<'_>) {
-    let (source, address) = welcome.file.source_to_try(&welcome.urls.ingest);
-
     show_readiness(console, welcome);
     console.line("");
 
-    show_addresses(console, welcome, address.expose_secret());
+    show_addresses(console, welcome);
     console.line("");
 
-    show_first_commands(console, source, address.expose_secret());
+    show_first_commands(console, welcome.file.example_source());
     console.line("");
 
     console.line("Ctrl-C stops everything. Your data stays in .hooks/.");
@@ -115,7 +111,7 @@ fn show_readiness(console: Console, welcome: &Welcome<'_>) {
     }
 }
 
-fn show_addresses(console: Console, welcome: &Welcome<'_>, source_url: &str) {
+fn show_addresses(console: Console, welcome: &Welcome<'_>) {
     let remark = if welcome.browser_url.contains("code=") {
         "signs you in (works once)"
     } else {
@@ -123,9 +119,6 @@ fn show_addresses(console: Console, welcome: &Welcome<'_>, source_url: &str) {
     };
     let browser_url = console.paint(Colour::Strong, welcome.browser_url);
     show_row(console, "Open", &browser_url, remark);
-
-    let source_url = console.paint(Colour::Strong, source_url);
-    show_row(console, "Send to", &source_url, "");
 
     let file_name = welcome.file.path().file_name().unwrap_or_default();
     let mut config = file_name.to_string_lossy().into_owned();
@@ -153,14 +146,8 @@ fn show_row(console: Console, label: &str, value: &str, remark: &str) {
     console.line(&with_remark(&format!("  {label}  {value}"), &remark));
 }
 
-fn show_first_commands(console: Console, source: &str, source_url: &str) {
-    let has_key = source_url.contains('?');
-    let send = if has_key {
-        let url = quoted(source_url);
-        Hint::verbatim(format!("curl -i {url} -d '{{\"test\":true}}'"))
-    } else {
-        hooksctl!("send {source}")
-    };
+fn show_first_commands(console: Console, source: &str) {
+    let send = hooksctl!("send {source}");
     let forward = hooksctl!("forward {source} --to 3000");
 
     console.line("Try it in another terminal:");
@@ -188,7 +175,7 @@ fn with_remark(text: &str, remark: &str) -> String {
 /// Prints all addresses and tokens, for `--verbose`.
 pub fn show_all(console: Console, folder: &Path, welcome: &Welcome<'_>, tokens: &Tokens) {
     let urls = welcome.urls;
-    let (source, address) = welcome.file.source_to_try(&urls.ingest);
+    let source = welcome.file.example_source();
     let label = |text: &str| console.paint(Colour::Faint, &format!("  {text:<12}"));
 
     for line in welcome.late_services {
@@ -202,7 +189,11 @@ pub fn show_all(console: Console, folder: &Path, welcome: &Welcome<'_>, tokens: 
     ));
     console.line("");
 
-    console.line(&format!("{}{}", label("ingest"), address.expose_secret()));
+    console.line(&format!(
+        "{}{}/ingest/{source}",
+        label("ingest"),
+        urls.ingest
+    ));
     console.line(&format!(
         "{}{}/subscribe/{source}",
         label("subscribe"),

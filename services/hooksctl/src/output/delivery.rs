@@ -10,8 +10,7 @@ use hooks_core::service::dev::COMPOSE_HOST;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::events::PushState;
 use hooks_inspector_api::push::{
-    Attempt, Delivery, DeliveryDetail, LastOutcome, MAX_COUNTED, StateWord, Subscription,
-    SubscriptionTest,
+    Attempt, Delivery, LastOutcome, MAX_COUNTED, StateWord, Subscription, SubscriptionTest,
 };
 use hooks_outgoing::handler_error::{headline, is_error};
 use hooks_push_api::settings::SubscriptionSettings;
@@ -78,7 +77,7 @@ pub fn filter_text(settings: &SubscriptionSettings) -> Option<String> {
 /// Returns the command that resumes a subscription.
 ///
 /// If a failure has disabled an ordered subscription, the command first retries the failed
-/// deliveries, which later events would otherwise overtake. Only a bulk retry works at that point.
+/// deliveries, which later events would otherwise overtake.
 pub fn resume(subscription: &Subscription) -> Hint {
     let Subscription {
         settings,
@@ -101,17 +100,11 @@ pub fn resume(subscription: &Subscription) -> Hint {
     }
 }
 
-/// Says for which other delivery this one waits, if any.
-pub fn waiting(detail: &DeliveryDetail) -> Option<String> {
-    let blocker = detail.queue.blocked_by.as_ref()?;
-    let show = hooksctl!("deliveries show {}", printable(blocker.as_str()));
-
-    let text = format!(
-        "{} is not sent yet. {}",
-        route(&detail.delivery),
-        printable(&detail.status_message)
-    );
-    Some(with_commands(&text, &[("see what blocks it", &show)]))
+/// Says that a subscription is paused or disabled, and how to resume it.
+pub fn resume_advice(subscription: &Subscription) -> String {
+    let name = printable(&subscription.settings.name);
+    let message = format!("{name} is {}, so it sends nothing.", subscription.state);
+    with_commands(&message, &[("resume it", &resume(subscription))])
 }
 
 /// The command that applies a subscription's filter to the last events.

@@ -49,16 +49,9 @@ async fn forward_and_replay_change_no_byte() {
     let forwarded = receiver.wait_for(requests.len(), TIMEOUT).await;
     assert_unchanged(&requests, &forwarded);
 
-    let range = format!("1..{}", requests.len());
+    let range = format!("demo/1..{}", requests.len());
     as_listener(&relay)
-        .run(&[
-            "replay",
-            "-y",
-            "demo",
-            &range,
-            "--to",
-            &receiver.url("/replay"),
-        ])
+        .run(&["replay", "-y", &range, "--to", &receiver.url("/replay")])
         .await
         .expect_success();
     let replayed = receiver.requests_to("/replay");

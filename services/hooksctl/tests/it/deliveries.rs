@@ -58,7 +58,7 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
     let output = as_admin(&relay)
         .run(&["deliveries", "retry", "demo/1"])
         .await;
-    assert_says(&output, 0, &["retried dlv_"]);
+    assert_says(&output, 0, &["1 delivery: 1 delivered"]);
 
     wait_for_deliveries(&relay, "a", "delivered", 1, 2).await;
 
@@ -73,7 +73,11 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
             "--yes",
         ])
         .await;
-    assert_says(&done, 0, &["3 deliveries given up", "queued 3"]);
+    assert_says(
+        &done,
+        0,
+        &["3 deliveries given up", "3 deliveries: 3 delivered"],
+    );
 
     wait_for_deliveries(&relay, "a", "delivered", 4, 2).await;
 
@@ -227,12 +231,14 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
     })
     .await;
 
-    let both = ["replay", "demo/1", "--listeners", "--subscription", "a"];
-    let done = as_admin(&relay).run(&both).await.expect_success();
-    assert!(
-        done.stdout.starts_with("dlv_") && done.stderr.contains("demo/1 sent to 1 listener"),
-        "{done:?}"
-    );
+    let done = as_admin(&relay)
+        .run(&["replay", "demo/1", "--listeners"])
+        .await;
+    assert_says(&done, 0, &["demo/1 sent to 1 listener"]);
+    let done = as_admin(&relay)
+        .run(&["replay", "demo/1", "--subscription", "a"])
+        .await;
+    assert_says(&done, 0, &["1 event of demo to a: 1 delivered"]);
 
     let arrived = receiver.wait_for(2, TIMEOUT).await;
     assert_eq!(arrived[1].header("x-hooks-replay"), Some("1"));
@@ -255,7 +261,7 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
     let many = as_admin(&relay)
         .run(&["replay", "-y", "demo/1..9999", "--listeners"])
         .await;
-    assert_says(&many, 2, &["more than 1000 events"]);
+    assert_says(&many, 2, &["single events"]);
 
     // Some of the numbers do not exist.
     store_demo(&relay, "two", b"{\"n\":2}").await;
@@ -274,11 +280,5 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
         .await
         .expect_success();
     assert_says(&all, 0, &["2 events of demo to a: 2 delivered"]);
-
-    let range = as_admin(&relay)
-        .run(&["replay", "-y", "demo/2..9", "--listeners", "--json"])
-        .await
-        .expect_success();
-    assert_eq!(range.stdout.lines().count(), 1, "{range:?}");
     wait_for_deliveries(&relay, "a", "delivered", 2, 2).await;
 }

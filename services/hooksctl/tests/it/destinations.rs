@@ -56,7 +56,7 @@ async fn options_set_keep_and_remove_credentials() {
             .await
     };
 
-    let output = update(&["--oauth2", &oauth2, "--no-basic-auth"]).await;
+    let output = update(&["--oauth2", &oauth2, "--unset=basic_auth"]).await;
     assert_prints(&output, 0, &["relay at http"]);
 
     for (option, value) in [
@@ -68,7 +68,7 @@ async fn options_set_keep_and_remove_credentials() {
     ] {
         assert_prints(&update(&[option, value]).await, 2, &[option]);
     }
-    update(&["--no-headers", "--no-oauth2", "--no-preserve-path"])
+    update(&["--unset=headers", "--unset=oauth2", "--unset=preserve_path"])
         .await
         .expect_success();
     let shown = as_admin(&relay)

@@ -88,7 +88,7 @@ async fn credentials_are_masked_in_exports_and_match_no_search() {
     assert_eq!(response.status, 202, "{}", response.text());
 
     let export = as_listener(&relay)
-        .run(&["events", "export", "stripe", "--where", "ada@example.com"])
+        .run(&["events", "export", "stripe", "--search", "ada@example.com"])
         .await
         .expect_success();
 

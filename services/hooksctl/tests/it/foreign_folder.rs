@@ -63,7 +63,7 @@ async fn address_from_the_folder_gets_only_the_token_of_the_folder() {
 
     for (args, variable) in [
         (&["push", "list"][..], "HOOKS_INSPECTOR"),
-        (&["events", "list", "demo"], "HOOKS_SERVER"),
+        (&["tail", "demo"], "HOOKS_SERVER"),
         (&["publish", "demo", "test", "{}"], "HOOKS_INGEST"),
     ] {
         let output = repository.run(args, &[("HOOKS_TOKEN", TOKEN)]).await;

@@ -169,8 +169,8 @@ async fn replayed_event_is_sent_once() {
     receiver.respond("/hook", Script::status(500));
     let replay =
         "with head as (update replay_head set last_number = last_number + 1 returning last_number)
-        insert into replay_requests (number, source, sequence, received_at, requested_by)
-        select last_number, source, sequence, received_at, 'tester' from events, head";
+        insert into replay_requests (number, source, sequence, received_at)
+        select last_number, source, sequence, received_at from events, head";
     relay.db.execute(replay, &[]).await;
     relay.db.execute("notify hooks, '!replay'", &[]).await;
     forward

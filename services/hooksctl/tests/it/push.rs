@@ -88,9 +88,14 @@ async fn pause_and_update(relay: &Relay) {
         "a",
         "--name",
         "b",
-        "--no-rate",
+        "--unset=rate",
         "--ordered",
     ];
+    let both = as_admin(relay)
+        .run(&[&args[..], &["--rate=5"]].concat())
+        .await;
+    assert_says(&both, 2, &["`rate` is given twice"]);
+
     as_admin(relay).run(&args).await.expect_success();
     let changed = as_admin(relay).json(&["push", "show", "b"]).await.remove(0);
     assert_eq!(changed["rate"], json!(null));
@@ -248,7 +253,7 @@ async fn try_filters_on_stored_events(relay: &Relay) {
     assert_says(
         &replayed,
         0,
-        &["excludes demo/1", "to all matching subscriptions"],
+        &["filter left out 1 event", "to all matching subscriptions"],
     );
 
     let newest = as_admin(relay)
@@ -283,7 +288,7 @@ async fn update_filter(relay: &Relay) {
     );
 
     as_admin(relay)
-        .run(&["push", "update", "large", "--no-where"])
+        .run(&["push", "update", "large", "--unset=where"])
         .await
         .expect_success();
     assert_eq!(

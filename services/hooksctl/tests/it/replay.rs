@@ -11,24 +11,20 @@ async fn events_are_selected_by_number_range_time_and_provider_id() {
     let to = receiver.url("/hook");
     let replay = async |which: &[&str]| {
         receiver.clear();
-        let args = [&["replay", "-y", "demo"][..], which, &["--to", &to]].concat();
+        let args = [&["replay", "-y"][..], which, &["--to", &to]].concat();
         as_listener(&relay).run(&args).await.expect_success();
         bodies(&receiver)
     };
 
-    assert_eq!(replay(&["3"]).await, ["3"]);
-    assert_eq!(replay(&["2..4"]).await, ["2", "3", "4"]);
-    assert_eq!(replay(&["4..99"]).await, ["4", "5"]);
-    assert_eq!(replay(&["4..5,1"]).await, ["1", "4", "5"]);
-    assert_eq!(replay(&["--since", "1h"]).await, ["1", "2", "3", "4", "5"]);
-    assert_eq!(replay(&["--provider-id", "id-2"]).await, ["2"]);
-
-    receiver.clear();
-    as_listener(&relay)
-        .run(&["replay", "-y", "demo/2..3", "--to", &to])
-        .await
-        .expect_success();
-    assert_eq!(bodies(&receiver), ["2", "3"]);
+    assert_eq!(replay(&["demo/3"]).await, ["3"]);
+    assert_eq!(replay(&["demo/2..4"]).await, ["2", "3", "4"]);
+    assert_eq!(replay(&["demo/4..99"]).await, ["4", "5"]);
+    assert_eq!(replay(&["demo/4..5,1"]).await, ["1", "4", "5"]);
+    assert_eq!(
+        replay(&["demo", "--since", "1h"]).await,
+        ["1", "2", "3", "4", "5"]
+    );
+    assert_eq!(replay(&["demo", "--provider-id", "id-2"]).await, ["2"]);
 }
 
 #[tokio::test]
@@ -37,12 +33,12 @@ async fn missing_events_exit_with_3() {
     let to = receiver.url("/hook");
 
     let output = as_listener(&relay)
-        .run(&["replay", "demo", "9", "--to", &to])
+        .run(&["replay", "demo/9", "--to", &to])
         .await;
     assert_says(&output, 3, &["no event demo/9"]);
 
     let output = as_listener(&relay)
-        .run(&["replay", "-y", "demo", "7..9", "--to", &to])
+        .run(&["replay", "-y", "demo/7..9", "--to", &to])
         .await;
     assert_says(&output, 3, &["no events demo/7..9"]);
 
@@ -52,7 +48,7 @@ async fn missing_events_exit_with_3() {
     assert_says(&output, 3, &["provider's id gone"]);
 
     let output = as_listener(&relay)
-        .run(&["replay", "nosuch", "1", "--to", &to])
+        .run(&["replay", "nosuch/1", "--to", &to])
         .await;
     assert_says(&output, 3, &["nosuch"]);
     assert!(receiver.requests().is_empty());
@@ -70,8 +66,7 @@ async fn rejected_events_are_listed_and_the_rest_is_sent() {
         .run(&[
             "replay",
             "-y",
-            "demo",
-            "1..3",
+            "demo/1..3",
             "--to",
             &to,
             "--max-attempts",
@@ -89,8 +84,7 @@ async fn rejected_events_are_listed_and_the_rest_is_sent() {
         .run(&[
             "replay",
             "-y",
-            "demo",
-            "1..3",
+            "demo/1..3",
             "--to",
             &to,
             "--max-attempts",
@@ -114,8 +108,7 @@ async fn unreachable_target_stops_replay_and_the_rest_is_listed() {
         .run(&[
             "replay",
             "-y",
-            "demo",
-            "1..3",
+            "demo/1..3",
             "--to",
             &to,
             "--max-attempts",

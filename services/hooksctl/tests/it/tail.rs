@@ -213,7 +213,7 @@ async fn stored_events_are_listed_and_shown() {
     assert_eq!(first["sequence"], 1);
     assert_eq!(
         as_listener(&relay)
-            .run(&["events", "show", "demo", "2", "--body"])
+            .run(&["events", "show", "demo/2", "--body"])
             .await
             .expect_success()
             .stdout,

@@ -26,7 +26,7 @@ async fn tail_list_and_replay_use_matching_events() {
         .expect_success();
 
     let list = as_listener(&relay)
-        .run(&["events", "list", "demo", "--where", "amount>=10"])
+        .run(&["events", "list", "demo", "--search", "amount>=10"])
         .await
         .expect_success();
     assert!(
@@ -54,7 +54,7 @@ async fn tail_list_and_replay_use_matching_events() {
     );
 
     let none = as_listener(&relay)
-        .run(&["events", "list", "demo", "--where", "amount>=99"])
+        .run(&["events", "list", "demo", "--search", "amount>=99"])
         .await
         .expect_success();
     assert!(

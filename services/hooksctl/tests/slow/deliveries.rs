@@ -112,7 +112,7 @@ async fn sending_a_failed_delivery_again_warns_only_with_latest_only() {
         ] {
             let mut arguments: Vec<_> = command.split(' ').collect();
             arguments.extend(["--subscription", name]);
-            let output = as_admin(&relay).run(&arguments).await.expect_success();
+            let output = as_admin(&relay).run(&arguments).await;
 
             let text = format!("{}{}", output.stdout, output.stderr);
             let has_warning = text.contains(warning);
@@ -172,7 +172,7 @@ async fn redirect_names_its_target_and_can_count_as_success() {
     assert!(receiver.requests_to("/echo").is_empty());
 
     as_admin(&relay)
-        .run(&["push", "update", "a", "--no-success-statuses"])
+        .run(&["push", "update", "a", "--unset=success_statuses"])
         .await
         .expect_success();
     assert_eq!(
@@ -270,9 +270,10 @@ async fn bulk_retry_with_latest_only_ends_the_problem_and_sends_nothing_old() {
 
     let retry = |name: &'static str| ["deliveries", "retry", "--subscription", name, "--yes"];
     let output = as_admin(&relay).run(&retry("text")).await;
-    assert_says(&output, 0, &["queued 0", "marked 1 as replaced"]);
+    assert_says(&output, 0, &["0 deliveries", "Marked 1 as replaced"]);
     let result = as_admin(&relay).json(&retry("json")).await;
-    assert_eq!(result[0], json!({"replayed": 0, "replaced": 1}));
+    assert_eq!(result[0]["count"], 0);
+    assert_eq!(result[0]["replaced"], 1);
 
     assert!(!has_problem().await);
     let replaced = wait_for_deliveries(&relay, "text", "cancelled", 1, 1).await;
@@ -282,7 +283,7 @@ async fn bulk_retry_with_latest_only_ends_the_problem_and_sends_nothing_old() {
 }
 
 #[tokio::test]
-async fn named_deliveries_are_retried_oldest_first_and_cancelled_newest_first() {
+async fn named_deliveries_are_retried_together_and_cancelled_newest_first() {
     let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     add_subscription(&relay, "a", &receiver.url("/a"), &["--retry", "1h"]).await;
@@ -291,18 +292,21 @@ async fn named_deliveries_are_retried_oldest_first_and_cancelled_newest_first() 
         store_demo(&relay, &format!("id-{n}"), b"{}").await;
     }
 
-    for (action, attempts, order) in [("retry", 1, "1 2 3"), ("cancel", 2, "3 2 1")] {
-        wait_for_deliveries(&relay, "a", "pending", 3, attempts).await;
-        let command = ["deliveries", action, "demo/2", "demo/3", "demo/1"];
-        as_admin(&relay).run(&command).await.expect_success();
+    wait_for_deliveries(&relay, "a", "pending", 3, 1).await;
+    let names = ["demo/2", "demo/3", "demo/1"];
 
-        let audited = format!(
-            "select string_agg(sequence::text, ' ' order by audit.id)
-             from audit join deliveries on deliveries.id = audit.subject
-             where action = 'delivery.{action}'"
-        );
-        relay.db.wait_for(&audited, order).await;
-    }
+    let retry = [&["deliveries", "retry", "--yes"][..], &names].concat();
+    assert_says(
+        &as_admin(&relay).run(&retry).await,
+        1,
+        &["3 deliveries: 0 delivered, 3 retrying"],
+    );
+
+    let cancel = [&["deliveries", "cancel"][..], &names].concat();
+    as_admin(&relay).run(&cancel).await.expect_success();
+    let audited = "select string_agg(sequence::text, ' ' order by audit.id)
+        from audit join deliveries on deliveries.id = audit.subject";
+    relay.db.wait_for(audited, "3 2 1").await;
 }
 
 #[tokio::test]

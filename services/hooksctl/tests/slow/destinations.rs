@@ -178,7 +178,7 @@ async fn latest_only_is_set_exported_applied_and_removed() {
         assert_prints(&push(&["apply", &path, "--yes"]).await, 0, &[plan]);
     }
 
-    push(&["update", "site", "--no-latest-only"])
+    push(&["update", "site", "--unset=latest_only"])
         .await
         .expect_success();
     assert!(!push(&["export"]).await.stdout.contains("latest_only"));

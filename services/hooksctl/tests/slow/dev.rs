@@ -250,7 +250,7 @@ async fn commands_wait_for_a_starting_dev_and_fail_without_one() {
     let doctor = project.run(&["doctor"]).await;
     assert_eq!(doctor.code(), 5, "{doctor:?}");
     let expected = "\
-✓ Configuration   hooks.yaml, 2 sources
+✓ Configuration   hooks.yaml, 1 source
 ✕ Services        not running
                     hooksctl dev
 1 problem";

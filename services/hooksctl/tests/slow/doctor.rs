@@ -2,8 +2,7 @@
 
 use crate::support::doctor::{CheckResult, doctor, registered_relay, results};
 use crate::support::relay::{
-    add_subscription, as_admin, store_demo, stream_relay, stream_relay_from, wait_for_deliveries,
-    whole_relay,
+    add_subscription, as_admin, store_demo, stream_relay, wait_for_deliveries, whole_relay,
 };
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{exchange, request};

@@ -93,12 +93,11 @@ async fn dev_says_how_to_begin_and_shows_what_happens() {
     let text = masked(&without_program_path(&logs));
     let expected = "
   Open       http://localhost:00000/enter?code=CODE         signs you in (works once)
-  Send to    http://localhost:00000/ingest/try?key=KEY
   Config     hooks.yaml (created)                                              changes apply at once
 
 Try it in another terminal:
-  curl -i 'http://localhost:00000/ingest/try?key=KEY' -d '{\"test\":true}'
-  hooksctl forward try --to 0000
+  hooksctl send demo
+  hooksctl forward demo --to 0000
 
 Ctrl-C stops everything. Your data stays in .hooks/.";
     let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
@@ -112,13 +111,6 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
         "{text}"
     );
     assert!(lines.join("\n").contains(expected), "{text}");
-
-    // Any request is accepted, also twice.
-    let to = url_after(&dev, "Send to").await;
-    for (method, body) in [("POST", &b"{}"[..]), ("POST", b"{}"), ("GET", b"")] {
-        assert_eq!(send(&to, method, &[], body).await.status, 202, "{method}");
-    }
-    dev.wait_log("try/3", TIMEOUT).await;
 
     project
         .run(&[
@@ -136,7 +128,9 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
     dev.wait_log("connection refused, next attempt in", TIMEOUT)
         .await;
 
-    let demo = to.replace("/try?", "/demo?");
+    let urls = project.read(".hooks/urls").expect("written");
+    let ingest = urls.lines().find_map(|line| line.strip_prefix("ingest "));
+    let demo = format!("{}/ingest/demo", ingest.expect("its address"));
     for _ in 0..3 {
         assert_eq!(send(&demo, "POST", &[], b"{}").await.status, 401);
     }
@@ -189,12 +183,11 @@ async fn first_commands_fit_into_80_columns() {
 
   Open       http://localhost:PORT/enter?code=CODE
              signs you in (works once)
-  Send to    http://localhost:PORT/ingest/try?key=KEY
   Config     hooks.yaml (created)                          changes apply at once
 
 Try it in another terminal:
-  curl -i 'http://localhost:PORT/ingest/try?key=KEY' -d '{\"test\":true}'
-  hooksctl forward try --to 3000
+  hooksctl send demo
+  hooksctl forward demo --to 3000
 
 Ctrl-C stops everything. Your data stays in .hooks/.";
     assert_eq!(first, expected.trim_start(), "\n{first}\n");
@@ -219,7 +212,7 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
     let (code, summary) = screen::run(project.launch(&["doctor"])).await;
     let summary = summary.replace(version, "X.Y.Z");
     let expected = "
-✓ Configuration   hooks.yaml, 2 sources
+✓ Configuration   hooks.yaml, 1 source
 ✓ Database        PostgreSQL VERSION, clock in step, schema current
 ✓ Services        ingest, subscribe, push-worker, inspector (X.Y.Z)
 ✓ Stream          demo responds in N ms
@@ -241,7 +234,7 @@ error: the relay is not running
 
     let (code, summary) = screen::run(project.launch(&["doctor"])).await;
     let expected = "
-✓ Configuration   hooks.yaml, 2 sources
+✓ Configuration   hooks.yaml, 1 source
 ✕ Services        not running
                     hooksctl dev
 1 problem";
@@ -266,20 +259,11 @@ async fn command_of_the_first_page_sends_the_first_event() {
     let (_, rest) = page
         .split_once("<pre id=\"send\">")
         .unwrap_or_else(|| panic!("{page}"));
-    let command = rest
-        .split("</pre>")
-        .next()
-        .expect("an end")
-        .replace("&quot;", "\"")
-        .replace("&amp;", "&");
-    assert!(command.starts_with("curl "), "{command}");
+    let (command, _) = rest.split_once("</pre>").expect("an end");
+    assert!(command.ends_with("hooksctl send demo"), "{command}");
 
-    let script = format!("{command} --silent --show-error --fail");
-    hooks_testkit::process::run("/bin/sh", &["-c", &script], &[], b"")
-        .await
-        .expect_success();
-
-    dev.wait_log("try/1", TIMEOUT).await;
+    project.run(&["send", "demo"]).await.expect_success();
+    dev.wait_log("demo/1", TIMEOUT).await;
     stop(dev).await;
 }
 
@@ -318,54 +302,6 @@ async fn link_of_dev_signs_in_once_and_is_in_no_log() {
 }
 
 #[tokio::test]
-async fn key_of_try_is_masked_wherever_events_are_shown() {
-    let project = Project::new();
-    let dev = project.start(&[]).await;
-    let to = url_after(&dev, "Send to").await;
-    let key = to.split_once("key=").expect("a key").1;
-
-    assert_eq!(send(&to, "POST", &[], b"{}").await.status, 202);
-
-    for command in [
-        &["events", "show", "try", "1"][..],
-        &["events", "show", "try", "1", "--json"],
-        &["events", "list", "try", "--json"],
-        &["tail", "try", "-n", "1"],
-        &["tail", "try", "-n", "1", "--json"],
-    ] {
-        let output = project.run(command).await.expect_success();
-        assert!(
-            !output.stdout.contains(key),
-            "{command:?}: {}",
-            output.stdout
-        );
-    }
-    assert_eq!(
-        send(&to, "POST", &[("X-Original-Uri", to.as_str())], b"[]")
-            .await
-            .status,
-        202
-    );
-
-    let shown = project
-        .run(&["events", "show", "try/2"])
-        .await
-        .expect_success()
-        .stdout;
-    assert!(
-        !shown.contains(key) && shown.matches("key=***").count() == 2,
-        "{shown}"
-    );
-
-    let logs = stop(dev).await;
-    assert_eq!(
-        logs.matches(key).count(),
-        2,
-        "the address and the curl command: {logs}"
-    );
-}
-
-#[tokio::test]
 async fn existing_configuration_is_kept_and_its_first_source_is_shown() {
     let project = Project::new();
     let yaml = "sources:\n  github: {verifier: github, secret: a-secret-of-the-tests}\n";
@@ -374,10 +310,6 @@ async fn existing_configuration_is_kept_and_its_first_source_is_shown() {
     let dev = project.start(&[]).await;
 
     let logs = dev.logs();
-    assert!(
-        url_after(&dev, "Send to").await.ends_with("/ingest/github"),
-        "{logs}"
-    );
     assert!(
         logs.contains("send github") && logs.contains("forward github --to 3000"),
         "{logs}"

@@ -254,7 +254,7 @@ async fn large_body_is_fetched_separately() {
     assert!(request.body == body, "{} bytes came", request.body.len());
 
     let output = as_listener(&relay)
-        .run(&["events", "show", "demo", "1"])
+        .run(&["events", "show", "demo/1"])
         .await
         .expect_success();
     assert!(
@@ -270,7 +270,7 @@ async fn events_show_lists_duplicates() {
     store_demo(&relay, "one", b"1").await;
     let show = async || {
         as_listener(&relay)
-            .run(&["events", "show", "demo", "1"])
+            .run(&["events", "show", "demo/1"])
             .await
             .expect_success()
             .stdout

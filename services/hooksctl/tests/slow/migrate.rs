@@ -155,3 +155,33 @@ async fn migrate_leaves_an_application_in_public_alone() {
         "false"
     );
 }
+
+/// `.ci/run upgrade` has a real outbox. This test has the cases in which more is at stake.
+#[tokio::test]
+async fn outbox_is_dropped_without_stranding_events_or_dropping_the_applications_tables() {
+    let db = migrated_database().await;
+    change_files(&db).await;
+    let outbox_of_1_2 = "
+        create table hooks_relay.outboxes as select unnest('{local,remote}'::text[]) as name;
+        create schema hooks;
+        create table hooks.outbox as select 'waiting' as body;
+        create table hooks.outbox_mover ();
+        create table hooks.publish_sources as select 'shop' as source;
+        create table hooks.of_the_application ();";
+    execute(&db, outbox_of_1_2).await;
+    let tables = "select string_agg(tablename, ' ') from pg_tables where schemaname = 'hooks'";
+
+    assert_says(&migrate(&db).await, 4, &["still holds events (1)"]);
+    execute(&db, "delete from hooks.outbox").await;
+
+    assert_says(
+        &migrate(&db).await,
+        4,
+        &["(local, remote)", "another database"],
+    );
+    assert!(text(&db, tables).await.contains("outbox_mover"));
+    execute(&db, "delete from hooks_relay.outboxes").await;
+
+    migrate(&db).await.expect_success();
+    assert_eq!(text(&db, tables).await, "of_the_application");
+}

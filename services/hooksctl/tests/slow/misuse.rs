@@ -96,7 +96,7 @@ async fn arguments_are_checked_before_any_request() {
             "--sign-with",
         ),
         (
-            &["replay", "demo", "9..5", to[0], to[1]],
+            &["replay", "demo/9..5", to[0], to[1]],
             "ends before it begins",
         ),
         (&["replay", "demo", to[0], to[1]], "demo/5..9"),
@@ -220,7 +220,7 @@ async fn unreachable_or_wrong_server_is_named() {
 
     receiver.respond_elsewhere(Script::redirect("https://elsewhere.example/?key=s3cret"));
     let args = [
-        "events", "show", "demo", "1", "--server", &url, "--token", "hk_t",
+        "events", "show", "demo/1", "--server", &url, "--token", "hk_t",
     ];
     let output = run("hooksctl", &args, &[], b"").await;
     assert_says(

@@ -19,12 +19,14 @@ async fn list_and_export_search_all_sources_including_removed_ones() {
     for (command, code, expected, says) in [
         ("list -n 3", 0, "demo/3 demo/2 old/1", "There are more"),
         ("list --asc -n 2", 0, "demo/1 old/1", "There are more"),
+        ("list demo --after 1", 0, "demo/3 demo/2", ""),
+        ("list demo --before 3 --asc", 0, "demo/1 demo/2", ""),
         ("list old", 0, "old/1", ""),
         ("list ADA@example.com", 0, "old/1 demo/1", ""),
         ("list to=ada@example.com", 0, "demo/1", ""),
         ("list wamid.HBgLMTU1NTAxMjM0NQ==", 0, "demo/2", ""),
         ("list demo type:a.x", 0, "", "write `type=a.x`"),
-        ("list --where KEY-of-the-removed-source", 0, "", ""),
+        ("list --search KEY-of-the-removed-source", 0, "", ""),
         ("list old headers.x-door^=key", 0, "", ""),
         ("list --after 1", 2, "", "need a source"),
         ("export", 0, "demo/1 demo/2 demo/3 old/1.", "the 2 sources"),
@@ -36,7 +38,7 @@ async fn list_and_export_search_all_sources_including_removed_ones() {
             "use --containing",
         ),
         ("export to=", 0, "", "expected a value"),
-        ("export cus_123", 3, "", "--where cus_123"),
+        ("export cus_123", 3, "", "--search cus_123"),
         ("export --continue -o all.jsonl", 2, "", "needs a source"),
     ] {
         // An administrator's list comes from the inspector, and a listener's from subscribe.

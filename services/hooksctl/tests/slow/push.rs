@@ -244,20 +244,15 @@ async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
     let doctor = as_admin(&relay).run(&["doctor"]).await.stdout;
     assert!(doctor.contains("concerns cus_1. Later"), "{doctor}");
 
-    for command in [
-        &["deliveries", "retry", "demo/2"][..],
-        &["replay", "demo/2", "--subscription", "shop"],
-    ] {
-        let message = as_admin(&relay).run(command).await.expect_success().stderr;
-        assert!(
-            message.contains("is not sent yet. Waiting for demo/1"),
-            "{message}"
-        );
-        assert!(
-            !message.contains("retried") && !message.contains("being delivered"),
-            "{message}"
-        );
-    }
+    let retried = as_admin(&relay)
+        .run(&["deliveries", "retry", "demo/2"])
+        .await;
+    assert_says(
+        &retried,
+        0,
+        &["0 delivered, 1 waiting", "an earlier delivery is failing"],
+    );
+
     let update = [
         "push",
         "update",
@@ -274,7 +269,7 @@ async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
     );
 
     as_admin(&relay)
-        .run(&["push", "update", "shop", "--no-ordering-key"])
+        .run(&["push", "update", "shop", "--unset=ordering_key"])
         .await
         .expect_success();
     receiver.wait_for(2, TIMEOUT).await;
@@ -307,7 +302,6 @@ async fn advice_for_a_stopped_subscription_keeps_the_order() {
             &["doctor"][..],
             &["push", "show", name],
             &["deliveries", "show", &id],
-            &["deliveries", "retry", &id],
         ] {
             let output = as_admin(&relay).run(command).await;
             let message = format!("{}{}", output.stdout, output.stderr);

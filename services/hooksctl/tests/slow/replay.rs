@@ -11,8 +11,7 @@ async fn long_range_is_fetched_page_by_page() {
         .run(&[
             "replay",
             "-y",
-            "demo",
-            "1..120",
+            "demo/1..120",
             "--to",
             &receiver.url("/hook"),
             "--json",

@@ -5,7 +5,7 @@ use crate::support::relay::{
     add_subscription, as_admin, push_relay, store_demo, wait_for_deliveries,
 };
 use crate::support::screen;
-use crate::support::summaries::{assert_screen, minutes_ago, play, played, problem};
+use crate::support::summaries::{assert_screen, play, played, problem};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::process::Signal;
 use hooks_testkit::receiver::Script;
@@ -114,7 +114,7 @@ async fn advice_that_two_problems_share_is_shown_once() {
 }
 
 #[tokio::test]
-async fn bulk_retry_reports_its_results_and_succeeds_despite_failures() {
+async fn retry_asks_and_reports_its_results() {
     let relay = relay_with_failures().await;
     let responses = [200, 500, 500].map(Script::status);
     relay.receiver.respond_in_turn("/", responses);
@@ -126,22 +126,17 @@ async fn bulk_retry_reports_its_results_and_succeeds_despite_failures() {
         .await;
     running.wait_log("[y/N]", TIMEOUT).await;
     running.write("y\n");
-    assert!(running.wait_exit(TIMEOUT).await.success());
+    assert_eq!(running.wait_exit(TIMEOUT).await.code(), Some(1));
 
     let expected = "
 Retry 3 deliveries to billing? [y/N] y
-✓ 1 delivered
-↻ 2 failed again, and are retrying
-See why:  hooksctl push show billing";
+3 deliveries to billing: 1 delivered, 2 retrying";
     let shown = screen::shown(&running);
-    assert!(shown.ends_with(expected), "{shown}");
-
-    let printed = as_admin(&relay).json(&RETRY).await;
-    assert_eq!(printed, [json!({"replayed": 2, "replaced": 0})]);
+    assert!(shown.contains(expected), "{shown}");
 }
 
 #[tokio::test]
-async fn ctrl_c_only_stops_watching_a_bulk_retry() {
+async fn ctrl_c_only_stops_watching_a_retry() {
     let relay = relay_with_failures().await;
     relay
         .receiver
@@ -149,53 +144,13 @@ async fn ctrl_c_only_stops_watching_a_bulk_retry() {
 
     let retry = as_admin(&relay).launch(&RETRY);
     let running = retry.terminal(screen::COLUMNS).start();
-    running
-        .wait_log("Sending 3: 1 delivered, 2 waiting", TIMEOUT)
-        .await;
+    running.wait_log("Waiting: billing has 2", TIMEOUT).await;
     running.signal(Signal::Int);
-    assert!(running.wait_exit(TIMEOUT).await.success());
+    assert!(!running.wait_exit(TIMEOUT).await.success());
 
-    let expected = "
-✓ 1 delivered
-- 2 have no result yet. The relay keeps sending them.
-See later:  hooksctl push show billing";
     let shown = screen::shown(&running);
-    assert!(shown.ends_with(expected), "{shown}");
-}
-
-#[tokio::test]
-async fn bulk_retry_claims_only_the_results_that_it_can_read() {
-    let relay = push_relay("").await;
-
-    // This is all that an inspector of 1.1.0 responds.
-    let mut response = json!({
-        "count": 600, "pending": 595, "failed": 5, "excluded": 0, "unchecked": 0, "dry_run": false,
-        "oldest": minutes_ago(48 * 60), "newest": minutes_ago(180),
-    });
-    play(&relay, "/api/deliveries/retry", &response);
-    let expected = "
-595 in the backlog and 5 given up, received from 2 days ago to 3 h ago.
-queued 600";
-    assert_screen(played(&relay, &RETRY), 80, 0, expected).await;
-
-    let events = Vec::from_iter(1..=500);
-    response["queued"] = json!([{"source": "demo", "subscription": "sub_1", "events": events}]);
-    play(&relay, "/api/deliveries/retry", &response);
-    let stalled = json!({
-        "id": "sub_1", "name": "billing", "state": "active",
-        "is_failing": false, "is_backing_off": false, "untried": 31,
-        "counts": {
-            "delivered": 469, "delivered_on_retry": 0, "retrying": 0, "failed": 0, "cancelled": 0,
-            "queued": 31,
-        },
-    });
-    play(&relay, "/api/events/replay-results", &stalled);
-
-    let expected = "
-595 in the backlog and 5 given up, received from 2 days ago to 3 h ago.
-Queued 600. These are the results of the first 500:
-ok 469 delivered
-- 31 have no result yet. The relay keeps sending them.
-See later:  hooksctl push show billing";
-    assert_screen(played(&relay, &RETRY).env("LANG", "C"), 100, 0, expected).await;
+    assert!(
+        shown.contains("3 deliveries: 1 delivered, 2 waiting"),
+        "{shown}"
+    );
 }

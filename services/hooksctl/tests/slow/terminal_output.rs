@@ -102,7 +102,7 @@ demo/1  shop          ↻ Retrying: connection refused         1  next hh:mm:ss"
         "
 demo/1 → shop    ↻ Retrying
 Connection refused by localhost:PORT. Next attempt in N s (attempt 2 of 3).
-Send it now:   hooksctl deliveries retry demo/1
+Retry it now:   hooksctl deliveries retry demo/1
 
   Attempt  Time       Result               Duration
   1        hh:mm:ss   connection refused       N ms
@@ -123,15 +123,18 @@ async fn retry_until_delivered(relay: &Relay, receiver_port: u16) {
     );
 
     let retry = ["deliveries", "retry", "demo/1"];
-    let refused =
-        "✕ demo/1 → shop    503 Service Unavailable\nNext attempt in N s (attempt 3 of 4).";
+    let refused = "
+1 delivery in the backlog, received N s ago.
+1 delivery: 0 delivered, 1 retrying
+demo/1 → shop: 503 Service Unavailable
+Attempts to deliver to shop have failed.
+  see why:             hooksctl deliveries list --subscription shop --state pending
+  after the repair:    hooksctl deliveries retry --subscription shop";
     assert_shows(relay.hooksctl(ADMIN).launch(&retry), 1, refused).await;
-    assert_shows(
-        relay.hooksctl(ADMIN).launch(&retry),
-        0,
-        "✓ demo/1 → shop    200 OK, N ms",
-    )
-    .await;
+    let delivered = "
+1 delivery in the backlog, received N s ago.
+✓ 1 delivery: 1 delivered";
+    assert_shows(relay.hooksctl(ADMIN).launch(&retry), 0, delivered).await;
 
     assert_shows(
         relay

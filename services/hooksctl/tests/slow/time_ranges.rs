@@ -46,7 +46,7 @@ async fn plans_print_their_period_and_no_command_takes_an_empty_one() {
         "deliveries retry",
         "deliveries cancel -s a",
         "events erase --where a=1",
-        "replay demo --listeners",
+        "replay demo --subscription a",
     ];
 
     for command in plans {

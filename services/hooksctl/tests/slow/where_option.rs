@@ -1,7 +1,8 @@
 //! `--where`: commands that use only the events that match a filter.
 
 use crate::support::relay::{
-    age_everything, as_admin, as_listener, cursor_is, store_demo, stream_relay, whole_relay,
+    add_subscription, age_everything, as_admin, as_listener, cursor_is, store_demo, stream_relay,
+    whole_relay,
 };
 use crate::support::where_option::{amounts, store};
 use hooks_testkit::process::Signal;
@@ -104,25 +105,18 @@ async fn relay_replays_matching_events() {
     store(&relay, &[1, 10, 2]).await;
     let large = format!("{{\"text\":\"{}\",\"amount\":11}}", "x".repeat(1_100_000));
     store_demo(&relay, "large", large.as_bytes()).await;
+    add_subscription(&relay, "a", &relay.receiver.url("/"), &[]).await;
 
     let replay = [
         "replay",
         "-y",
         "demo/1..9",
-        "--listeners",
+        "--subscription=a",
         "--where",
         "amount>=10",
     ];
-    let sent = as_admin(&relay).json(&replay).await;
+    as_admin(&relay).run(&replay).await.expect_success();
 
-    assert_eq!(sent.len(), 2, "{sent:?}");
-    let requests = "select array_agg(sequence order by number) from replay_requests";
-    assert_eq!(
-        relay
-            .db
-            .query_one(requests, &[])
-            .await
-            .get::<_, Vec<i64>>(0),
-        [2, 4]
-    );
+    let replayed = "select array_agg(sequence order by sequence) from deliveries";
+    relay.db.wait_for(replayed, "{2,4}").await;
 }

@@ -30,7 +30,7 @@ pub async fn assert_screen(launch: Launch, columns: u16, code: i32, expected: &s
     assert_eq!(status.code(), Some(code));
 }
 
-pub fn minutes_ago(minutes: i64) -> Timestamp {
+fn minutes_ago(minutes: i64) -> Timestamp {
     Timestamp(OffsetDateTime::now_utc() - Duration::minutes(minutes))
 }
 

@@ -106,6 +106,11 @@ pub struct SubscriptionBatch {
 }
 
 impl SubscriptionBatch {
+    /// Whether the subscription gets any of the events without the replay.
+    pub fn has_left_alone(&self) -> bool {
+        !self.open.is_empty() || !self.not_reached.is_empty()
+    }
+
     /// A result without any events.
     pub fn empty(id: SubscriptionId) -> Self {
         Self {
@@ -160,7 +165,7 @@ impl fmt::Display for BusySubscription {
 }
 
 /// The totals of several batches. Each counts an event once, for any number of subscriptions.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplayTotals {
     /// Events that are sent again.
     pub queued: u32,
@@ -211,7 +216,7 @@ impl ReplayTotals {
 /// events of a batch are sent.
 pub const BATCH_EVENTS: usize = 500;
 
-/// Names events that were replayed to one subscription.
+/// Names events that a replay or a retry has queued for one subscription.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReplayedEvents {

@@ -17,8 +17,6 @@ pub const ADMIN_TOKEN: &str = "dev admin";
 pub const INGEST_URL: &str = "HOOKS_DEV_INGEST_URL";
 /// The variable with the address of subscribe on this machine.
 pub const SUBSCRIBE_URL: &str = "HOOKS_DEV_SUBSCRIBE_URL";
-/// The variable with the address of the source `try`, including its key.
-pub const TRY_URL: &str = "HOOKS_TRY_URL";
 
 /// How long a sign-in link is valid.
 const LIFETIME: Duration = Duration::from_secs(600);
@@ -32,8 +30,6 @@ pub struct Dev {
     pub ingest_url: Option<String>,
     /// The value of [`SUBSCRIBE_URL`].
     pub subscribe_url: Option<String>,
-    /// The value of [`TRY_URL`].
-    pub try_url: Option<Secret>,
     /// Whether Compose started the service.
     pub in_compose: bool,
 }
@@ -52,7 +48,6 @@ impl Dev {
             links: SignInLinks::in_folder(Path::new(&folder)),
             ingest_url: non_empty(INGEST_URL),
             subscribe_url: non_empty(SUBSCRIBE_URL),
-            try_url: non_empty(TRY_URL).map(Secret::from),
         })
     }
 }

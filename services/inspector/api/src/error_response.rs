@@ -63,12 +63,8 @@ text_enum! {
         SlowBody = "slow_body",
         /// 409: the user is deactivated already.
         AlreadyDeactivated = "already_deactivated",
-        /// 409: the event is being sent to the subscription, or waits for its turn.
-        DeliveryInFlight = "delivery_in_flight",
         /// 409: the delivery is not pending.
         DeliveryNotCancellable = "delivery_not_cancellable",
-        /// 409: the delivery is neither failed nor pending.
-        DeliveryNotRetryable = "delivery_not_retryable",
         /// 409: another account has this email address.
         EmailInUse = "email_in_use",
         /// 409: an event that the request needs is no longer in the log.
@@ -93,8 +89,6 @@ text_enum! {
         NoRecovery = "no_recovery",
         /// 409: the pairing was approved or denied before.
         PairingNotPending = "pairing_not_pending",
-        /// 409: the subscription must be resumed first.
-        PushSubscriptionNotActive = "push_subscription_not_active",
         /// 409: the inspector's keys cannot decrypt the current secret.
         SecretUnreadable = "secret_unreadable",
         /// 409: the source was deleted. Creating it again needs `restore`.

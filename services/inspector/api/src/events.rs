@@ -3,7 +3,7 @@
 use crate::push::{Delivery, LastOutcome};
 use crate::query;
 use hooks_core::api::MAX_PAGE_SIZE;
-use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
+use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::{Timestamp, text_enum};
 use hooks_push_api::ErrorKind;
 use hooks_subscribe_api::duplicates::Duplicates;
@@ -203,10 +203,8 @@ pub struct PushState {
     /// ones.
     pub cancelled: i64,
     /// How many of those a script has cancelled.
-    #[serde(default)]
     pub cancelled_by_script: i64,
     /// Number of deliveries that a newer event has replaced, with `latest_only`.
-    #[serde(default)]
     pub replaced: i64,
     /// The sequence of that event. If there are several, the lowest.
     pub replaced_by: Option<i64>,
@@ -214,7 +212,6 @@ pub struct PushState {
     /// comes first.
     pub subscription: Option<String>,
     /// Whether it has a filter that was not applied to the event, and may exclude it.
-    #[serde(default)]
     pub filter_unchecked: bool,
     /// HTTP status of its last response.
     pub last_status: Option<i32>,
@@ -340,49 +337,19 @@ pub struct Header {
     pub masked: bool,
 }
 
-/// Who receives the event again. `listeners` or `push` is required.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct ReplayTargets {
-    /// Send it to all listeners that are connected now.
-    #[serde(default)]
-    pub listeners: bool,
-    #[expect(missing_docs, reason = "a docstring would corrupt the inlined schema")]
-    #[serde(default, skip_serializing_if = "PushTargets::is_none")]
-    #[schema(inline)]
-    pub push: PushTargets,
-    /// Send it even if a subscription's filter excludes it. `push` must be a list of ids. The audit
-    /// log records it.
-    #[serde(default)]
-    pub ignore_filter: bool,
-    /// Apply the filters and send nothing.
-    #[serde(default)]
-    pub dry_run: bool,
-}
-
 /// The subscriptions that receive the event.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum PushTargets {
-    /// No subscription.
-    #[default]
-    None,
     /// All subscriptions of the source that are not deleted and whose filter matches.
+    #[default]
     All,
     /// The subscriptions with these ids.
     Only(Vec<SubscriptionId>),
 }
 
-impl PushTargets {
-    /// Whether the replay leaves out subscriptions.
-    pub fn is_none(&self) -> bool {
-        *self == Self::None
-    }
-}
-
 impl Serialize for PushTargets {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            Self::None => serializer.serialize_none(),
             Self::All => serializer.serialize_str("all"),
             Self::Only(ids) => ids.serialize(serializer),
         }
@@ -427,34 +394,3 @@ impl PartialSchema for PushTargets {
 }
 
 impl ToSchema for PushTargets {}
-
-/// What a replay did, or would do.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct ReplayResult {
-    /// Whether it was sent to listeners.
-    pub listeners: bool,
-    /// Ids of the deliveries that were queued.
-    pub deliveries: Vec<DeliveryId>,
-    /// Ids of subscriptions that were skipped, because they are sending the event now or an ordered
-    /// subscription has not reached it yet.
-    pub in_flight: Vec<SubscriptionId>,
-    /// Ids of subscriptions that were skipped, because their filter excludes the event.
-    pub filtered_out: Vec<SubscriptionId>,
-    /// Ids of the subscriptions that get the event. With `dry_run`, this includes those that are
-    /// sending it now.
-    pub recipients: Vec<SubscriptionId>,
-    /// Whether a recipient gets it only because of `ignore_filter`.
-    pub ignored_filter: bool,
-}
-
-impl ReplayResult {
-    /// Whether anybody gets the event.
-    pub fn is_sent(&self) -> bool {
-        self.listeners || !self.recipients.is_empty()
-    }
-
-    /// Whether filters are the only reason why nobody gets the event.
-    pub fn is_filtered_out(&self) -> bool {
-        !self.is_sent() && self.in_flight.is_empty() && !self.filtered_out.is_empty()
-    }
-}

@@ -55,7 +55,6 @@ pub struct Overview {
     /// Whether running processes use different configurations.
     pub configurations_differ: bool,
     /// Why ingest cannot store events now. Empty if it can.
-    #[serde(default)]
     pub store_problems: Vec<StoreProblem>,
     /// Events per minute.
     pub ingest_rate: Vec<Point>,

@@ -52,7 +52,7 @@ pub struct Incident {
     pub delivery_id: Option<DeliveryId>,
     /// Why it has ended, if no rule finds it. None if it is not known to have ended.
     pub reason: Option<Reason>,
-    /// When it was last announced. None if an inspector of 1.0.0 did that.
+    /// When it was last announced. None until it opens.
     pub announced_at: Option<Timestamp>,
     /// The size with which its growth is compared: the announced one, or a smaller one that lasted.
     pub size: Option<i64>,
@@ -266,7 +266,7 @@ fn is_new_outage(assessment: &Assessment, incident: &Incident, now: OffsetDateTi
     let Some(since) = assessment.alert.outage_since else {
         return false;
     };
-    let Some(Timestamp(announced_at)) = incident.announced_at.or(incident.opened_at) else {
+    let Some(Timestamp(announced_at)) = incident.announced_at else {
         return false;
     };
     since > announced_at && now - since >= USUAL_DELAY

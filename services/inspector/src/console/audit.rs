@@ -135,9 +135,9 @@ fn row(event: &AuditEvent, names: &HashMap<String, String>) -> Markup {
             }
             " " (phrase(event)) " " (target(event, target_name.as_deref()))
             @if action(event) == Some(AuditAction::EventReplayToListeners) {
-                " to its listeners"
+                @if detail(event, "own_laptop") == true { " to their own laptop" }
+                @else { " to its listeners" }
             }
-            @if action(event) == Some(AuditAction::EventSendToForward) { " to their own laptop" }
         }
         td { (event.address.as_deref().unwrap_or("–")) }
         td.wrap { @for (name, value) in details(event, target_name.as_deref()) {
@@ -206,20 +206,20 @@ fn phrase(event: &AuditEvent) -> String {
         AuditAction::PushResume => "resumed",
         AuditAction::PushRotateSecret => "rotated the secret of",
         AuditAction::PushTest => "sent a test to",
-        AuditAction::DeliveryRetry => "retried the delivery of",
         AuditAction::DeliveryCancel => "cancelled the delivery of",
-        AuditAction::DeliveryRetryMany => {
+        AuditAction::DeliveryRetry if event.target_type == "push_subscription" => {
+            return format!("retried {} to", counted(event.affected, "delivery"));
+        }
+        AuditAction::DeliveryRetry => {
             return format!("retried {}", counted(event.affected, "delivery"));
         }
         AuditAction::DeliveryCancelMany => {
             return format!("cancelled {} to", counted(event.affected, "delivery"));
         }
-        AuditAction::EventReplay => return replay_phrase(event),
-        AuditAction::EventReplayMany => {
+        AuditAction::EventReplay => {
             return format!("replayed {} to", counted(event.affected, "event"));
         }
         AuditAction::EventReplayToListeners => "replayed",
-        AuditAction::EventSendToForward => "sent",
         // The id of a single event has a slash, as in `orders/17`.
         AuditAction::EventErase if event.target_id.contains('/') => "erased",
         AuditAction::EventErase => return erasure_phrase(event),
@@ -227,17 +227,6 @@ fn phrase(event: &AuditEvent) -> String {
         AuditAction::EventRedeliver => "sent again",
     };
     text.to_owned()
-}
-
-fn replay_phrase(event: &AuditEvent) -> String {
-    let source = detail(event, "source").as_str().unwrap_or("an event");
-    let sequence = detail(event, "sequence").as_i64().unwrap_or_default();
-
-    if detail(event, "ignored_filter").as_bool() == Some(true) {
-        format!("replayed {source}/{sequence}, ignoring the filter, to")
-    } else {
-        format!("replayed {source}/{sequence} to")
-    }
 }
 
 fn erasure_phrase(event: &AuditEvent) -> String {
@@ -279,7 +268,7 @@ fn details(event: &AuditEvent, target_name: Option<&str>) -> Vec<(String, String
     let Some(Value::Object(members)) = &event.metadata else {
         return Vec::new();
     };
-    if action(event) == Some(AuditAction::EventReplay) {
+    if action(event) == Some(AuditAction::EventReplayToListeners) {
         return Vec::new();
     }
 

@@ -1,13 +1,15 @@
 //! Replays any number of events to subscriptions, one batch per request (ADR 48).
 
-use super::replay::{check_permissions, check_targets};
 use super::search::Search;
 use super::{EventFilter, SCAN_TIME};
 use crate::event_log::store::events::{self, EventRow, SearchHit};
 use crate::http::error::Error;
 use crate::http::{Json, RequestContext, paging};
-use hooks_actions::push::batch_replay::{backlogs, batch_results, lagging_positions, replay_batch};
-use hooks_actions::push::event_replay::{Candidate, find_recipients};
+use crate::push::rights::IGNORE_FILTER_NEEDS_ADMIN;
+use hooks_actions::push::batch_replay::{
+    Candidate, backlogs, batch_results, find_recipients, lagging_positions, replay_batch,
+};
+use hooks_actions::push::listener_replay::require_replayable;
 use hooks_actions::push::recipients::Recipient;
 use hooks_core::db::{Connection, StoreError};
 use hooks_core::event::{body_memory, decode_headers};
@@ -16,7 +18,7 @@ use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BatchResults, BulkReplay, BusySubscription, EventRange, ReplayBatch,
     ReplayedEvents, SubscriptionBatch,
 };
-use hooks_inspector_api::events::ReplayTargets;
+use hooks_inspector_api::events::PushTargets;
 use hooks_subscribe_api::event_days::day_after;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -38,7 +40,6 @@ struct Cursor {
     /// New events up to this sequence go before the next batch.
     newest: i64,
     /// Where subscriptions were at the start, by their id, if they were behind.
-    #[serde(default)]
     reached: HashMap<String, i64>,
 }
 
@@ -144,38 +145,20 @@ pub(crate) async fn next_batch(
     })
 }
 
-/// Replays events that a user has selected, without waiting between batches. There must be at most
-/// [`BATCH_EVENTS`], in ascending order. A subscription has one result for each batch.
-pub(crate) async fn replay_selection(
+/// Replays one event as a batch of its own. Unlike a batch, this fails if the event is gone.
+pub(crate) async fn replay_one(
     context: &RequestContext,
-    source: &str,
-    mut sequences: &[i64],
-    targets: &ReplayTargets,
+    sequence: i64,
+    mut request: BulkReplay,
 ) -> Result<Vec<SubscriptionBatch>, Error> {
-    let mut results = Vec::new();
-    loop {
-        let ranges = sequences.iter().map(|&sequence| EventRange {
-            first: sequence,
-            last: sequence,
-        });
-        let request = BulkReplay {
-            source: source.to_owned(),
-            ranges: Some(ranges.collect()),
-            push: targets.push.clone(),
-            ignore_filter: targets.ignore_filter,
-            dry_run: targets.dry_run,
-            ..BulkReplay::default()
-        };
+    check(context, &request)?;
+    require_replayable(&*context.connection().await?, &request.source, sequence).await?;
 
-        let batch = next_batch(context, &request).await?;
-        results.extend(batch.subscriptions);
-        if batch.cursor.is_none() {
-            return Ok(results);
-        }
-
-        let handled = sequences.partition_point(|&sequence| sequence < batch.next_sequence);
-        sequences = &sequences[handled..];
-    }
+    request.ranges = Some(vec![EventRange {
+        first: sequence,
+        last: sequence,
+    }]);
+    Ok(next_batch(context, &request).await?.subscriptions)
 }
 
 fn check_source(context: &RequestContext, source: &str) -> Result<(), Error> {
@@ -197,13 +180,20 @@ fn check(context: &RequestContext, request: &BulkReplay) -> Result<(), Error> {
         ));
     }
 
-    let targets = ReplayTargets {
-        push: request.push.clone(),
-        ignore_filter: request.ignore_filter,
-        ..ReplayTargets::default()
-    };
-    check_permissions(context, &targets)?;
-    check_targets(&targets)
+    if !context.caller.is_operator() {
+        return Err(Error::Forbidden(
+            "replaying to subscriptions requires an operator or an administrator",
+        ));
+    }
+    if request.ignore_filter && !context.caller.is_admin() {
+        return Err(Error::Forbidden(IGNORE_FILTER_NEEDS_ADMIN));
+    }
+    if request.ignore_filter && request.push == PushTargets::All {
+        return Err(Error::invalid(
+            "to ignore a filter, name the subscription that receives the event",
+        ));
+    }
+    Ok(())
 }
 
 fn event_filter(context: &RequestContext, request: &BulkReplay) -> Result<EventFilter, Error> {

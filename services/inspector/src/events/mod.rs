@@ -5,7 +5,7 @@
 pub mod api;
 pub mod bulk_replay;
 pub mod feed;
-pub mod replay;
+pub mod listeners;
 pub mod search;
 pub mod store;
 pub mod undelivered;

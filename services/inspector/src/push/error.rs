@@ -23,17 +23,9 @@ impl From<OperatorError> for Error {
             OperatorError::Invalid { errors } => errors.into(),
             OperatorError::Forbidden(reason) => Error::Forbidden(reason),
             OperatorError::NameTaken => Error::conflict(ErrorCode::NameTaken, message),
-            OperatorError::NotRetryable { .. } | OperatorError::Replaced { .. } => {
-                Error::conflict(ErrorCode::DeliveryNotRetryable, message)
-            }
-            OperatorError::NotActive { .. } => {
-                Error::conflict(ErrorCode::PushSubscriptionNotActive, message)
-            }
             OperatorError::NotCancellable { .. } => {
                 Error::conflict(ErrorCode::DeliveryNotCancellable, message)
             }
-            OperatorError::InFlight => Error::conflict(ErrorCode::DeliveryInFlight, message),
-            OperatorError::EventExpired => Error::conflict(ErrorCode::EventExpired, message),
             OperatorError::Sealed(_) | OperatorError::UnreadableSettings { .. } => {
                 Error::conflict(ErrorCode::SecretUnreadable, message)
             }

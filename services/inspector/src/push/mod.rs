@@ -13,7 +13,7 @@ pub mod status;
 pub mod timeout;
 
 pub use hooks_actions::push::{
-    OperatorError, SettingsContext, cause, deliveries, encrypted, event_replay, secrets, store,
+    OperatorError, SettingsContext, cause, deliveries, encrypted, listener_replay, secrets, store,
     subscriptions, test_requests,
 };
 

@@ -291,11 +291,13 @@ pub fn sentence(text: &str) -> Markup {
 
 /// The hidden field that every form of a signed-in user has.
 pub fn csrf(caller: &Caller) -> Markup {
-    let token = caller
-        .browser
-        .as_ref()
-        .map_or("", |browser| browser.csrf.as_str());
-    html! { input type="hidden" name="csrf_token" value=(token); }
+    html! { input type="hidden" name="csrf_token" value=(csrf_token(caller)); }
+}
+
+/// The value of the field that [`csrf`] renders.
+pub fn csrf_token(caller: &Caller) -> &str {
+    let browser = caller.browser.as_ref();
+    browser.map_or("", |browser| browser.csrf.as_str())
 }
 
 /// Confirms the action that led to this page, which the parameter `done` names.
@@ -306,41 +308,26 @@ pub fn notice(context: &RequestContext) -> Markup {
 
     let text = bulk_notice(context, done).or_else(|| plain_notice(done).map(str::to_owned));
     // A retry or a replay can still fail, so its notice is not green.
-    let has_ended = !matches!(done, "retried" | "replayed" | "replayed_events");
+    let has_ended = !matches!(done, "retried" | "replayed" | "left_alone");
     html! { @if let Some(text) = text { p.note.good[has_ended] role="status" { (text) } } }
 }
 
-/// Confirms an action on as many items as the parameter `n` says.
+/// Confirms the cancellation of as many deliveries as the parameter `n` says.
 fn bulk_notice(context: &RequestContext, done: &str) -> Option<String> {
     let total = context.query.number("n", 0, i64::MAX).ok().flatten()?;
-    let deliveries = counted(total, "delivery");
-
-    match done {
-        "replayed" => Some(format!("Replay started for {deliveries}.")),
-        "replayed_events" => Some(replayed_events_notice(context, total)),
-        "cancelled" => Some(format!("Cancelled: {deliveries}.")),
-        _ => None,
+    if done != "cancelled" {
+        return None;
     }
-}
-
-fn replayed_events_notice(context: &RequestContext, total: i64) -> String {
-    let omissions = [
-        ("filtered", "Left out by a filter"),
-        ("skipped", "Already on the way, or no longer stored"),
-    ];
-
-    let mut text = format!("Replay started for {}.", counted(total, "event"));
-    for (parameter, label) in omissions {
-        if let Ok(Some(count)) = context.query.number(parameter, 1, i64::MAX) {
-            text += &format!(" {label}: {}.", counted(count, "event"));
-        }
-    }
-    text
+    Some(format!("Cancelled: {}.", counted(total, "delivery")))
 }
 
 fn plain_notice(done: &str) -> Option<&'static str> {
     let text = match done {
         "replayed" => "Replay started.",
+        "left_alone" => {
+            "The replay left this event alone where it is still in the backlog. To send it there \
+             now, retry its delivery."
+        }
         "retried" => "Retry started.",
         "cancelled" => "Cancelled.",
         "paused" => "Paused. New events wait until you resume it.",

@@ -15,6 +15,7 @@ mod walk;
 use crate::test_app::{As, Browser, TestApp};
 use hooks_actions::push::subscriptions::MAX_REKEYED;
 use hooks_testkit::db::TestDb;
+use hooks_testkit::relay::replay_request;
 use hooks_testkit::until;
 use plans::mark;
 use serde_json::json;
@@ -298,29 +299,22 @@ async fn run_bulk_actions(walker: &Walker<'_>, admin: &Browser, places: &Places)
             .await;
     }
 
-    let to = json!({"listeners": true, "push": "all"});
+    let to_listeners = "/api/events/alpha/300000/replay-to-listeners";
     walker
-        .send(admin, "POST", "/api/events/alpha/300000/replay", to)
+        .send(admin, "POST", to_listeners, serde_json::Value::Null)
         .await;
+    let one = replay_request("alpha/300000", json!("all"));
+    walker.send(admin, "POST", "/api/events/replay", one).await;
 
     replay_in_batches(walker, admin).await;
 
-    let action = |id: &str, what: &str| format!("/api/deliveries/{id}/{what}");
+    let named = json!({"ids": [places.failed_delivery]});
     walker
-        .send(
-            admin,
-            "POST",
-            &action(&places.failed_delivery, "retry"),
-            serde_json::Value::Null,
-        )
+        .send(admin, "POST", "/api/deliveries/retry", named)
         .await;
+    let cancel = format!("/api/deliveries/{}/cancel", places.failed_delivery);
     walker
-        .send(
-            admin,
-            "POST",
-            &action(&places.failed_delivery, "cancel"),
-            serde_json::Value::Null,
-        )
+        .send(admin, "POST", &cancel, serde_json::Value::Null)
         .await;
 
     for dry_run in [true, false] {

@@ -82,7 +82,7 @@ update alert_evaluation set next_at = 'infinity';
 
 -- The totals of the relay, of each source and its subscriptions, and of 20,000 other subscriptions.
 insert into attempt_totals
-select source, subscription_id, minutes, at, 900000, 7, 0, 9000, at, at, 1, 'dlv_1'
+select source, subscription_id, minutes, at, 900000, 7, 0, 9000, at, at
 from (
     select '', '', 31
     union all select source, '', 31 from fixture.sources

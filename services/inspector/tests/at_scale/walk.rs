@@ -148,9 +148,6 @@ fn queries_for(route: &Route, path: &str) -> Option<Vec<&'static str>> {
         "/events/completions" => queries(&["", "source=theta&prefix=data"]),
         // An export may contain all events. This is a part of them.
         "/events/export" => queries(&["from={middle}&until={middle}"]),
-        // With a source, it repeats `POST /api/events/replay` for the whole period.
-        "/events/replay-all" => queries(&[""]),
-        "/deliveries" if route.is_page() => queries(&[""]),
         "/deliveries" => queries(LISTS_OF_DELIVERIES),
         "/audit" => queries(AUDITS),
         // An export may contain the whole audit log. These are parts of it.
@@ -174,13 +171,12 @@ fn queries_for(route: &Route, path: &str) -> Option<Vec<&'static str>> {
             "owner={user}",
             "kind=pat",
         ]),
-        "/me/tokens" => queries(&["", "include_revoked=1"]),
         "/users" => queries(&["", "role=admin", "role=member"]),
         "/invites" => queries(&["", "consumed=true", "consumed=false"]),
         "/sources" if route.is_page() => queries(&["", "span=hour", "span=week"]),
         "/push" => queries(&["", "span=hour", "span=week", "source=alpha"]),
-        "/sources" | "/me" | "/me/sessions" | "/login" | "/signup" | "/enter" | "/device"
-        | "/oidc" | "/openapi.json" => queries(&[""]),
+        "/sources" | "/me" | "/login" | "/signup" | "/enter" | "/device" | "/oidc"
+        | "/openapi.json" => queries(&[""]),
         _ => None,
     }
 }
@@ -193,7 +189,8 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
         // Needs a provider, and reads only by unique keys.
         "/login/oidc" => Some(Vec::new()),
         "/audit/{id}" => once("77"),
-        "/events/replay" => Some(vec!["/events/replay?id=alpha/300000&id=theta/5".to_owned()]),
+        // For a whole list, it repeats `POST /api/events/replay`.
+        "/events/replay" => Some(vec!["/events/replay?id=alpha/300000&id=alpha/5".to_owned()]),
         "/events/laptop" => {
             // As many events as a page may name. The first half has results.
             let ids =
@@ -238,7 +235,6 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
         | "/push-subscriptions/{id}/findings"
         | "/push/{id}/findings"
         | "/push/{id}"
-        | "/push/{id}/deliveries"
         | "/push/{id}/rotate-secret"
         | "/push/{id}/delete"
         | "/push/{id}/settings" => Some(

@@ -225,7 +225,6 @@ impl Scenario {
         let input = json!({
             "source": "alpha",
             "url": "http://127.0.0.1:9/hook?key=of-the-receiver",
-            "start": 0,
         });
         self.secrets
             .0
@@ -252,12 +251,8 @@ impl Scenario {
         self.secrets.note(&rotated["signing_secret"]);
         self.act("POST", &format!("{path}/test"), Value::Null).await;
 
-        self.act(
-            "POST",
-            "/api/events/alpha/1/replay",
-            json!({"listeners": true, "push": "all"}),
-        )
-        .await;
+        let replay = json!({"source": "alpha", "push": "all"});
+        self.act("POST", "/api/events/replay", replay).await;
         self.act(
             "POST",
             "/api/deliveries/retry",
@@ -288,12 +283,8 @@ impl Scenario {
                 &[&delivery],
             )
             .await;
-        self.act(
-            "POST",
-            &format!("/api/deliveries/{delivery}/retry"),
-            Value::Null,
-        )
-        .await;
+        self.act("POST", "/api/deliveries/retry", json!({"ids": [delivery]}))
+            .await;
 
         self.act(
             "POST",
@@ -301,8 +292,6 @@ impl Scenario {
             json!({"subscription": created["id"]}),
         )
         .await;
-        let replay = json!({"source": "alpha", "push": "all"});
-        self.act("POST", "/api/events/replay", replay).await;
         self.act("DELETE", &path, Value::Null).await;
     }
 
@@ -331,7 +320,7 @@ impl Scenario {
         self.act("POST", "/api/sources", restore).await;
     }
 
-    /// Sends an event to a connected `forward`, exports events, and erases one.
+    /// Replays an event to a connected `forward`, exports events, and erases one.
     async fn events(&self) {
         let scopes = ["alpha"];
         self.app
@@ -346,8 +335,12 @@ impl Scenario {
         let target = "http://localhost:3000";
         let listener: String = self.app.db.query_one(connect, &[&target]).await.get(0);
 
-        let fields = [("listener", listener.as_str()), ("target", target)];
-        let path = "/events/alpha/1/forward";
+        let fields = [
+            ("to", "laptop"),
+            ("listener", listener.as_str()),
+            ("target", target),
+        ];
+        let path = "/events/alpha/1/replay";
         let response = self.app.form(Some(&self.ada), path, &fields).await;
         assert_eq!(response.status, 303, "{}", response.text());
 

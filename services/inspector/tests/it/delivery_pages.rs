@@ -84,14 +84,9 @@ async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
 
     app.form(Some(&ada), &format!("/push/{id}/pause"), &[])
         .await;
-    let paused = app
-        .form(Some(&ada), "/deliveries/retry", &chosen[..1])
-        .await;
-    assert!(
-        paused.status == 409 && paused.text().contains("resume it first"),
-        "{}",
-        paused.text()
-    );
+    let ticked = format!("/deliveries/retry?id={}", rows[0]);
+    let plan = page_text(&app.get(As::Browser(&ada), &ticked).await);
+    assert_order(&plan, &["Nothing to retry", "until you resume warehouse"]);
 }
 
 #[tokio::test]

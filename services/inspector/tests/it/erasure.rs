@@ -3,6 +3,7 @@
 use crate::support::event_pages::{open, page_text, subscribe};
 use crate::support::live::{listen, message};
 use crate::support::test_app::{As, Stored, TestApp};
+use hooks_testkit::relay::replay_request;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -21,12 +22,11 @@ async fn erased_event_shows_what_remains_and_cannot_be_sent() {
     let (app, ada) = open(&["paid", "paid"]).await;
     let subscription = subscribe(&app, &ada, "shop", "latest").await;
 
-    let replay = "/api/events/alpha/2/replay";
-    let to_all = json!({"push": "all", "listeners": true});
-    let response = app
-        .call(As::Browser(&ada), "POST", replay, to_all.clone())
-        .await;
-    assert_eq!(response.status, 200);
+    let post = async |path, body| app.call(As::Browser(&ada), "POST", path, body).await;
+    let to_all = replay_request("alpha/2", json!("all"));
+    let to_listeners = "/api/events/alpha/2/replay-to-listeners";
+    assert_eq!(post("/api/events/replay", to_all.clone()).await.status, 200);
+    assert_eq!(post(to_listeners, Value::Null).await.status, 204);
     assert!(page_text(&app.get(As::Browser(&ada), "/events/alpha/2").await).contains("ch_18"));
 
     erase(&app, 2).await;
@@ -67,7 +67,9 @@ async fn erased_event_shows_what_remains_and_cannot_be_sent() {
 
     let rejected = [
         app.get(As::Browser(&ada), "/api/events/alpha/2/body").await,
-        app.call(As::Browser(&ada), "POST", replay, to_all).await,
+        post(to_listeners, Value::Null).await,
+        app.form(Some(&ada), "/events/alpha/2/replay", &[("to", "all")])
+            .await,
     ];
     for response in rejected {
         assert!(
@@ -76,6 +78,9 @@ async fn erased_event_shows_what_remains_and_cannot_be_sent() {
             response.text()
         );
     }
+
+    let batch = post("/api/events/replay", to_all).await.json();
+    assert_eq!(batch["subscriptions"][0]["queued"], json!([]), "{batch}");
 
     let response = app
         .get(As::Browser(&ada), "/events/alpha/1/compare?with=2")

@@ -69,7 +69,6 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
         &[
             "Retry started.",
             "Waiting for warehouse It responded with 503. Sending next.",
-            "Retried for warehouse by ada@example.com",
         ],
     );
 
@@ -192,9 +191,9 @@ async fn selected_events_are_replayed_to_one_target() {
             "even if it has accepted them before",
             "warehouse 2 events",
             "All subscriptions 2 deliveries",
-            "Listeners 0 connected",
         ],
     );
+    assert!(!plan.contains("Listeners"), "{plan}");
 
     let chosen = [
         ("id", "alpha/1"),
@@ -202,14 +201,9 @@ async fn selected_events_are_replayed_to_one_target() {
         ("id", "alpha/99"),
         ("to", &id),
     ];
-    let done = app.form(Some(&ada), "/events/replay", &chosen).await;
-    let location = done.header("location").expect("a redirect");
-    let results = page_text(&app.get(As::Browser(&ada), location).await);
-    for part in [
-        "Replay started for 2 events.",
-        "no longer stored: 1 event.",
-        "0 delivered 2 waiting",
-    ] {
+    let replay = "/events/replay?source=alpha";
+    let results = page_text(&app.form(Some(&ada), replay, &chosen).await);
+    for part in ["Queued 2 events.", "0 delivered 2 waiting"] {
         assert!(results.contains(part), "{results}");
     }
 
@@ -230,12 +224,9 @@ async fn selected_events_are_replayed_to_one_target() {
         member_page.contains("Listeners 0 connected") && !member_page.contains("All subscriptions"),
         "{member_page}"
     );
-    assert_eq!(
-        app.form(Some(&member), "/events/replay", &chosen)
-            .await
-            .status,
-        403
-    );
+    assert_eq!(app.form(Some(&member), replay, &chosen).await.status, 403);
+    let several = "/events/replay?id=alpha/1&id=alpha/3";
+    assert_eq!(app.get(As::Browser(&member), several).await.status, 403);
 
     for wrong in [
         &[("to", "all")][..],
@@ -243,10 +234,7 @@ async fn selected_events_are_replayed_to_one_target() {
         &[("id", "alpha/1")],
     ] {
         assert!(
-            matches!(
-                app.form(Some(&ada), "/events/replay", wrong).await.status,
-                400 | 404
-            ),
+            matches!(app.form(Some(&ada), replay, wrong).await.status, 400 | 404),
             "{wrong:?}"
         );
     }

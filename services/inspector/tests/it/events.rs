@@ -3,7 +3,7 @@
 use crate::support::events::{all, sequences};
 use crate::support::test_app::{As, Stored, TestApp};
 use hooks_testkit::http::{RawConnection, request};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::time::Duration;
 
 #[tokio::test]
@@ -39,8 +39,8 @@ async fn member_sees_only_their_sources() {
         .call(
             As::Browser(&member),
             "POST",
-            "/api/events/beta/1/replay",
-            json!({"listeners": true}),
+            "/api/events/beta/1/replay-to-listeners",
+            Value::Null,
         )
         .await;
     assert_eq!(again.status, 404);
@@ -178,28 +178,18 @@ async fn event_is_replayed_to_listeners() {
     let admin = app.admin_token().await;
     app.store("alpha", "2 days", &[Stored::with_body(b"{}")])
         .await;
-    let replay = "/api/events/alpha/1/replay";
+    let replay = async |sequence: i64| {
+        let path = format!("/api/events/alpha/{sequence}/replay-to-listeners");
+        app.call(As::Token(&admin), "POST", &path, Value::Null)
+            .await
+            .status
+    };
 
-    let response = app.call(As::Token(&admin), "POST", replay, json!({})).await;
-    assert_eq!(response.status, 400);
-
-    let done = app
-        .call(
-            As::Token(&admin),
-            "POST",
-            replay,
-            json!({"listeners": true}),
-        )
-        .await;
-    assert_eq!(done.status, 200, "{}", done.text());
-    assert_eq!(done.json()["listeners"], true, "{}", done.text());
+    assert_eq!(replay(1).await, 204);
 
     let row = app
         .db
-        .query_one(
-            "select number, source, sequence, requested_by from replay_requests",
-            &[],
-        )
+        .query_one("select number, source, sequence from replay_requests", &[])
         .await;
     assert_eq!(row.get::<_, String>(1), "alpha".to_owned());
     assert_eq!(row.get::<_, i64>(2), 1);
@@ -216,15 +206,7 @@ async fn event_is_replayed_to_listeners() {
             && audit.get::<_, Option<uuid::Uuid>>(2).is_some()
     );
 
-    let response = app
-        .call(
-            As::Token(&admin),
-            "POST",
-            "/api/events/alpha/99/replay",
-            json!({"listeners": true}),
-        )
-        .await;
-    assert_eq!(response.status, 404);
+    assert_eq!(replay(99).await, 404);
 }
 
 #[tokio::test]

@@ -3,13 +3,10 @@
 use crate::support::event_pages::assert_order;
 use crate::support::first_visit::first_page;
 use crate::support::test_app::{Stored, TestApp};
-use hooks_core::Secret;
 use hooks_inspector::app::Dependencies;
 use hooks_inspector_api::dev::{Dev, SignInLinks};
 use hooks_testkit::db::TestDb;
 use std::path::Path;
-
-const TRY_URL: &str = "http://localhost:8080/ingest/try?key=k3y";
 
 #[tokio::test]
 async fn only_administrators_get_the_steps_and_they_outlast_a_sample() {
@@ -18,7 +15,6 @@ async fn only_administrators_get_the_steps_and_they_outlast_a_sample() {
         links: SignInLinks::in_folder(Path::new("/nowhere")),
         ingest_url: Some("http://localhost:8080".to_owned()),
         subscribe_url: None,
-        try_url: Some(Secret::from(TRY_URL)),
     };
     let dependencies = Dependencies {
         dev: Some(dev),
@@ -30,17 +26,20 @@ async fn only_administrators_get_the_steps_and_they_outlast_a_sample() {
     app.store("hooks.system", "1 hour", &[Stored::default()])
         .await;
 
-    let curl = format!("curl -i '{TRY_URL}' -d '{{\"test\":true}}'");
     assert_order(
         &first_page(&app, &ada).await,
-        &["Three steps", &curl, "Waiting for your first event"],
+        &[
+            "Three steps",
+            "hooksctl send ",
+            "Waiting for your first event",
+        ],
     );
 
     let page = first_page(&app, &member).await;
     assert!(page.contains("beta GitHub · No events yet"), "{page}");
-    assert!(!page.contains("step") && !page.contains("k3y"), "{page}");
+    assert!(!page.contains("step"), "{page}");
 
-    app.store("try", "1 minute", &[Stored::default()]).await;
+    app.store("demo", "1 minute", &[Stored::default()]).await;
     assert_order(
         &first_page(&app, &ada).await,
         &["One step done", "hooksctl forward", "1 received"],

@@ -18,13 +18,9 @@ async fn nobody_can_send_to_the_laptop_of_another_not_even_an_administrator() {
     team.app
         .db
         .wait_for(
-            "select string_agg(listener_id::text, ' ') from forward_requests",
+            "select string_agg(coalesce(listener_id::text, 'all'), ' ') from replay_requests",
             &bobs,
         )
-        .await;
-    team.app
-        .db
-        .wait_for("select count(*) from replay_requests", "0")
         .await;
     assert_order(
         &team.page(&team.bob, "/").await,
@@ -44,7 +40,7 @@ async fn page_waits_for_the_result_and_explains_an_old_signature() {
 
     team.send(&team.bob, &bobs, 3000).await;
     let age =
-        |age: &str| format!("update forward_requests set requested_at = now() + interval '{age}'");
+        |age: &str| format!("update replay_requests set requested_at = now() + interval '{age}'");
     team.app.db.execute(&age("1 hour"), &[]).await;
     assert!(
         team.page(&team.bob, EVENT)

@@ -2,6 +2,7 @@
 
 use crate::support::operator_role::{DELIVERY, Team, store, subscribe};
 use crate::support::test_app::As;
+use hooks_testkit::relay::replay_request;
 use serde_json::json;
 
 #[tokio::test]
@@ -9,36 +10,27 @@ async fn operator_neither_crosses_sources_nor_ignores_filters() {
     let team = Team::open(1).await;
     store(&team.app, "beta", 1).await;
     let beta = subscribe(&team.app, &team.admin, "beta").await;
-    let replay = "/api/events/alpha/1/replay";
-
-    let response = team
-        .post(replay, json!({"push": [beta], "dry_run": true}))
-        .await;
-    assert_eq!(response.status, 404);
+    let replay = "/api/events/replay";
+    let to_beta = replay_request("alpha/1", json!([beta]));
+    assert_eq!(team.post(replay, to_beta.clone()).await.status, 404);
 
     team.app
         .db
         .execute("update users set scopes = '{alpha,beta}'", &[])
         .await;
-    assert_eq!(team.post(replay, json!({"push": [beta]})).await.status, 403);
+    assert_eq!(team.post(replay, to_beta).await.status, 403);
 
-    let response = team
-        .post(replay, json!({"push": [team.id], "ignore_filter": true}))
-        .await;
-    assert_eq!(response.status, 403);
-    assert_eq!(
-        team.post(replay, json!({"push": [team.id]})).await.json()["deliveries"],
-        json!([DELIVERY])
-    );
+    let own = replay_request("alpha/1", json!([team.id]));
+    let mut forced = own.clone();
+    forced["ignore_filter"] = json!(true);
+    assert_eq!(team.post(replay, forced).await.status, 403);
+    let batch = team.post(replay, own).await.json();
+    assert_eq!(batch["subscriptions"][0]["deliveries"], json!([DELIVERY]));
 
-    let replayed = team
-        .post_as_admin("/api/events/beta/1/replay", json!({"push": [team.id]}))
-        .await
-        .json();
-    let crossed = format!(
-        "/deliveries/{}",
-        replayed["deliveries"][0].as_str().expect("an id")
-    );
+    let from_beta = replay_request("beta/1", json!([team.id]));
+    let batch = team.post_as_admin(replay, from_beta).await.json();
+    let crossed_id = &batch["subscriptions"][0]["deliveries"][0];
+    let crossed = format!("/deliveries/{}", crossed_id.as_str().expect("an id"));
     team.app
         .db
         .execute(
@@ -54,11 +46,13 @@ async fn operator_neither_crosses_sources_nor_ignores_filters() {
     );
     assert!(!team.page(&crossed).await.contains("Retry now"));
 
+    let named = json!({"ids": [crossed_id]});
+    let retried = team.post("/api/deliveries/retry", named).await;
+    assert_eq!(retried.json()["count"], 0);
+    let cancelled = team.post(&format!("/api{crossed}/cancel"), json!({})).await;
+    assert_eq!(cancelled.status, 403);
+
     for (action, count) in [("retry", "count"), ("cancel", "cancelled")] {
-        let response = team
-            .post(&format!("/api{crossed}/{action}"), json!({}))
-            .await;
-        assert_eq!(response.status, 403);
         for dry_run in [true, false] {
             let all = json!({"subscription": team.id, "dry_run": dry_run});
             let response = team.post(&format!("/api/deliveries/{action}"), all).await;
@@ -91,14 +85,12 @@ async fn tokens_gain_nothing_beyond_the_operators_role() {
         where reads <@ '{alpha}' and publishes = '{}' and not (is_admin or reads_credentials)";
     assert_eq!(team.count(limited).await, 3);
 
-    for (scopes, status) in [("operator,beta", 404), ("operator,alpha", 204)] {
+    for (scopes, count) in [("operator,beta", 0), ("operator,alpha", 1)] {
         let created = team.post_as_admin("/api/tokens", new(scopes)).await.json();
         let tool = As::Token(created["plaintext"].as_str().expect("a token"));
-        let retry = format!("/api/deliveries/{DELIVERY}/retry");
-        assert_eq!(
-            app.call(tool, "POST", &retry, json!({})).await.status,
-            status
-        );
+        let named = json!({"ids": [DELIVERY]});
+        let retried = app.call(tool, "POST", "/api/deliveries/retry", named).await;
+        assert_eq!(retried.json()["count"], count);
     }
 
     let ada = app.user("admin", "ada@example.com", &[]).await;

@@ -89,7 +89,7 @@ async fn every_page_opens_for_an_administrator_and_is_well_formed() {
         "/events?last=never",
         "/events/alpha/1",
         "/events/alpha/1?view=hex",
-        "/events/alpha/1?view=headers&push=failed",
+        "/events/alpha/1?tab=headers&push=failed",
         "/events/alpha/1?view=curl",
         "/events/alpha/1/replay",
         "/events/alpha/2/compare",
@@ -201,7 +201,7 @@ async fn hostile_event_data_never_runs_as_script() {
     for n in 1..=5 {
         for view in [
             "",
-            "?view=headers",
+            "?tab=headers",
             "?view=text",
             "?view=curl",
             "/compare?with=1",
@@ -254,7 +254,6 @@ async fn hostile_event_data_never_runs_as_script() {
         "/?done=replayed&n=",
         "/events?last=",
         "/events?from=",
-        "/deliveries?source=",
         "/events/alpha/1?view=",
         "/events/alpha/1?q=",
         "/events/alpha/1/compare?with=",
@@ -359,7 +358,6 @@ async fn use_subscription_forms(app: &TestApp, ada: &Browser) {
         ("source", "alpha"),
         ("url", "http://127.0.0.1:9/"),
         ("name", "p"),
-        ("start", "0"),
     ];
     app.form(Some(ada), "/push", &fields).await;
     let id: String = app
@@ -380,7 +378,7 @@ async fn use_subscription_forms(app: &TestApp, ada: &Browser) {
     let plan_path = format!("/deliveries/retry?subscription={id}");
     let plan = app.get(As::Browser(ada), &plan_path).await;
     assert!(
-        plan.status == 200 && plan.text().contains("Send 1 delivery"),
+        plan.status == 200 && plan.text().contains("Retry 1 delivery"),
         "{}",
         plan.text()
     );

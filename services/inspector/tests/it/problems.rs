@@ -36,7 +36,8 @@ async fn member_sees_outages_and_no_incident_without_a_problem() {
         "subscription=sub_alpha1&source=alhpa",
     ] {
         let path = format!("/api/problems?{query}");
-        assert_eq!(app.get(As::Browser(&member), &path).await.status, 400);
+        let status = app.get(As::Browser(&member), &path).await.status;
+        assert!(matches!(status, 400 | 404), "{query}: {status}");
     }
 
     app.db

@@ -283,7 +283,7 @@ async fn invalid_subscriptions_are_rejected() {
 }
 
 #[tokio::test]
-async fn failed_deliveries_are_replayed_singly_and_by_filter() {
+async fn failed_deliveries_are_retried_singly_and_by_filter() {
     let app = TestApp::open_with(LOOPBACK).await;
     let admin = app.admin_token().await;
     app.store("alpha", "1 hour", &[Stored::with_body(b"{}"); 12])
@@ -316,37 +316,20 @@ async fn failed_deliveries_are_replayed_singly_and_by_filter() {
     assert_eq!(seen, 12);
 
     let delivery = "/api/deliveries/dlv_00000000000000000000000012";
-    let response = app
-        .call(
-            As::Token(&admin),
-            "POST",
-            &format!("{delivery}/retry"),
-            json!(null),
-        )
-        .await;
-    assert_eq!(response.status, 204);
-
-    let response = app
-        .call(
-            As::Token(&admin),
-            "POST",
-            &format!("{delivery}/retry"),
-            json!(null),
-        )
-        .await;
-    assert_eq!(response.status, 204);
-
     let bulk = async |body: Value| {
         app.call(As::Token(&admin), "POST", "/api/deliveries/retry", body)
             .await
     };
     assert_eq!(bulk(json!({})).await.status, 400);
 
+    let named = json!({"ids": ["dlv_00000000000000000000000012"]});
+    assert_eq!(bulk(named).await.json()["count"], 1);
+
     let plan = bulk(json!({"subscription": id, "status": 500, "dry_run": true}))
         .await
         .json();
     assert_eq!(plan["count"], 11);
-    assert_eq!(plan.get("queued"), None);
+    assert_eq!(plan["queued"], json!([]));
     assert_eq!(plan["dry_run"], true);
 
     let done = bulk(json!({"subscription": id, "status": 500}))
@@ -427,25 +410,16 @@ async fn members_can_see_but_not_change_deliveries_of_their_sources() {
         .await;
     assert_eq!(response.json()["items"].as_array().map(Vec::len), Some(2));
 
-    let response = app
-        .call(
-            As::Browser(&alpha),
-            "POST",
-            &format!("{delivery}/retry"),
-            json!(null),
-        )
-        .await;
-    assert_eq!(response.status, 403);
-    let to_push = json!({"push": "all"});
-    let response = app
-        .call(
-            As::Browser(&alpha),
-            "POST",
-            "/api/events/alpha/1/replay",
-            to_push,
-        )
-        .await;
-    assert_eq!(response.status, 403);
+    for (path, request) in [
+        ("/api/deliveries/retry", json!({"all": true})),
+        (
+            "/api/events/replay",
+            json!({"source": "alpha", "push": "all"}),
+        ),
+    ] {
+        let response = app.call(As::Browser(&alpha), "POST", path, request).await;
+        assert_eq!(response.status, 403, "{path}");
+    }
 }
 
 #[tokio::test]

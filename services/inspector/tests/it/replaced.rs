@@ -3,6 +3,7 @@
 
 use crate::support::replaced::Burst;
 use crate::support::test_app::As;
+use hooks_testkit::relay::replay_request;
 use serde_json::{Value, json};
 
 #[tokio::test]
@@ -35,8 +36,8 @@ async fn replaced_event_links_to_the_newer_one_and_is_neither_missing_nor_delive
         );
     }
 
-    let to = json!({"push": [burst.subscription]});
-    burst.post("/api/events/alpha/1/replay", to).await;
+    let to = replay_request("alpha/1", json!([burst.subscription]));
+    burst.post("/api/events/replay", to).await;
     let delivery = burst.get("/api/deliveries/dlv_1").await;
     assert_eq!(delivery["state"], "pending");
     assert_eq!(delivery["replaced_by"], Value::Null);

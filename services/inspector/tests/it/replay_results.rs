@@ -3,6 +3,7 @@
 use crate::support::event_pages::page_text;
 use crate::support::replay_results::{attempt, start};
 use crate::support::test_app::As;
+use hooks_testkit::relay::replay_request;
 use serde_json::json;
 
 #[tokio::test]
@@ -10,8 +11,8 @@ async fn event_page_names_replays_and_stays_delivered_when_one_is_cancelled() {
     let (app, ada, id) = start(1).await;
     crate::support::push::deliveries(&app, &id, "pending", 1).await;
     let replay = async || {
-        let path = "/api/events/alpha/1/replay";
-        app.call(As::Browser(&ada), "POST", path, json!({"push": "all"}))
+        let request = replay_request("alpha/1", json!("all"));
+        app.call(As::Browser(&ada), "POST", "/api/events/replay", request)
             .await;
     };
     for _ in 0..3 {

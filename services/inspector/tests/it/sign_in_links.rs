@@ -26,7 +26,6 @@ impl DevInspector {
             links: links.clone(),
             ingest_url: Some("http://localhost:7700".into()),
             subscribe_url: None,
-            try_url: Some("http://localhost:7700/ingest/try?key=the-key".into()),
         };
         let dependencies = Dependencies {
             dev: Some(dev),
@@ -34,8 +33,7 @@ impl DevInspector {
         };
 
         let hosts = "inspector: {hosts: [hooks.example.com]}\n\
-             sources:\n  alpha: {verifier: github}\n  \
-             try: {verifier: {type: token, from: 'query:key'}}\n";
+             sources:\n  alpha: {verifier: github}\n";
         Self {
             app: TestApp::with(TestDb::create().await, hosts, dependencies).await,
             links,
@@ -329,16 +327,5 @@ async fn sources_have_the_address_on_this_machine() {
     assert_eq!(
         url(app, &admin, "alpha").await,
         "http://localhost:7700/ingest/alpha"
-    );
-    assert_eq!(
-        url(app, &admin, "try").await,
-        "http://localhost:7700/ingest/try?key=the-key"
-    );
-
-    let member = app.token("pat", &["try"], None).await;
-    assert_eq!(
-        url(app, &member, "try").await,
-        "http://localhost:7700/ingest/try",
-        "without the key"
     );
 }

@@ -26,10 +26,9 @@ async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
         .await
         .text();
     assert!(
-        page.contains(&format!("{path}\" data-dialog")) && page.contains("Send backlog now…"),
+        page.contains(&format!("{path}\" data-dialog")) && page.contains("Retry 4 failures…"),
         "{page}"
     );
-    assert!(!page.contains("Retry all"), "{page}");
 
     for statement in [
         r#"update push_subscriptions set filter = '{"type": "a"}'"#,
@@ -44,7 +43,7 @@ async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
     assert_order(
         &plan,
         &[
-            "Send 3 deliveries to warehouse?",
+            "Retry 3 deliveries to warehouse?",
             "2 in the backlog, 1 given up",
             "current filter excludes 1 of them",
         ],
@@ -247,7 +246,7 @@ async fn retried_failures_count_as_waiting_on_the_page_of_their_subscription() {
             "0 Waiting",
             "2 Retrying",
             "1 Given up",
-            "Retry all 3…",
+            "Retry 3 failures…",
             "Newest events",
         ],
     );
@@ -300,12 +299,14 @@ async fn selection_is_sent_oldest_first_and_cancelled_newest_first() {
     let chosen: Vec<_> = rows.iter().map(|row| ("id", row.as_str())).collect();
 
     app.form(Some(&ada), "/deliveries/retry", &chosen).await;
-    app.form(Some(&ada), "/deliveries/cancel", &chosen).await;
+    let by_time = "select string_agg(sequence::text, ' ' order by next_attempt_at) from deliveries";
+    app.db.wait_for(by_time, "1 2 3").await;
 
+    app.form(Some(&ada), "/deliveries/cancel", &chosen).await;
     let audited = "select string_agg(sequence::text, ' ' order by audit.id)
         from audit join deliveries on deliveries.id = audit.subject";
     let order: String = app.db.query_one(audited, &[]).await.get(0);
-    assert_eq!(order, "1 2 3 3 2 1");
+    assert_eq!(order, "3 2 1");
 
     let events = [
         ("to", "all"),
@@ -313,10 +314,8 @@ async fn selection_is_sent_oldest_first_and_cancelled_newest_first() {
         ("id", "alpha/3"),
         ("id", "alpha/1"),
     ];
-    app.form(Some(&ada), "/events/replay", &events).await;
-
-    let replayed =
-        "select string_agg(sequence::text, ' ' order by next_attempt_at) from deliveries";
-    let order: String = app.db.query_one(replayed, &[]).await.get(0);
-    assert_eq!(order, "1 2 3");
+    app.form(Some(&ada), "/events/replay?source=alpha", &events)
+        .await;
+    let pending = format!("{by_time} where state = 'pending'");
+    app.db.wait_for(&pending, "1 2 3").await;
 }

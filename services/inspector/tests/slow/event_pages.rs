@@ -123,40 +123,7 @@ async fn paused_subscription_explains_why_an_event_did_not_arrive() {
     let rejected = app
         .form(Some(&ada), &format!("/deliveries/dlv_{id}_1/retry"), &[])
         .await;
-    assert_eq!(rejected.status, 409);
-    assert!(
-        rejected.text().contains("resume it first"),
-        "{}",
-        rejected.text()
-    );
-}
-
-#[tokio::test]
-async fn waiting_event_is_sent_now_although_the_receiver_does_not_respond() {
-    let (app, ada) = open(&["first"]).await;
-    let id = subscribe(&app, &ada, "warehouse", "0").await;
-    let back_off = "update subscription_cursors set backoff_until = now() + interval '1 hour'";
-    app.db.execute(back_off, &[]).await;
-
-    let text = page_text(&app.get(As::Browser(&ada), "/events/alpha/1").await);
-    assert_order(&text, &["Waiting for warehouse", "Send now"]);
-
-    let fields = [("to", id.as_str())];
-    let done = app
-        .form(Some(&ada), "/events/alpha/1/replay", &fields)
-        .await;
-
-    assert_eq!(
-        done.header("location"),
-        Some("/events/alpha/1?done=replayed"),
-        "{}",
-        done.text()
-    );
-
-    let due =
-        "select count(*) from deliveries d join subscription_cursors c using (subscription_id)
-        where d.state = 'pending' and d.next_attempt_at <= now() and c.backoff_until is null";
-    assert_eq!(app.db.query_one(due, &[]).await.get::<_, i64>(0), 1);
+    assert_eq!(rejected.status, 400);
 }
 
 #[tokio::test]
@@ -338,12 +305,12 @@ async fn newer_and_older_stay_inside_the_filter() {
         (to("/events/alpha/2"), None)
     );
 
-    let of_type = neighbours("/events/alpha/3?q=a&view=headers").await;
+    let of_type = neighbours("/events/alpha/3?q=a&tab=headers").await;
     assert_eq!(
         of_type,
         (
-            to("/events/alpha/5?q=a&view=headers"),
-            to("/events/alpha/1?q=a&view=headers")
+            to("/events/alpha/5?q=a&tab=headers"),
+            to("/events/alpha/1?q=a&tab=headers")
         )
     );
     assert_eq!(
@@ -359,7 +326,7 @@ async fn newer_and_older_stay_inside_the_filter() {
 }
 
 #[tokio::test]
-async fn selection_may_span_days_and_sources_and_only_one_event_restarts_its_delivery() {
+async fn selection_may_span_days_and_leaves_one_open_delivery_alone_like_many() {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let events = [Stored::with_body(b"{}"); 3];
@@ -372,24 +339,34 @@ async fn selection_may_span_days_and_sources_and_only_one_event_restarts_its_del
     let replay = async |names: &[&str]| {
         let mut form = vec![("to", "all")];
         form.extend(names.iter().map(|name| ("id", *name)));
-        let done = app.form(Some(&ada), "/events/replay", &form).await;
-        let location = done.header("location").expect("a redirect");
-        page_text(&app.get(As::Browser(&ada), location).await)
+        page_text(
+            &app.form(Some(&ada), "/events/replay?source=alpha", &form)
+                .await,
+        )
     };
 
-    // `beta` has no subscription.
-    let page = replay(&["alpha/6", "beta/1", "alpha/4", "alpha/3", "alpha/1"]).await;
-    assert!(page.contains("Replay started for 4 events."), "{page}");
+    let plan = app
+        .get(As::Browser(&ada), "/events/replay?id=alpha/6&id=beta/1")
+        .await;
+    assert!(page_text(&plan).contains("Replay the events of which source?"));
+
+    // A batch ends with its day.
+    let page = replay(&["alpha/6", "alpha/4", "alpha/3", "alpha/1"]).await;
+    assert!(page.contains("Queued so far: 2 events."), "{page}");
     let queued = "select array_agg(sequence order by next_attempt_at) from deliveries";
-    app.db.wait_for(queued, "{1,3,4,6}").await;
+    app.db.wait_for(queued, "{1,3}").await;
 
     let page = replay(&["alpha/1", "alpha/3"]).await;
-    assert!(page.contains("no longer stored: 2 events."), "{page}");
-    app.db.wait_for(queued, "{1,3,4,6}").await;
+    assert!(page.contains("Left alone: 2 already"), "{page}");
 
-    let page = replay(&["alpha/1"]).await;
-    assert!(page.contains("Replay started for 1 event."), "{page}");
-    app.db.wait_for(queued, "{3,4,6,1}").await;
+    let one = app
+        .form(Some(&ada), "/events/alpha/1/replay", &[("to", "all")])
+        .await;
+    assert_eq!(
+        one.header("location"),
+        Some("/events/alpha/1?done=left_alone")
+    );
+    app.db.wait_for(queued, "{1,3}").await;
 }
 
 #[tokio::test]
@@ -418,7 +395,12 @@ async fn replay_forms_respect_the_filter() {
             is_selected,
             "{path}"
         );
-        assert_eq!(page.contains("listeners\" checked"), !is_selected, "{path}");
+        let prefers_listeners = !is_selected && path.starts_with("/events/alpha/");
+        assert_eq!(
+            page.contains("listeners\" checked"),
+            prefers_listeners,
+            "{path}"
+        );
         assert!(
             page.contains(r#"name="ignore_filter" value="1">"#),
             "{page}"
@@ -429,13 +411,7 @@ async fn replay_forms_respect_the_filter() {
     assert!(response.text().contains("/events/replay?last=1h"));
 
     let plan = page_text(&get("/events/replay?last=1h").await);
-    assert_order(
-        &plan,
-        &[
-            "acme 1 event; its filter leaves out 2",
-            "alpha/1, alpha/2, alpha/3",
-        ],
-    );
+    assert_order(&plan, &["acme 1 event; its filter leaves out 2"]);
 
     let pending_sql =
         "select array(select sequence from deliveries where state = 'pending' order by 1)";
@@ -455,14 +431,13 @@ async fn replay_forms_respect_the_filter() {
     assert!(response.text().contains("the filter excludes this event"));
 
     let done = post(
-        "/events/replay",
+        "/events/replay?source=alpha",
         &[("id", "alpha/1"), ("id", "alpha/2"), ("id", "alpha/3")],
     )
     .await;
-    let result = page_text(&get(done.header("location").expect("a redirect")).await);
     assert_order(
-        &result,
-        &["Replay started for 1 event. Left out by a filter: 2 events."],
+        &page_text(&done),
+        &["Queued 1 event. The filter leaves out 2."],
     );
 
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
@@ -480,7 +455,8 @@ async fn replay_forms_respect_the_filter() {
     assert_order(
         &audit,
         &[
-            "replayed alpha/2, ignoring the filter, to",
+            "replayed 1 event to acme",
+            "ignored filter: true",
             "replayed 1 event to",
         ],
     );

@@ -14,7 +14,7 @@ async fn steps_end_for_good_with_a_listener_or_a_delivery() {
         format!(
             "insert into attempt_totals
              select 'alpha', '', minutes, date_bin(make_interval(mins => minutes), now(), 'epoch'),
-                 {succeeded}, 1, 0, 0.02, now(), now(), 1, 'dlv_1'
+                 {succeeded}, 1, 0, 0.02, now(), now()
              from unnest(array[2, 60, 360]) minutes"
         )
     };

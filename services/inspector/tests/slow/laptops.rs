@@ -14,7 +14,6 @@ async fn in_development_administrators_own_the_built_in_tokens_and_choose_one() 
         links: SignInLinks::in_folder(Path::new("/nowhere")),
         ingest_url: None,
         subscribe_url: None,
-        try_url: None,
     }))
     .await;
     team.connect(None, 3000).await;
@@ -45,7 +44,7 @@ async fn in_development_administrators_own_the_built_in_tokens_and_choose_one() 
     team.app
         .db
         .wait_for(
-            "select string_agg(listener_id::text, ' ') from forward_requests",
+            "select string_agg(listener_id::text, ' ') from replay_requests",
             &second,
         )
         .await;
@@ -122,7 +121,7 @@ async fn missing_result_is_blamed_on_the_app_if_that_was_down() {
 
     for sql in [
         "update forward_results set status = null, error = 'not_listening'",
-        "update forward_requests set requested_at = now() - interval '10 seconds'",
+        "update replay_requests set requested_at = now() - interval '10 seconds'",
     ] {
         team.app.db.execute(sql, &[]).await;
     }

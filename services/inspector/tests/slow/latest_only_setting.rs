@@ -91,7 +91,7 @@ async fn replays_and_retries_share_one_key_and_replace_nothing() {
     site.app
         .store("alpha", "1 hour", &[Stored::default()])
         .await;
-    assert_eq!(site.replay(3).await, 409);
+    assert!(!site.replay(3).await);
 }
 
 #[tokio::test]

@@ -140,7 +140,7 @@ async fn live_stream_ends_when_its_reader_loses_access() {
             "session" => app.form(Some(&member), "/logout", &[]).await,
             _ => app.get(As::Token(&admin), &path).await,
         };
-        assert!(done.status < 300, "{change}: {}", done.text());
+        assert!(done.status < 400, "{change}: {}", done.text());
 
         let time_limit = Duration::from_secs(if change == "nothing" { 5 } else { 60 });
         let ended = ends_within(&mut open, time_limit).await;

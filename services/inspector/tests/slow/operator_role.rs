@@ -1,9 +1,10 @@
 //! Tests the limits of the role `operator`.
 
-use crate::support::operator_role::{DELIVERY, Team, store, subscribe};
+use crate::support::operator_role::{DELIVERY, Team, store};
 use crate::support::test_app::As;
 use hooks_inspector::http::access::Access;
 use hooks_inspector::routes::table;
+use hooks_testkit::relay::replay_request;
 use serde_json::json;
 
 #[tokio::test]
@@ -63,7 +64,7 @@ async fn bulk_replay_works_only_within_the_operators_rights() {
     let app = &team.app;
     let stranger = app.user("operator", "other@example.com", &["beta"]).await;
     let api = "/api/events/replay";
-    let page = "/events/replay-all?source=alpha";
+    let page = "/events/replay?source=alpha";
     let form = [("first", "1"), ("last", "1"), ("to", team.id.as_str())];
     let request = |source: &str| json!({"source": source, "push": [team.id]});
 
@@ -121,17 +122,10 @@ async fn operator_cannot_undo_a_pause_of_an_administrator_or_skip_a_backlog() {
     assert_eq!(response.status, 403);
     assert_eq!(team.count("subscription_cursors where cursor = 1").await, 1);
 
-    let replay = "/api/events/alpha/2/replay";
-    assert_eq!(
-        team.post(replay, json!({"push": [team.id]})).await.status,
-        403
-    );
-    assert!(!team.page("/events/alpha/2").await.contains("Send now"));
-
-    let newer = subscribe(&team.app, &team.admin, "alpha").await;
-    let response = team.post(replay, json!({"push": [team.id, newer]})).await;
-    assert_eq!(response.json()["recipients"], json!([newer]));
-    team.post_as_admin(replay, json!({"push": [team.id]})).await;
+    let request = replay_request("alpha/2", json!([team.id]));
+    let batch = team.post("/api/events/replay", request).await.json();
+    assert_eq!(batch["subscriptions"][0]["not_reached"], json!([2]));
+    assert_eq!(team.count("deliveries where sequence = 2").await, 0);
 }
 
 #[tokio::test]
@@ -161,17 +155,17 @@ async fn operator_cannot_retry_what_the_filter_excludes_by_now() {
         );
     }
 
-    let retry = format!("/api/deliveries/{DELIVERY}/retry");
-    assert_eq!(team.post(&retry, json!({})).await.status, 403);
-    for dry_run in [true, false] {
-        let all = json!({"all": true, "dry_run": dry_run});
-        assert_eq!(
-            team.post("/api/deliveries/retry", all).await.json()["count"],
-            0
-        );
+    let retry = "/api/deliveries/retry";
+    let named = json!({"ids": [DELIVERY]});
+    for request in [
+        named.clone(),
+        json!({"all": true}),
+        json!({"all": true, "dry_run": true}),
+    ] {
+        assert_eq!(team.post(retry, request).await.json()["count"], 0);
     }
 
-    team.post_as_admin(&retry, json!({})).await;
+    assert_eq!(team.post_as_admin(retry, named).await.json()["count"], 1);
 }
 
 #[tokio::test]

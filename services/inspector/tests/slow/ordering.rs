@@ -3,22 +3,29 @@
 
 use crate::support::ordering::{SUBSCRIPTIONS, subscribe, with_events};
 use crate::support::test_app::{As, Stored, TestApp};
+use hooks_testkit::relay::replay_request;
 use serde_json::{Value, json};
 
-/// Replays an event, and returns the path of its delivery, unless the replay was rejected.
+/// Replays an event, and returns the path of its delivery, unless it was left alone.
 async fn replay(app: &TestApp, admin: &str, event: &str, subscription: &Value) -> Option<String> {
-    let path = format!("/api/events/{event}/replay");
-    let to = json!({"push": [subscription["id"]]});
-    let response = app.call(As::Token(admin), "POST", &path, to).await;
-    assert!(
-        response.status < 300 || response.status == 409,
-        "{}",
-        response.text()
-    );
+    let request = replay_request(event, json!([subscription["id"]]));
+    let response = app
+        .call(As::Token(admin), "POST", "/api/events/replay", request)
+        .await;
+    assert_eq!(response.status, 200, "{}", response.text());
 
-    response.json()["deliveries"][0]
+    response.json()["subscriptions"][0]["deliveries"][0]
         .as_str()
         .map(|id| format!("/api/deliveries/{id}"))
+}
+
+/// Retries the delivery at a path that [`replay`] has returned.
+async fn retry(app: &TestApp, admin: &str, delivery: &str) {
+    let named = json!({"ids": [delivery.trim_start_matches("/api/deliveries/")]});
+    let response = app
+        .call(As::Token(admin), "POST", "/api/deliveries/retry", named)
+        .await;
+    assert_eq!(response.status, 200, "{}", response.text());
 }
 
 #[tokio::test]
@@ -91,17 +98,13 @@ async fn operators_cannot_jump_the_queue_until_the_key_is_removed() {
     assert_eq!(replay(&app, &admin, "alpha/4", &created).await, None);
 
     let mut last = String::new();
-    for event in [
-        "beta/1", "alpha/1", "alpha/2", "alpha/1", "alpha/3", "alpha/3",
-    ] {
+    for event in ["beta/1", "alpha/1", "alpha/2", "alpha/3"] {
         last = replay(&app, &admin, event, &created)
             .await
             .expect("a delivery");
     }
 
-    let retry = format!("{last}/retry");
-    let response = app.call(As::Token(&admin), "POST", &retry, json!({})).await;
-    assert!(response.status < 300);
+    retry(&app, &admin, &last).await;
     assert_eq!(scheduled_and_keyed(&app).await, (2, 3));
 
     let id = created["id"].as_str().expect("an id");
@@ -200,13 +203,7 @@ async fn failed_deliveries_return_with_the_current_key() {
             .await;
         } else if way == "single" {
             for path in paths.iter().flatten() {
-                app.call(
-                    As::Token(&admin),
-                    "POST",
-                    &format!("{path}/retry"),
-                    json!({}),
-                )
-                .await;
+                retry(&app, &admin, path).await;
             }
         } else {
             replay_both().await;

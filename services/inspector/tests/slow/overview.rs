@@ -247,7 +247,7 @@ async fn add_totals(app: &TestApp, source: &str, succeeded: i32, failed: i32, ag
     let sql = "insert into attempt_totals as total
         select source, subscription_id, minutes,
             date_bin(make_interval(mins => minutes), now() - $4::text::interval, 'epoch'),
-            $2::int, $3::int, 0, ($2::int + $3::int) * 0.02, now(), now(), 1, 'dlv_1'
+            $2::int, $3::int, 0, ($2::int + $3::int) * 0.02, now(), now()
         from (values ($1, 'sub_' || $1 || '1'), ($1, ''), ('', ''))
                 as subject (source, subscription_id),
             unnest(array[2, 60, 360]) minutes

@@ -25,7 +25,7 @@ async fn interrupted_bulk_action_is_fully_audited() {
     }
 
     for (action, path, state) in [
-        ("delivery.retry_many", "/api/deliveries/retry", "pending"),
+        ("delivery.retry", "/api/deliveries/retry", "pending"),
         (
             "delivery.cancel_many",
             "/api/deliveries/cancel",

@@ -20,7 +20,9 @@ async fn only_a_retry_of_the_delivery_itself_ends_its_period() {
     }
     assert!(burst.is_in_period().await);
 
-    burst.post("/api/deliveries/dlv_2/retry", json!({})).await;
+    burst
+        .post("/api/deliveries/retry", json!({"ids": ["dlv_2"]}))
+        .await;
     assert!(!burst.is_in_period().await);
 }
 
@@ -36,7 +38,9 @@ async fn retry_behind_another_delivery_ends_the_period_and_keeps_the_order() {
         burst.app.db.execute(pass_turn, &[]).await;
     }
 
-    burst.post("/api/deliveries/dlv_2/retry", json!({})).await;
+    burst
+        .post("/api/deliveries/retry", json!({"ids": ["dlv_2"]}))
+        .await;
 
     let delivery = burst.get("/api/deliveries/dlv_2").await;
     assert_eq!(
@@ -68,11 +72,11 @@ async fn offers_to_send_a_failed_delivery_again_warn_only_with_latest_only() {
     };
 
     let offers = [
-        "/events?push=failed",
+        "/deliveries/retry?id=dlv_1",
         "/deliveries/dlv_1",
         "/events/alpha/2/replay",
         "/events/replay?id=alpha/1",
-        "/events/replay-all?source=alpha",
+        "/events/replay?source=alpha",
     ];
     for path in offers {
         assert!(has_warning(path).await, "{path}");

@@ -4,7 +4,7 @@ use crate::support::replay_results::{attempt, start};
 use crate::support::test_app::{As, Browser, TestApp};
 use serde_json::json;
 
-const PAGE: &str = "/events/replay-all?source=alpha";
+const PAGE: &str = "/events/replay?source=alpha";
 
 /// Submits the form of a replay's page again.
 async fn submit(app: &TestApp, user: &Browser, page: &str) -> String {

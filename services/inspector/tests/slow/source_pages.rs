@@ -492,11 +492,11 @@ async fn link_beside_the_secret_cancels_failed_pending_and_unreached_events() {
 
     db.append_copies(&hooks_testkit::events::NewEvent::of("pay"), 3)
         .await;
+    db.execute("update subscription_cursors set cursor = 2", &[])
+        .await;
     for path in ["/events/pay/1/replay", "/events/pay/2/replay"] {
         ada.post(path, &[("to", "all")]).await;
     }
-    db.execute("update subscription_cursors set cursor = 2", &[])
-        .await;
     let fail = "update deliveries set state = 'failed', failure = 'exhausted', completed_at = now()
         where sequence = 1";
     db.execute(fail, &[]).await;

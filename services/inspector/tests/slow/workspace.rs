@@ -234,28 +234,14 @@ async fn alerts_and_replays_from_other_sources_are_listed_within_the_permissions
 }
 
 #[tokio::test]
-async fn addresses_of_the_old_lists_lead_to_the_same_deliveries() {
+async fn address_of_a_delivery_leads_to_its_event() {
     let Mixed { app, ada, shop } = mixed().await;
 
-    for (old, new) in [
-        ("/deliveries".to_owned(), "/events".to_owned()),
-        (
-            "/deliveries?state=failed&source=alpha&last=1h&cursor=x".to_owned(),
-            "/events?source=alpha&last=1h&push=failed".to_owned(),
-        ),
-        (
-            format!("/push/{shop}/deliveries?cause=503"),
-            format!("/events?cause=503&push=failed&subscription={shop}"),
-        ),
-        (
-            format!("/deliveries/dlv_{shop}_1"),
-            format!("/events/alpha/1?recipient={shop}&tab=deliveries"),
-        ),
-    ] {
-        let response = app.get(As::Browser(&ada), &old).await;
-        assert_eq!(response.header("location"), Some(new.as_str()));
-        assert_eq!(app.get(As::Browser(&ada), &new).await.status, 200);
-    }
+    let delivery = format!("/deliveries/dlv_{shop}_1");
+    let event = format!("/events/alpha/1?recipient={shop}&tab=deliveries");
+    let response = app.get(As::Browser(&ada), &delivery).await;
+    assert_eq!(response.header("location"), Some(event.as_str()));
+    assert_eq!(app.get(As::Browser(&ada), &event).await.status, 200);
 }
 
 #[tokio::test]

@@ -15,7 +15,7 @@ const LISTS: [&str; 4] = [
     "/sources/alpha",
     "/events/laptop?id=alpha/1",
 ];
-pub const BUTTON: &str = "Send to my laptop";
+pub const BUTTON: &str = "Replay to my laptop";
 
 /// An administrator and two members, who can all read an event.
 pub struct Team {
@@ -77,11 +77,12 @@ impl Team {
 
     pub async fn send(&self, caller: &Browser, listener: &str, port: u16) -> u16 {
         let fields = [
+            ("to", "laptop"),
             ("listener", listener),
             ("target", &format!("http://localhost:{port}")),
         ];
         self.app
-            .form(Some(caller), &format!("{EVENT}/forward"), &fields)
+            .form(Some(caller), &format!("{EVENT}/replay"), &fields)
             .await
             .status
     }

@@ -1,6 +1,7 @@
 //! An inspector with events and subscriptions for `latest_only`.
 
 use super::test_app::{As, Stored, TestApp};
+use hooks_testkit::relay::replay_request;
 use serde_json::{Value, json};
 
 const SUBSCRIPTIONS: &str = "/api/push-subscriptions";
@@ -66,14 +67,19 @@ impl Site {
         updated["warnings"].to_string()
     }
 
-    /// Returns the status of the response.
-    pub async fn replay(&self, sequence: i64) -> u16 {
-        let path = format!("/api/events/alpha/{sequence}/replay");
-        let to = json!({"push": [self.id]});
-        self.app
-            .call(As::Token(&self.admin), "POST", &path, to)
-            .await
-            .status
+    /// Returns whether the event was queued.
+    pub async fn replay(&self, sequence: i64) -> bool {
+        let request = replay_request(&format!("alpha/{sequence}"), json!([self.id]));
+        let response = self
+            .app
+            .call(
+                As::Token(&self.admin),
+                "POST",
+                "/api/events/replay",
+                request,
+            )
+            .await;
+        response.json()["subscriptions"][0]["queued"] == json!([sequence])
     }
 
     pub async fn count(&self, sql: &str) -> i64 {

@@ -59,7 +59,7 @@ impl PushSettings {
         table.reject_unquoted_secrets("subscriptions");
 
         let settings = Self {
-            limits: TimeLimits::read(|key| table.duration(key)),
+            limits: TimeLimits::read(&table),
             connect_timeout: duration_or("connect_timeout", 10 * SECOND),
             concurrency: table.count("concurrency", 1, 100_000).unwrap_or(1024) as usize,
             max_connections: table.max_connections(MIN_CONNECTIONS, DEFAULT_CONNECTIONS),
@@ -142,28 +142,27 @@ pub struct TimeLimits {
 }
 
 impl TimeLimits {
-    fn read(duration: impl Fn(&'static str) -> Option<Duration>) -> Self {
+    /// Reads the keys from the section `push`.
+    pub fn read(table: &Table<'_>) -> Self {
+        let defaults = Self::default();
+        let duration = |key, default| table.duration(key).unwrap_or(default);
         Self {
-            lease: duration("lease").unwrap_or(60 * SECOND),
-            attempt_timeout: duration("attempt_timeout").unwrap_or(30 * SECOND),
-            margin: duration("margin").unwrap_or(10 * SECOND),
-            drain: duration("drain").unwrap_or(30 * SECOND),
+            lease: duration("lease", defaults.lease),
+            attempt_timeout: duration("attempt_timeout", defaults.attempt_timeout),
+            margin: duration("margin", defaults.margin),
+            drain: duration("drain", defaults.drain),
         }
-    }
-
-    /// Reads the keys for the inspector. A key whose variable is not set has its default, because
-    /// until 1.1.0 only the workers needed these variables.
-    pub fn read_available(table: &Table<'_>) -> Self {
-        Self::read(|key| {
-            table.resolve(table.raw(key)?).ok()?;
-            table.duration(key)
-        })
     }
 }
 
 impl Default for TimeLimits {
     fn default() -> Self {
-        Self::read(|_| None)
+        Self {
+            lease: 60 * SECOND,
+            attempt_timeout: 30 * SECOND,
+            margin: 10 * SECOND,
+            drain: 30 * SECOND,
+        }
     }
 }
 

@@ -163,8 +163,7 @@ async fn purge_tables(
     audit_retention: Retention,
 ) -> Result<(), Error> {
     run.report.tokens = purge(run, query!(statements::PURGE_TOKENS)).await?;
-    run.report.replay_requests = purge(run, query!(statements::PURGE_REPLAYS)).await?
-        + purge(run, query!(statements::PURGE_FORWARD_REQUESTS)).await?;
+    run.report.replay_requests = purge(run, query!(statements::PURGE_REPLAYS)).await?;
     run.report.forward_results = purge(run, query!(statements::PURGE_FORWARD_RESULTS)).await?;
     run.report.stale_instances = purge(run, query!(statements::PURGE_INSTANCES)).await?
         + purge(run, query!(statements::PURGE_LISTENERS)).await?;

@@ -92,9 +92,6 @@ hooks_core::statements! {
     /// stays, because it numbers them.
     pub PURGE_REPLAYS =
         "delete from hooks_relay.replay_requests where requested_at < now() - interval '1 hour'";
-    /// The same for replays to one `forward`.
-    pub PURGE_FORWARD_REQUESTS =
-        "delete from hooks_relay.forward_requests where requested_at < now() - interval '1 hour'";
     /// Deletes what `forward` has reported more than a day ago.
     pub PURGE_FORWARD_RESULTS =
         "delete from hooks_relay.forward_results where reported_at < now() - interval '1 day'";

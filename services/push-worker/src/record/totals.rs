@@ -46,16 +46,10 @@ impl AttemptCounter {
             seconds: 0.0,
             first_received_at: claim.received_at,
             last_received_at: claim.received_at,
-            last_sequence: claim.sequence,
-            last_delivery_id: claim.id.clone(),
         });
 
         tally.first_received_at = tally.first_received_at.min(claim.received_at);
         tally.last_received_at = tally.last_received_at.max(claim.received_at);
-        tally.last_sequence = tally.last_sequence.max(claim.sequence);
-        if claim.id > tally.last_delivery_id {
-            tally.last_delivery_id = claim.id.clone();
-        }
 
         if !record.result.sent {
             tally.unsent += 1;

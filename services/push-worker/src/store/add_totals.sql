@@ -13,21 +13,18 @@ new_batch as (
 
 insert into hooks_relay.attempt_totals as total (
     source, subscription_id, minutes, starts_at, succeeded, failed, unsent, seconds,
-    first_received_at, last_received_at, last_sequence, last_delivery_id)
+    first_received_at, last_received_at)
 select subject.source, subject.subscription_id, bar.minutes, period.starts_at,
     sum(counted.succeeded), sum(counted.failed), sum(counted.unsent), sum(counted.seconds),
-    min(counted.first_received_at), max(counted.last_received_at),
-    max(counted.last_sequence), max(counted.last_delivery_id collate "C")
+    min(counted.first_received_at), max(counted.last_received_at)
 from unnest(
     $sources::text[], $subscription_ids::text[], $unix_minutes::bigint[],
     $succeeded::bigint[], $failed::bigint[], $unsent::bigint[], $seconds::float8[],
-    $first_received_at::timestamptz[], $last_received_at::timestamptz[],
-    $last_sequences::bigint[], $last_delivery_ids::text[]
+    $first_received_at::timestamptz[], $last_received_at::timestamptz[]
 ) as counted (
     source, subscription_id, unix_minute,
     succeeded, failed, unsent, seconds,
-    first_received_at, last_received_at,
-    last_sequence, last_delivery_id
+    first_received_at, last_received_at
 )
 -- Each count goes to its subscription, its source and the relay.
 cross join lateral (
@@ -47,6 +44,4 @@ set succeeded = total.succeeded + excluded.succeeded,
     unsent = total.unsent + excluded.unsent,
     seconds = total.seconds + excluded.seconds,
     first_received_at = least(total.first_received_at, excluded.first_received_at),
-    last_received_at = greatest(total.last_received_at, excluded.last_received_at),
-    last_sequence = greatest(total.last_sequence, excluded.last_sequence),
-    last_delivery_id = greatest(total.last_delivery_id, excluded.last_delivery_id)
+    last_received_at = greatest(total.last_received_at, excluded.last_received_at)

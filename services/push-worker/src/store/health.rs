@@ -141,9 +141,9 @@ pub async fn report_stopped_evaluation(
     connection: &Connection,
     public_url: Option<&str>,
 ) -> Result<bool, Error> {
-    let event_ids = vec![ids::event_id(time::OffsetDateTime::now_utc())];
+    let event_id = ids::event_id(time::OffsetDateTime::now_utc());
     let query = query!(REPORT_INCIDENTS {
-        event_ids,
+        event_id,
         public_url
     });
     Ok(connection.row(query).await?.is_some())

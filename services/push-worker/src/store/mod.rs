@@ -153,7 +153,7 @@ hooks_core::statements! {
     FAILING =
         "select name, extract(epoch from now() - failing_since)::float8 as seconds
          from hooks_relay.failing_subscriptions order by failing_since limit 100";
-    REPORT_INCIDENTS = "select hooks_relay.report_incidents($event_ids, $public_url) as reported";
+    REPORT_INCIDENTS = "select hooks_relay.report_incidents($event_id, $public_url) as reported";
 
     START_PROBES = include_str!("start_probes.sql");
     FINISH_PROBE = include_str!("finish_probe.sql");

@@ -2,7 +2,7 @@
 
 use super::{ADD_TOTALS, Error, column};
 use hooks_core::db::Connection;
-use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
+use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::query;
 use time::OffsetDateTime;
 
@@ -25,8 +25,6 @@ pub struct Tally {
     pub seconds: f64,
     pub first_received_at: OffsetDateTime,
     pub last_received_at: OffsetDateTime,
-    pub last_sequence: i64,
-    pub last_delivery_id: DeliveryId,
 }
 
 /// Adds a batch to the totals, unless the worker has already added one with this `number`.
@@ -45,8 +43,6 @@ pub async fn add_totals(
     let seconds = column(batch, |(_, tally)| tally.seconds);
     let first_received_at = column(batch, |(_, tally)| tally.first_received_at);
     let last_received_at = column(batch, |(_, tally)| tally.last_received_at);
-    let last_sequences = column(batch, |(_, tally)| tally.last_sequence);
-    let last_delivery_ids = column(batch, |(_, tally)| &tally.last_delivery_id);
 
     let query = query!(ADD_TOTALS {
         worker,
@@ -60,8 +56,6 @@ pub async fn add_totals(
         seconds,
         first_received_at,
         last_received_at,
-        last_sequences,
-        last_delivery_ids,
     });
 
     connection.rows(query).await?;

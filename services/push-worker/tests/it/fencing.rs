@@ -1,6 +1,7 @@
 //! Conformance: late attempts and the owner of a claim (services/push-worker/README.md,
 //! "Conformance").
 
+use crate::support::again;
 use crate::support::rig::{
     Delivery, Rig, blocked, claim_one, final_failure, record, record_all, retryable, success,
     tester,
@@ -232,9 +233,7 @@ async fn late_success_after_a_replay_only_adds_an_attempt() {
 
 async fn replay(rig: &Rig, id: &str) {
     let connection = rig.operator().await;
-    hooks_actions::push::deliveries::retry(&connection, &tester(), &id.into())
-        .await
-        .expect("replayed");
+    again::retry(&connection, &id.into()).await;
 }
 
 #[tokio::test]

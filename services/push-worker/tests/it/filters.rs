@@ -1,12 +1,12 @@
 //! Filters of subscriptions: which events get a delivery, and which filter decides while it
 //! changes.
 
+use crate::support::again;
 use crate::support::filters::{delivered, set_filter, settle, subscribe};
 use crate::support::rig::{Rig, SOURCE, settings_context, tester};
-use hooks_actions::push::event_replay::replay_event;
 use hooks_actions::push::subscriptions;
 use hooks_core::db::PROTOCOL_VERSION;
-use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::events::PushTargets;
 use hooks_push_worker::store::{self, CursorMove};
 use hooks_testkit::http::get;
 use hooks_testkit::receiver::Receiver;
@@ -152,18 +152,14 @@ async fn replay_respects_the_filter_even_if_it_is_unreadable() {
         .execute("update subscription_cursors set cursor = 1", &[])
         .await;
     let replay = async |push| {
-        let to = ReplayTargets {
-            push,
-            ..ReplayTargets::default()
-        };
-        replay_event(&operator, &tester(), SOURCE, 1, &to)
+        again::replay(&operator, SOURCE, 1, push)
             .await
             .expect("replayed")
     };
 
     let replayed = replay(PushTargets::All).await;
-    assert_eq!(replayed.deliveries.len(), 1);
-    assert_eq!(replayed.filtered_out, vec![other.clone()]);
+    let left_out = replayed.iter().filter(|result| result.filtered_out == [1]);
+    assert_eq!(Vec::from_iter(left_out.map(|result| &result.id)), [&other]);
     assert_eq!(delivered(&rig, &matching).await, BTreeSet::from([1]));
 
     // A provider that requests a redelivery means everybody who had the event.
@@ -176,8 +172,8 @@ async fn replay_respects_the_filter_even_if_it_is_unreadable() {
     assert_eq!(delivered(&rig, &other).await, BTreeSet::new());
 
     let replayed = replay(PushTargets::Only(vec![other.clone()])).await;
-    assert_eq!(replayed.deliveries.len(), 0);
-    assert_eq!(replayed.filtered_out.len(), 1);
+    assert_eq!(replayed[0].deliveries.len(), 0);
+    assert_eq!(replayed[0].filtered_out, [1]);
 
     rig.db
         .execute(
@@ -185,7 +181,9 @@ async fn replay_respects_the_filter_even_if_it_is_unreadable() {
             &[],
         )
         .await;
-    assert_eq!(replay(PushTargets::All).await.filtered_out.len(), 2);
+    for result in replay(PushTargets::All).await {
+        assert_eq!(result.filtered_out, [1]);
+    }
     assert_eq!(delivered(&rig, &other).await, BTreeSet::new());
 }
 

@@ -1,13 +1,13 @@
 //! Conformance: `latest_only` (services/push-worker/README.md, invariant "the newest event wins").
 
+use crate::support::again;
 use crate::support::credentials::delivered;
 use crate::support::latest_only::{
     EARLY_RETRY, LATE_RETRY, PERIOD, claim_after, claim_first, fail, latest_only, received,
     replacements, start_receiver, wait_for_replaced,
 };
-use crate::support::rig::{LONG_WAIT, SOURCE, record, success, tester};
-use hooks_actions::push::event_replay::replay_event;
-use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use crate::support::rig::{LONG_WAIT, SOURCE, record, success};
+use hooks_inspector_api::events::PushTargets;
 
 #[tokio::test]
 async fn burst_causes_one_request_for_each_key() {
@@ -53,12 +53,8 @@ async fn event_waits_for_an_open_request_and_for_its_own_period() {
 async fn replay_of_a_replaced_event_neither_waits_nor_is_replaced() {
     let keyed = latest_only(4, "7").await;
     keyed.create(2).await;
-    let targets = ReplayTargets {
-        push: PushTargets::All,
-        ..ReplayTargets::default()
-    };
 
-    replay_event(&keyed.operator, &tester(), SOURCE, 1, &targets)
+    again::replay(&keyed.operator, SOURCE, 1, PushTargets::All)
         .await
         .expect("replayed");
     let [replay] = keyed.claims([1]).await;

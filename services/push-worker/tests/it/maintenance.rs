@@ -188,13 +188,12 @@ async fn expired_rows_are_deleted() {
              select gen_random_uuid(), 'n', 'listener', '{}', sha256(n::text::bytea),
                  now() - n * interval '20 days'
              from generate_series(1, 2) n;
-             insert into replay_requests (number, source, sequence, received_at, requested_by,
-                 requested_at)
-             values (1, 'a', 1, now(), 'me', now() - interval '2 hours'),
-                 (2, 'a', 1, now(), 'me', now());
-             insert into forward_requests
-             values (3, 'a', 1, now(), gen_random_uuid(), gen_random_uuid(), '',
-                 now() - interval '2 hours');
+             insert into replay_requests (number, source, sequence, received_at, requested_at)
+             values (1, 'a', 1, now(), now() - interval '2 hours'),
+                 (2, 'a', 1, now(), now());
+             insert into replay_requests
+             values (3, 'a', 1, now(), now() - interval '2 hours', gen_random_uuid(),
+                 gen_random_uuid(), '');
              insert into forward_results (source, sequence, token_id, client_id, reported_at, target,
                  is_replay, is_signed, duration_ms, status)
              select 'a', 1, gen_random_uuid(), gen_random_uuid(), now() - n * interval '20 hours',

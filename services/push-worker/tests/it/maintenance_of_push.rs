@@ -1,9 +1,10 @@
 //! Tests what maintenance does with backlogs, deliveries and attempts.
 
+use crate::support::again;
 use crate::support::maintenance::{count, open, run, store};
 use crate::support::rig::{Rig, claim_up_to, record, success, tester};
-use hooks_actions::push::{event_replay, subscriptions};
-use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_actions::push::subscriptions;
+use hooks_inspector_api::events::PushTargets;
 use hooks_push_api::settings::NewSubscription;
 
 #[tokio::test]
@@ -71,13 +72,14 @@ async fn event_stays_until_its_replay_to_another_source_has_ended() {
             "http://127.0.0.1:9/",
         ))
         .await;
-    let targets = ReplayTargets {
-        push: PushTargets::Only(vec![id]),
-        ..ReplayTargets::default()
-    };
-    event_replay::replay_event(&rig.operator().await, &tester(), "render", 1, &targets)
-        .await
-        .expect("replayed");
+    again::replay(
+        &rig.operator().await,
+        "render",
+        1,
+        PushTargets::Only(vec![id]),
+    )
+    .await
+    .expect("replayed");
 
     run(&open(&rig.db).await).await;
     assert_eq!(count(&rig.db, "render").await, 1);

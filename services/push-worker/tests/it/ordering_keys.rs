@@ -1,11 +1,9 @@
 //! Conformance: ordering keys (services/push-worker/README.md, invariant "one request per key").
 
+use crate::support::again;
 use crate::support::credentials::delivered;
 use crate::support::keyed::{KeyedSubscription, number};
-use crate::support::rig::{
-    LONG_WAIT, claim_up_to, final_failure, record, retryable, success, tester,
-};
-use hooks_actions::push::deliveries;
+use crate::support::rig::{LONG_WAIT, claim_up_to, final_failure, record, retryable, success};
 use hooks_core::db::Transaction;
 use hooks_testkit::http::get;
 use hooks_testkit::receiver::{Receiver, Script};
@@ -51,11 +49,7 @@ async fn retried_earlier_event_goes_next() {
         let [first] = keyed.claims([1]).await;
         record(&keyed.worker, final_failure(&first)).await;
         let [second] = keyed.claims([2]).await;
-        let retry = async || {
-            deliveries::retry(&keyed.operator, &tester(), &first.id)
-                .await
-                .expect("retried")
-        };
+        let retry = async || again::retry(&keyed.operator, &first.id).await;
         if is_being_sent {
             retry().await;
             keyed.claims([]).await;

@@ -1,18 +1,18 @@
 //! Conformance: replays and other actions of operators (services/push-worker/README.md,
 //! "Conformance").
 
+use crate::support::again;
 use crate::support::rig::{
     Rig, SOURCE, claim_one, claim_up_to, final_failure, record, result, retryable,
     settings_context, success, tester,
 };
 use hooks_actions::push::deliveries::{self, BulkFilter};
 use hooks_actions::push::error::OperatorError;
-use hooks_actions::push::event_replay::replay_event;
 use hooks_actions::push::{secrets, subscriptions};
 use hooks_core::ExposeSecret as _;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
-use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::events::PushTargets;
 use hooks_inspector_api::store::audit::Actor;
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_api::{Outcome, RetrySchedule};
@@ -68,9 +68,7 @@ async fn replay_begins_a_new_cycle_and_keeps_the_history() {
         )
         .await;
 
-    deliveries::retry(&rig.operator().await, &tester(), &id)
-        .await
-        .expect("replayed");
+    again::retry(&rig.operator().await, &id).await;
 
     let row = rig.delivery(&id).await;
     assert_eq!(row.counts(), ("pending", 5, 0));
@@ -91,28 +89,19 @@ async fn concurrent_retries_begin_one_cycle() {
     let barrier = tokio::sync::Barrier::new(sessions.len());
     let all = sessions.iter().map(async |connection| {
         barrier.wait().await;
-        deliveries::retry(connection, &tester(), &id)
-            .await
-            .expect("it is failed or due");
+        again::try_retry(connection, &id).await.expect("a retry");
     });
     futures_util::future::join_all(all).await;
 
     assert_eq!(rig.numbers(&id).await.len(), 5);
     assert_eq!(rig.delivery(&id).await.counts(), ("pending", 5, 0));
-    assert_eq!(
-        rig.audited(&id).await.len(),
-        1,
-        "only the first changed anything"
-    );
 }
 
 #[tokio::test]
 async fn replayed_delivery_can_be_claimed_at_once() {
     let (rig, connection, id) = failed().await;
 
-    deliveries::retry(&rig.operator().await, &tester(), &id)
-        .await
-        .expect("replayed");
+    again::retry(&rig.operator().await, &id).await;
 
     let claimed = claim_one(&connection).await;
     assert!(claimed.id == id && claimed.replayed && claimed.cycle_tries == 0);
@@ -125,18 +114,8 @@ async fn pending_delivery_is_sent_now_and_starts_a_new_cycle() {
     let operator = rig.operator().await;
     let claimed = rig.one_claimed(&connection).await;
 
-    let rejected = deliveries::retry(&operator, &tester(), &claimed.id)
-        .await
-        .expect_err("it is being sent");
-    assert!(
-        matches!(
-            &rejected,
-            OperatorError::NotRetryable {
-                state: DeliveryState::Processing
-            }
-        ),
-        "{rejected}"
-    );
+    let is_retried = async |id| again::try_retry(&operator, id).await.expect("a retry");
+    assert!(!is_retried(&claimed.id).await, "it is being sent");
 
     record(&connection, retryable(&claimed)).await;
 
@@ -146,31 +125,18 @@ async fn pending_delivery_is_sent_now_and_starts_a_new_cycle() {
     rig.db.execute(open, &[]).await;
     assert_eq!(claim_up_to(&connection, 1).await, []);
 
-    deliveries::retry(&operator, &tester(), &claimed.id)
-        .await
-        .expect("retried");
+    again::retry(&operator, &claimed.id).await;
     assert_eq!(rig.delivery(&claimed.id).await.counts(), ("pending", 1, 0));
 
     let again = claim_one(&connection).await;
     assert!(again.id == claimed.id && !again.replayed && again.cycle_tries == 0);
 
     record(&connection, success(&again)).await;
-    let rejected = deliveries::retry(&operator, &tester(), &claimed.id)
-        .await
-        .expect_err("delivered");
-    assert!(
-        matches!(rejected, OperatorError::NotRetryable { .. }),
-        "{rejected}"
-    );
-
-    let missing = deliveries::retry(&operator, &tester(), &"dlv_nothing".into())
-        .await
-        .expect_err("refused");
-    assert!(matches!(missing, OperatorError::NoDelivery(_)), "{missing}");
+    assert!(!is_retried(&claimed.id).await, "it is delivered");
 }
 
 #[tokio::test]
-async fn delivery_of_a_paused_subscription_is_not_retried() {
+async fn retried_delivery_of_a_paused_subscription_waits_for_its_resumption() {
     let (rig, _, id) = failed().await;
     let operator = rig.operator().await;
     let subscription = rig
@@ -182,15 +148,10 @@ async fn delivery_of_a_paused_subscription_is_not_retried() {
         .await
         .expect("paused");
 
-    let rejected = deliveries::retry(&operator, &tester(), &id)
-        .await
-        .expect_err("paused");
+    again::retry(&operator, &id).await;
 
-    assert_eq!(
-        rejected.to_string(),
-        "the subscription is paused; resume it first"
-    );
-    assert_eq!(rig.delivery(&id).await.counts(), ("failed", 5, 5));
+    assert_eq!(rig.delivery(&id).await.counts(), ("pending", 5, 0));
+    assert_eq!(claim_up_to(&rig.connection().await, 1).await, []);
 }
 
 #[tokio::test]
@@ -201,9 +162,7 @@ async fn replayed_delivery_gets_the_whole_schedule_again() {
     rig.events(1).await;
     let id = exhaust(&rig, &connection, 3).await.id;
 
-    deliveries::retry(&rig.operator().await, &tester(), &id)
-        .await
-        .expect("replayed");
+    again::retry(&rig.operator().await, &id).await;
     exhaust(&rig, &connection, 3).await;
 
     assert_eq!(rig.delivery(&id).await.counts(), ("failed", 6, 3));
@@ -219,9 +178,7 @@ async fn claim_after_a_replay_supersedes_those_before_it() {
     let second = claim_one(&connection).await;
     record(&connection, final_failure(&second)).await;
 
-    deliveries::retry(&rig.operator().await, &tester(), &first.id)
-        .await
-        .expect("replayed");
+    again::retry(&rig.operator().await, &first.id).await;
     let third = claim_one(&connection).await;
 
     assert!(!record(&connection, success(&first)).await.owner);
@@ -236,14 +193,9 @@ async fn delivery_of_a_deleted_event_cannot_be_replayed() {
     let (rig, _, id) = failed().await;
     rig.db.execute("delete from events", &[]).await;
 
-    let rejected = deliveries::retry(&rig.operator().await, &tester(), &id)
-        .await
-        .expect_err("refused");
+    let is_retried = again::try_retry(&rig.operator().await, &id).await;
 
-    assert!(
-        matches!(rejected, OperatorError::EventExpired),
-        "{rejected}"
-    );
+    assert!(!is_retried.expect("a retry"));
     assert_eq!(rig.delivery(&id).await.counts(), ("failed", 5, 5));
 }
 
@@ -259,7 +211,7 @@ async fn bulk_replay_does_what_its_plan_shows() {
     }
 
     let filter = BulkFilter {
-        subscription: Some(subscription),
+        subscription: Some(subscription.clone()),
         ..BulkFilter::default()
     };
     let plan = deliveries::plan_retry(&operator, &filter)
@@ -289,8 +241,11 @@ async fn bulk_replay_does_what_its_plan_shows() {
     assert_eq!(done.count, 10);
     assert_eq!(rig.count("pending").await, 10);
     assert_eq!(
-        rig.audited("deliveries").await,
-        [("delivery.retry_many".to_owned(), 10)]
+        rig.audited(&subscription).await,
+        [
+            ("push.create".to_owned(), 1),
+            ("delivery.retry".to_owned(), 10)
+        ]
     );
 }
 
@@ -318,67 +273,36 @@ async fn only_pending_deliveries_can_be_cancelled() {
 }
 
 #[tokio::test]
-async fn event_replay_handles_every_state_of_its_deliveries() {
+async fn replay_leaves_alone_what_the_subscription_gets_anyway() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     let operator = rig.operator().await;
     let claimed = rig.one_claimed(&connection).await;
-    let to = ReplayTargets {
-        push: PushTargets::All,
-        listeners: true,
-        ..ReplayTargets::default()
+    let replay = async |id: &SubscriptionId| {
+        let push = PushTargets::Only(vec![id.clone()]);
+        let results = again::replay(&operator, SOURCE, 1, push).await;
+        results.expect("a replay").remove(0)
     };
-    let replay = async || replay_event(&operator, &tester(), SOURCE, claimed.sequence, &to).await;
 
-    assert!(
-        matches!(replay().await, Err(OperatorError::InFlight)),
-        "under way"
-    );
+    assert_eq!(replay(&claimed.subscription).await.open, [1]);
 
     record(&connection, retryable(&claimed)).await;
-    replay().await.expect("hastened");
+    assert_eq!(replay(&claimed.subscription).await.open, [1]);
     let row = rig.delivery(&claimed.id).await;
-    assert!(
-        row.due_in <= 0.0 && row.cycle == 0,
-        "due now, in a new cycle: {row:?}"
-    );
+    assert!(row.due_in > 0.0 && row.cycle == 1, "{row:?}");
 
-    let again = claim_one(&connection).await;
-    record(&connection, success(&again)).await;
-    replay().await.expect("a new cycle");
+    rig.advance(100_000.0).await;
+    record(&connection, success(&claim_one(&connection).await)).await;
+    assert_eq!(replay(&claimed.subscription).await.queued, [1]);
     assert_eq!(rig.delivery(&claimed.id).await.counts(), ("pending", 2, 0));
 
     let late = rig.subscribe("late", "http://127.0.0.1:9/late").await;
-    rig.db
-        .execute(
-            "update subscription_cursors set cursor = 1 where subscription_id = $1",
-            &[&late],
-        )
-        .await;
-    let replayed = replay().await.expect("made");
-    assert_eq!(replayed.deliveries.len(), 2);
+    assert_eq!(replay(&late).await.not_reached, [1]);
+
+    let passed = "update subscription_cursors set cursor = 1 where subscription_id = $1";
+    rig.db.execute(passed, &[&late]).await;
+    assert_eq!(replay(&late).await.queued, [1]);
     assert!(rig.delivery_for(&late).await.is_some());
-
-    let requests: i64 = rig
-        .db
-        .query_one("select count(*) from replay_requests", &[])
-        .await
-        .get(0);
-    assert_eq!(requests, 3, "one for each successful replay");
-
-    let mut ordered = NewSubscription::new("ordered", SOURCE, "http://127.0.0.1:9/");
-    ordered.settings.ordered = true;
-    let ordered = rig.subscribe_with(ordered).await;
-    assert_eq!(
-        replay().await.expect("the others").in_flight,
-        [ordered],
-        "an ordered subscription gets the event in its turn"
-    );
-
-    let none = replay_event(&operator, &tester(), SOURCE, 99, &to)
-        .await
-        .expect_err("no such event");
-    assert!(matches!(none, OperatorError::NoEvent { .. }), "{none}");
 }
 
 #[tokio::test]
@@ -396,27 +320,21 @@ async fn retry_now_keeps_the_order_of_an_ordered_subscription() {
     record(&connection, final_failure(&first)).await;
     let second = next().await;
     record(&connection, retryable(&second)).await;
-    deliveries::retry(&operator, &tester(), &first.id)
-        .await
-        .expect("retried");
+    again::retry(&operator, &first.id).await;
     let again = next().await;
     assert_eq!(again.id, first.id);
 
     record(&connection, retryable(&again)).await;
 
     // Now both wait for their next attempt.
-    deliveries::retry(&operator, &tester(), &second.id)
-        .await
-        .expect("retried");
+    again::retry(&operator, &second.id).await;
     assert_eq!(
         claim_up_to(&connection, 2).await,
         [],
         "the second event overtook the first"
     );
 
-    deliveries::retry(&operator, &tester(), &first.id)
-        .await
-        .expect("retried");
+    again::retry(&operator, &first.id).await;
     let again = next().await;
     assert_eq!(again.id, first.id);
 

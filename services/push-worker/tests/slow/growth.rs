@@ -102,10 +102,6 @@ async fn statements_use_only_one_of_400_partitions() {
     }
     let operators = [
         (
-            "statements::RETRY_DELIVERY",
-            format!("null, 'd', {lower}, {upper}"),
-        ),
-        (
             "statements::RETRY_PICKED",
             format!("null, '{{d}}', 's', '{{1}}', {lower}, {upper}"),
         ),

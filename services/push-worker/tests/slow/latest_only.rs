@@ -6,12 +6,8 @@ use crate::support::latest_only::{
     EARLY_RETRY, LATE_RETRY, PERIOD, claim_after, claim_first, fail, latest_only, received,
     replacements, start_receiver, wait_for_replaced,
 };
-use crate::support::rig::{
-    LONG_WAIT, SOURCE, backlog_size, claim_up_to, record, result, success, tester,
-};
-use hooks_actions::push::event_replay::replay_event;
+use crate::support::rig::{LONG_WAIT, SOURCE, backlog_size, claim_up_to, record, result, success};
 use hooks_core::event::delivery::FailureReason;
-use hooks_inspector_api::events::{PushTargets, ReplayTargets};
 use hooks_push_api::Outcome;
 use hooks_push_worker::store::ClaimedDelivery;
 use hooks_push_worker::work::verdict::Verdict;
@@ -327,15 +323,14 @@ async fn erased_event_in_a_batch_keeps_no_key() {
 #[tokio::test]
 async fn batch_is_not_replaced_by_an_event_that_was_replayed_before() {
     let keyed = KeyedSubscription::new(3, "7").await;
-    // Only a subscription without an order takes a replay that it has not reached.
+    // A replay with `ignore_filter` can do this for an event that is not reached yet.
     keyed.change(json!({"ordering_key": null})).await;
-    let targets = ReplayTargets {
-        push: PushTargets::All,
-        ..ReplayTargets::default()
-    };
-    replay_event(&keyed.operator, &tester(), SOURCE, 3, &targets)
-        .await
-        .expect("replayed");
+    let replayed = "insert into deliveries (
+            id, subscription_id, source, sequence, received_at, state, next_attempt_at, replayed)
+        select 'dlv_early', subscription.id, source, sequence, received_at, 'pending', now(), true
+        from push_subscriptions subscription join events using (source)
+        where sequence = 3";
+    keyed.run(replayed).await;
     keyed.change(json!({"latest_only": "1h"})).await;
 
     keyed.create(3).await;

@@ -183,7 +183,7 @@ async fn sessions_and_audit_rows_are_deleted_after_their_retention() {
              select sha256(age::text::bytea), sha256('x'), now() - age
              from unnest(array['25 hours', '23 hours']::interval[]) age;
              insert into attempt_totals
-             select '', '', 360, now() - age, 1, 0, 0, 1, now(), now(), 1, 'dlv_1'
+             select '', '', 360, now() - age, 1, 0, 0, 1, now(), now()
                  from unnest(array['9 days', '7 days 6 hours']::interval[]) age;
              insert into counted_batches (worker, number, added_at)
              select age::text, 1, now() - age

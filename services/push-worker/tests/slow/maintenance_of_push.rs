@@ -1,10 +1,10 @@
 //! Tests what maintenance does with backlogs, deliveries and attempts.
 
+use crate::support::again;
 use crate::support::maintenance::{count, open, run, store, target};
 use crate::support::rig::{
-    ALERT_TEXTS, Rig, claim_one, claim_up_to, final_failure, record, retryable, success, tester,
+    ALERT_TEXTS, Rig, claim_one, claim_up_to, final_failure, record, retryable, success,
 };
-use hooks_actions::push::deliveries;
 use hooks_core::db::{ConnectionOptions, connect};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
@@ -79,10 +79,7 @@ async fn partition_is_kept_if_one_of_its_events_is_replayed_at_the_same_time() {
         gate.open();
     };
 
-    let actor = tester();
-    let delivery = claimed.id.clone();
-    let (replayed, ()) = tokio::join!(deliveries::retry(&operator, &actor, &delivery), maintenance);
-    replayed.expect("the replay was first");
+    tokio::join!(again::retry(&operator, &claimed.id), maintenance);
 
     let report = run(&open(&rig.db).await).await;
     assert_eq!(report.partitions_dropped, [], "{report:?}");
@@ -250,9 +247,7 @@ async fn event_that_is_replayed_just_before_its_batch_is_deleted_stays() {
             gate.waiting() == 1
         })
         .await;
-        deliveries::retry(&rig.operator().await, &tester(), &claimed.id)
-            .await
-            .expect("replayed");
+        again::retry(&rig.operator().await, &claimed.id).await;
         gate.open();
     };
 

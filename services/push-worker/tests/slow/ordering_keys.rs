@@ -1,5 +1,6 @@
 //! Conformance: ordering keys (services/push-worker/README.md, invariant "one request per key").
 
+use crate::support::again;
 use crate::support::keyed::{KeyedSubscription, WorkerProcesses, sequence_and_attempt};
 use crate::support::rig::{
     SOURCE, claim_request, claim_up_to, final_failure, give_back, only_claim, record, retryable,
@@ -7,11 +8,10 @@ use crate::support::rig::{
 };
 use futures_util::future::join_all;
 use hooks_actions::push::error::OperatorError;
-use hooks_actions::push::event_replay::replay_event;
 use hooks_actions::push::{deliveries, subscriptions};
 use hooks_core::db::{ConnectionOptions, Target, connect};
 use hooks_core::event::delivery::DeliveryId;
-use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::events::PushTargets;
 use hooks_push_api::LagCause;
 use hooks_push_worker::claim::batch::{self, ClaimRequest, Revisit};
 use hooks_push_worker::store;
@@ -148,10 +148,6 @@ async fn act(keyed: &KeyedSubscription, step: usize) {
     let row = rig.db.query_one(random, &[&rand::random::<bool>()]).await;
     let delivery: DeliveryId = row.get(0);
     let sequence: i64 = row.get(1);
-    let to = ReplayTargets {
-        push: PushTargets::All,
-        ..ReplayTargets::default()
-    };
 
     match step % 8 {
         _ if step == 16 => {
@@ -174,10 +170,10 @@ async fn act(keyed: &KeyedSubscription, step: usize) {
                 where received_at = 'epoch'; commit";
             owner.batch_execute(undo).await.expect("committed");
         }
-        0 => assert_no_database_error(deliveries::retry(operator, actor, &delivery).await.err()),
+        0 => assert_no_database_error(again::try_retry(operator, &delivery).await.err()),
         1 => assert_no_database_error(deliveries::cancel(operator, actor, &delivery).await.err()),
         2 | 3 => assert_no_database_error(
-            replay_event(operator, actor, SOURCE, sequence, &to)
+            again::replay(operator, SOURCE, sequence, PushTargets::All)
                 .await
                 .err(),
         ),
@@ -253,9 +249,7 @@ async fn removing_the_setting_or_the_subscription_ends_all_waiting() {
                 .expect("deleted");
         } else {
             keyed.change(json!({"ordering_key": null})).await;
-            deliveries::retry(&keyed.operator, &tester(), &first.id)
-                .await
-                .expect("retried");
+            again::retry(&keyed.operator, &first.id).await;
             give_back(&keyed.worker, &keyed.claims([1, 3, 4]).await).await;
         }
 
@@ -316,9 +310,7 @@ async fn wait_is_lagging_unless_it_is_behind_a_failing_delivery() {
     let announce = "insert into incidents select 'subscription.blocked', id, now(), now()
         from push_subscriptions";
     keyed.run(announce).await;
-    deliveries::retry(&keyed.operator, &tester(), &second.id)
-        .await
-        .expect("retried");
+    again::retry(&keyed.operator, &second.id).await;
     assert_eq!(
         keyed.troubles().await,
         "blocked",

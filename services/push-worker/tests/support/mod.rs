@@ -1,5 +1,6 @@
 //! What the quick and the slow tests share.
 
+pub mod again;
 pub mod claims;
 pub mod compaction;
 pub mod credentials;

@@ -6,7 +6,7 @@ use url::Url;
 
 /// The request header with which `forward` identifies itself. Its value is that of [`origin`].
 pub const TARGET_HEADER: &str = "x-hooks-forward";
-/// The response header of such a stream. Its value is a [`Wanted`]. 1.0.0 doesn't send it.
+/// The response header of such a stream. Its value is a [`Wanted`].
 pub const WANTED_HEADER: &str = "x-hooks-reports";
 
 /// The most bytes of a report as JSON.

@@ -14,12 +14,8 @@ hooks_core::statements! {
     /// The next 100 replay requests after number `$number`, in order. Numbers are assigned under
     /// the lock of the head row, so a lower number never appears after a higher one was read.
     REPLAYS =
-        "select number, source, sequence, received_at, null::uuid as listener_id
+        "select number, source, sequence, received_at, listener_id
          from hooks_relay.replay_requests
-         where number > $number
-         union all
-         select number, source, sequence, received_at, listener_id
-         from hooks_relay.forward_requests
          where number > $number
          order by number
          limit 100";

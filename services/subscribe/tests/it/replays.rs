@@ -82,8 +82,8 @@ async fn replays_requested_before_startup_are_ignored() {
     db.execute("update replay_head set last_number = 1", &[])
         .await;
     db.execute(
-        "insert into replay_requests (number, source, sequence, received_at, requested_by)
-             select 1, source, sequence, received_at, 'test' from events",
+        "insert into replay_requests (number, source, sequence, received_at)
+             select 1, source, sequence, received_at from events",
         &[],
     )
     .await;

@@ -62,7 +62,7 @@ async fn request_for_one_forward_reaches_no_other_stream() {
         .await;
 
     let send = "with head as (update replay_head set last_number = last_number + 1 returning last_number)
-        insert into forward_requests (number, source, sequence, received_at, listener_id, token_id, target)
+        insert into replay_requests (number, source, sequence, received_at, listener_id, token_id, target)
         select last_number, source, 1, received_at, listeners.id, token_id, forward_target
         from head, listeners join events using (source)
         where forward_target = $1 and sequence = 1";
@@ -127,7 +127,8 @@ async fn token_is_checked_before_the_body_is_read() {
     for sql in [
         "select from forward_results",
         "delete from forward_results",
-        "delete from forward_requests",
+        "delete from replay_requests",
+        "select target from replay_requests",
     ] {
         service.execute(sql, &[]).await.expect_err(sql);
     }

@@ -8,11 +8,10 @@ pub async fn insert_request(relay: &TestApp, source: &str, sequence: i64) {
         .execute(
             "with head as (
                  update replay_head set last_number = last_number + 1 returning last_number)
-             insert into replay_requests (number, source, sequence, received_at, requested_by)
+             insert into replay_requests (number, source, sequence, received_at)
              select last_number, $1, $2,
                  coalesce((select received_at from events where source = $1 and sequence = $2),
-                     now()),
-                 'test'
+                     now())
              from head",
             &[&source, &sequence],
         )

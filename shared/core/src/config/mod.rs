@@ -307,7 +307,8 @@ pub fn parse<T: ReadConfig>(
     let mut common = reader.read(&root);
     common.hash = hex::encode(&Sha256::digest(text.as_bytes())[..8]);
     let config = T::read(common, &root);
-    if root.raw("outboxes").is_some() {
+    if root.has("outboxes") {
+        root.skip(&["outboxes"]);
         root.reject("outboxes", OUTBOX_REMOVED);
     }
     root.skip(&SECTIONS);

@@ -29,7 +29,7 @@ pub(crate) struct Challenge {
     accept: Vec<AcceptRule>,
     /// The key path of `accept`, for errors.
     accept_key: String,
-    token_check: Option<TokenCheck>,
+    token_check: Option<String>,
     /// Whether the handshake is accepted only while the source may receive a secret.
     pub(crate) needs_no_secret: bool,
     /// Where the request contains a secret that the relay must store.
@@ -43,16 +43,6 @@ pub(crate) struct Challenge {
     allowed_origins: Vec<String>,
     /// The source's first secret, used as text. Signs responses that prove possession of it.
     key: Option<MacKey>,
-}
-
-/// A handshake's `check`.
-#[derive(Debug)]
-enum TokenCheck {
-    /// The query parameter that must equal the source's `verify_token`.
-    Parameter(String),
-    /// No parameter is named, so no request passes. This is only a warning, because 1.0.0
-    /// accepts such a configuration.
-    Incomplete,
 }
 
 /// One entry of `accept`: a pattern that a value of the request must match.
@@ -259,14 +249,8 @@ impl Challenge {
             }
         }
 
-        match &self.token_check {
-            Some(TokenCheck::Parameter(name)) => self.check_verify_token(name, view)?,
-            Some(TokenCheck::Incomplete) => {
-                return Err(Rejection::bad_signature(
-                    "verify_token cannot be compared: check.query is not set",
-                ));
-            }
-            None => {}
+        if let Some(parameter) = &self.token_check {
+            self.check_verify_token(parameter, view)?;
         }
 
         if self.allow_origin {
@@ -314,21 +298,17 @@ impl Challenge {
 }
 
 /// Reads `check`, which names the query parameter that must equal the source's `verify_token`.
-fn read_token_check(table: &Fields<'_>) -> Option<TokenCheck> {
+fn read_token_check(table: &Fields<'_>) -> Option<String> {
     let rule = table.table("check")?;
     let query = rule.text("query").map(str::to_owned);
+    if query.is_none() {
+        rule.error("query", "must name the parameter that has the token");
+    }
     if rule.text("setting") != Some("verify_token") {
         rule.error("setting", "must be verify_token");
     }
     rule.finish();
-
-    let Some(name) = query else {
-        table
-            .report
-            .warn("check.query is not set, so the provider's handshake will be rejected");
-        return Some(TokenCheck::Incomplete);
-    };
-    Some(TokenCheck::Parameter(name))
+    query
 }
 
 impl Trigger {

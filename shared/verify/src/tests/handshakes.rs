@@ -628,7 +628,7 @@ fn slack_ssl_check_must_be_a_form() {
 }
 
 #[test]
-fn check_without_a_parameter_warns_and_rejects_the_handshake() {
+fn check_without_a_parameter_is_an_error() {
     let verifier = json!({"preset": "github", "challenge": [{
         "when": {"method": "GET"},
         "signed": false,
@@ -637,11 +637,14 @@ fn check_without_a_parameter_warns_and_rejects_the_handshake() {
     }]});
     let settings = settings(verifier, &["a-long-enough-secret"]);
 
-    let warnings = Verifier::compile(&settings).unwrap().warnings;
-    let verdict = verdict(&settings, &request("GET", "/in", &[], ""));
+    let errors = Verifier::compile(&settings).unwrap_err();
 
-    assert!(warnings.iter().any(|text| text.contains("check.query")));
-    assert!(matches!(verdict, Verdict::Rejected(_)));
+    assert!(
+        errors
+            .iter()
+            .any(|error| error.key.ends_with("check.query")),
+        "{errors:?}"
+    );
 }
 
 #[test]

@@ -84,7 +84,7 @@ async fn end_debouncing(stack: &Stack, newest: u64) {
     until_debounced_is(stack, newest, "pending").await;
 
     stack
-        .operate(&["push", "update", "debounced", "--no-latest-only"])
+        .operate(&["push", "update", "debounced", "--unset=latest_only"])
         .await;
     until_debounced_is(stack, newest, "delivered").await;
 

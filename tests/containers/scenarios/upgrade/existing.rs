@@ -132,6 +132,16 @@ impl Session {
         }
     }
 
+    /// Submits a form of the console.
+    pub async fn submit(&self, stack: &Stack, path: &str, fields: &[(&str, &str)]) {
+        let headers = [("Cookie", self.cookie.as_str())];
+        let csrf = http::csrf_token(stack.inspector(), &self.cookie).await;
+
+        let fields = [fields, &[("csrf_token", &csrf)]].concat();
+        let response = http::post_form(stack.inspector(), path, &headers, &fields).await;
+        assert!(response.status < 400, "{path}: {}", response.text());
+    }
+
     pub async fn assert_signed_in(&self, stack: &Stack) {
         let headers = [("Cookie", self.cookie.as_str())];
         for path in ["/api/me", "/", "/events"] {

@@ -4,6 +4,8 @@ mod backlog;
 mod configurations;
 mod existing;
 mod releases;
+mod removed;
 
 pub use backlog::upgrade_delivers_the_backlog_of_the_previous_release;
 pub use configurations::upgrade_needs_no_change_of_configuration;
+pub use removed::upgrade_keeps_the_data_of_removed_features;

@@ -4,7 +4,7 @@ use crate::engine::{docker, try_docker};
 use crate::stack::{Stack, tag};
 
 /// The image tag of the previous release. `.ci/containers upgrade` builds it.
-const PREVIOUS: &str = "previous";
+pub const PREVIOUS: &str = "previous";
 pub const SERVICES: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
 
 /// Starts the receiver and the services. `config` names a file in `tests/containers/upgrade`.

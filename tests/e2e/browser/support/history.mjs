@@ -10,7 +10,7 @@ export const PAST_DELIVERIES = `
   where name = 'fulfilment';
   insert into attempt_totals
   select '', '', 60, date_bin('1 hour', received_at, 'epoch'), count(*) filter (where state = 'delivered'),
-    count(*) filter (where state = 'failed'), 0, 1, received_at, received_at, max(sequence), max(id)
+    count(*) filter (where state = 'failed'), 0, 1, received_at, received_at
   from deliveries where id like 'dlv_00past%' group by received_at`;
 
 /** A day of samples, so that the plots have something to show. */

@@ -14,6 +14,7 @@ use std::net::SocketAddr;
 pub use builder::Builder;
 pub use hooksctl::Hooksctl;
 pub use program::{KEYS, Program};
+pub use requests::replay_request;
 
 use crate::TIMEOUT;
 use crate::config::ConfigFile;

@@ -8,6 +8,13 @@ use crate::sign::{Headers, borrowed};
 use crate::sse::Stream;
 use crate::tokens::NewToken;
 
+/// The body of `POST /api/events/replay` for one event, such as `shop/2`.
+pub fn replay_request(event: &str, push: Value) -> Value {
+    let (source, number) = event.split_once('/').expect("an event such as shop/2");
+    let sequence: i64 = number.parse().expect("an event's number");
+    json!({"source": source, "ranges": [{"first": sequence, "last": sequence}], "push": push})
+}
+
 impl Relay {
     /// Sends a webhook. `target` is the name of a source, with any path and query.
     pub async fn post(&self, target: &str, headers: &[(&str, &str)], body: &[u8]) -> RawResponse {

@@ -2,7 +2,7 @@
 
 use crate::support::{KEY, push_relay, store_event, whole_relay};
 use hooks_testkit::http::{exchange, request};
-use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, sign};
 use serde_json::json;
 

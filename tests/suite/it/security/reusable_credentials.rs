@@ -78,7 +78,7 @@ async fn reader_gets_no_key_on_any_route() {
 /// Replays both events of `door` to a path of the receiver, and returns hooksctl's messages.
 async fn replay_both(relay: &Relay, token: &str, path: &str, options: &[&str]) -> String {
     let url = relay.receiver.url(path);
-    let args = [&["replay", "-y", "door", "1..2", "--to", &url], options].concat();
+    let args = [&["replay", "-y", "door/1..2", "--to", &url], options].concat();
     let env = [("HOOKS_TOKEN", token), ("X_API_KEY", "local-key")];
 
     relay
@@ -138,7 +138,7 @@ async fn assert_hidden(relay: &Relay, token: &str, source: &str, name: &str, val
     let cookie = cookie_of_ada(relay).await;
     for path in [
         format!("/api/events/{source}/1"),
-        format!("/events/{source}/1?view=headers"),
+        format!("/events/{source}/1?tab=headers"),
         format!("/events/{source}/1?view=curl"),
         format!("/events/export?source={source}"),
     ] {
@@ -257,7 +257,8 @@ async fn weak_signature_reaches_receivers_but_no_reader() {
             let message = stream.next_message(TIMEOUT).await.data;
             assert_eq!(message.contains(value), expected.is_some());
 
-            let replay = ["replay", source, "1", "--to", &relay.receiver.url("/local")];
+            let event = format!("{source}/1");
+            let replay = ["replay", &event, "--to", &relay.receiver.url("/local")];
             relay
                 .try_ctl_with(&replay, &[("HOOKS_TOKEN", token)])
                 .await

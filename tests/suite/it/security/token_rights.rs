@@ -113,15 +113,12 @@ async fn one_login_serves_subscribe_and_the_inspector() {
 
     let home = relay.config.dir().display().to_string();
     let env = [("HOOKS_TOKEN", ""), ("XDG_CONFIG_HOME", home.as_str())];
-    for command in [&["events", "list", "one"][..], &["deliveries", "list"]] {
+    for command in [&["events", "export", "one"][..], &["deliveries", "list"]] {
         relay.try_ctl_with(command, &env).await.expect_success();
     }
 
     let elsewhere = relay
-        .try_ctl_with(
-            &["events", "list", "one", "--server", "https://other.example"],
-            &env,
-        )
+        .try_ctl_with(&["tail", "one", "--server", "https://other.example"], &env)
         .await;
     assert!(
         elsewhere

@@ -6,7 +6,7 @@ use crate::support::remedies::{code, explanation, follow, submit};
 use crate::support::{KEY, push_relay, store_event, whole_relay, with_sources};
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::receiver::{Request, Script};
-use hooks_testkit::relay::{ADMIN, Relay};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::sign;
 
 const SHOP: &str = "  shop: {verifier: generic_api_key, secret: KEY}";
@@ -417,15 +417,8 @@ async fn search_without_results_gets_the_same_hint_everywhere() {
         );
         assert_eq!(through_inspector.stdout, "");
 
-        let arguments = [
-            "--inspector",
-            "http://127.0.0.1:1",
-            "events",
-            "list",
-            "shop",
-            search,
-        ];
-        let through_subscribe = relay.ctl(&arguments).await;
+        let hooksctl = relay.hooksctl(ADMIN).without(Program::Inspector);
+        let through_subscribe = hooksctl.run(&["events", "list", "shop", search]).await;
         assert_eq!(through_subscribe.stderr, through_inspector.stderr);
 
         let found = relay

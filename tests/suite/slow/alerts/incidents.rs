@@ -111,7 +111,7 @@ const NINE_MINUTES_LATER: Step = Elapse(
     "update alert_evaluation set missed_for = '9 minutes', missed_at = now() - interval '1 minute'",
 );
 /// Does what a worker does every few seconds.
-const WATCH: Step = Sql("select report_incidents('{evt_1}', null)");
+const WATCH: Step = Sql("select report_incidents('evt_1', null)");
 
 #[tokio::test]
 async fn workers_report_only_that_the_inspector_is_dead() {
@@ -149,39 +149,6 @@ async fn workers_report_an_inspector_that_has_never_run() {
     assert_text(
         &alerts[0],
         "No inspector has checked for problems for 10 minutes",
-    );
-}
-
-#[tokio::test]
-async fn texts_read_well_with_the_data_of_release_1_0() {
-    let relay = shop_relay().start(&[]).await;
-    let record = r#"select record_evaluation(version, now(), jsonb_build_array(
-            jsonb_build_object('saved', '[]'::jsonb, 'removed', jsonb_build_array(
-                    jsonb_build_object('kind', 'service_down', 'subject', 'ingest',
-                        'absent_since', now() - interval '5 minutes')),
-                'event', jsonb_build_object('id', $1::text, 'event_type', $1::text, 'count', 1,
-                    'subject', 'ingest', 'data', $2::text::jsonb || jsonb_build_object(
-                        'kind', 'service_down', 'severity', 'error', 'subject', 'ingest',
-                        'subject_kind', 'relay', 'since', now() - interval '11 minutes')))
-        ), '{}', null) from alert_evaluation"#;
-
-    let opened = r#"{"summary": "Not running."}"#;
-    let ended = r#"{"summary": "The service is not running.", "reason": "repaired"}"#;
-    relay
-        .db
-        .execute(record, &[&"problem.opened", &opened])
-        .await;
-    relay.db.execute(record, &[&"problem.ended", &ended]).await;
-
-    let alerts = system_events(&relay, "problem.opened problem.ended").await;
-    assert_text(
-        &alerts[0],
-        "There is a problem with ingest: Not running. Run `hooksctl doctor`",
-    );
-    assert_text(
-        &alerts[1],
-        "The problem of ingest is over. The alert was: The service is not running. The problem \
-         lasted 6 minutes",
     );
 }
 

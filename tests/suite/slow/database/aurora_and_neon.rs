@@ -175,35 +175,3 @@ async fn restart_does_not_repeat_the_warning_about_a_failover() {
 
     assert_eq!(count_warnings(&db).await, 1);
 }
-
-#[tokio::test]
-async fn upgrade_on_neon_does_not_look_like_a_failover() {
-    let db = neon().await;
-    migrate_as_owner(&db).await;
-    let as_in_1_1 = "
-        create or replace function hooks_relay.current_timeline() returns text language plpgsql
-            as 'begin return left(pg_walfile_name(pg_current_wal_lsn()), 8); end';
-        update log_state set timeline = current_timeline();
-        delete from repeatable_files";
-    let client = db.client().await;
-    client.batch_execute(as_in_1_1).await.expect("go back");
-
-    // Ingest asks this before it stores anything, also during the upgrade.
-    let assert_same_log = async || {
-        let row = client.query_one("select must_raise_heads()", &[]).await;
-        assert!(!row.expect("an answer").get::<_, bool>(0));
-    };
-    let ingest = async {
-        loop {
-            assert_same_log().await;
-        }
-    };
-    tokio::select! {
-        () = migrate_as_owner(&db) => {}
-        () = ingest => {}
-    }
-
-    assert_same_log().await;
-    db.wait_for("select timeline like 'neon/%' from log_state", "true")
-        .await;
-}

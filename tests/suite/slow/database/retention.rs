@@ -186,16 +186,3 @@ async fn day_is_not_compacted_while_a_subscription_sends_its_events() {
     })
     .await;
 }
-
-#[tokio::test]
-async fn old_event_is_recognised_in_a_past_day() {
-    let db = TestDb::create().await;
-    store_old(&db, "door", 1).await;
-    // A ULID of the year 2016.
-    let id = "evt_01arz3ndektsv4rrffq69g5fav";
-    db.execute("update events set event_id = $1", &[&id]).await;
-
-    let find_duplicates = "select from events e,
-        find_duplicates(array[e.source], array[e.event_id], array[e.dedupe_key], '{0}')";
-    assert_eq!(db.query(find_duplicates, &[]).await.len(), 1);
-}

@@ -1,7 +1,7 @@
 //! Replays of more events than one batch holds (ADR 48).
 
 use crate::support::bulk_replay::{
-    DELIVERED, expect_success, json_lines, received, replay, run, start, start_with_repeated_id,
+    DELIVERED, expect_success, received, replay, run, start, start_with_repeated_id,
 };
 use crate::support::{database_with_statistics, store_event};
 use base64::Engine as _;
@@ -102,7 +102,7 @@ async fn new_events_pass_a_replay_at_any_size() {
     print_delays("during the replay", &mut delays[BASELINE_EVENTS..]);
 
     assert_eq!(received(&relay).len(), size);
-    let audited = "select count(*) from audit where action = 'event.replay_many'";
+    let audited = "select count(*) from audit where action = 'event.replay'";
     relay
         .db
         .wait_for(audited, &size.div_ceil(BATCH).to_string())
@@ -238,7 +238,8 @@ async fn forged_cursor_selects_nothing_more_and_new_events_go_first() {
     let relay = start(TestDb::create().await, 9, &[]).await;
     store_event(&relay, "shop", &[], b"{}").await;
     let call = async |after: i64, newest: i64| {
-        let cursor = json!({"after": after, "last": 10, "newest": newest}).to_string();
+        let cursor =
+            json!({"after": after, "last": 10, "newest": newest, "reached": {}}).to_string();
         let request = json!({
             "source": "shop",
             "push": "all",
@@ -335,26 +336,35 @@ async fn replay_into_a_failing_handler_stops_and_its_advice_delivers_everything(
 }
 
 #[tokio::test]
-async fn single_replay_fails_if_its_first_attempt_does() {
-    let mut relay = start(TestDb::create().await, 1, &["--retry", "none"]).await;
+async fn retry_and_replay_report_a_failed_attempt_in_the_same_way_for_one_as_for_many() {
+    let mut relay = start(TestDb::create().await, 2, &["--retry", "none"]).await;
     relay.receiver.respond("/ledger", Script::status(500));
     relay.start(&[Program::PushWorker]).await;
 
-    for option in ["--yes", "--json"] {
-        let output = run(
-            &relay,
-            &format!("replay shop/1 --subscription ledger {option}"),
-        )
-        .await;
+    for (command, count) in [
+        ("replay shop/1", 1),
+        ("deliveries retry shop/1", 1),
+        ("replay shop/1..2", 2),
+        ("deliveries retry", 2),
+    ] {
+        let command = format!("{command} --subscription ledger --yes");
+        let output = run(&relay, &command).await;
         assert_eq!(output.code(), 1, "{output:?}");
-        assert!(
-            output.stderr.contains("0 delivered, 1 given up"),
-            "{output:?}"
-        );
+        for part in [
+            format!("to ledger: 0 delivered, {count} given up"),
+            format!("shop/{count} → ledger: 500 Internal Server Error"),
+        ] {
+            assert!(output.stderr.contains(&part), "{output:?}");
+        }
 
         let list = follow_advice(&relay, &output.stderr, "deliveries list", &[]).await;
         assert!(list.contains("500 Internal Server Error"), "{list}");
     }
+
+    let audited = "select string_agg(action || ':' || affected, ' ' order by id) from audit
+        where action in ('event.replay', 'delivery.retry')";
+    let expected = "event.replay:1 delivery.retry:1 event.replay:2 delivery.retry:2";
+    relay.db.wait_for(audited, expected).await;
 }
 
 #[tokio::test]
@@ -415,7 +425,7 @@ async fn interrupted_replay_counts_its_open_request_and_continues_without_duplic
 }
 
 #[tokio::test]
-async fn provider_id_selects_any_number_of_events_and_keeps_its_lines() {
+async fn provider_id_selects_any_number_of_events() {
     let count = 2 * BATCH + 1;
     let mut relay = start_with_repeated_id(count, &[]).await;
     relay.start(&[Program::PushWorker]).await;
@@ -428,71 +438,37 @@ async fn provider_id_selects_any_number_of_events_and_keeps_its_lines() {
     let odd: Vec<u64> = (1..2 * count as u64).step_by(2).collect();
     assert_eq!(numbers, odd);
 
-    let logs = command.logs();
-    let lines = logs.lines().filter(|line| line.starts_with('{'));
-    let deliveries: Vec<usize> = lines.map(|line| line.matches("dlv_").count()).collect();
-    assert_eq!(deliveries, vec![1; count]);
-
     let batches = "select string_agg(affected::text, ' ' order by id) from audit
-        where action = 'event.replay_many'";
+        where action = 'event.replay'";
     relay.db.wait_for(batches, "500 500 1").await;
 }
 
 #[tokio::test]
-async fn provider_id_of_one_event_makes_its_pending_delivery_due() {
-    let mut relay = start_with_repeated_id(1, &["--retry", "1h"]).await;
-    relay.receiver.respond("/ledger", Script::status(500));
-    relay.start(&[Program::PushWorker]).await;
-
-    let command = "replay shop --provider-id again --subscription ledger --yes";
-    assert_eq!(run(&relay, command).await.code(), 1);
-
-    relay.receiver.respond("/ledger", Script::status(200));
-    assert_eq!(run(&relay, command).await.code(), 0);
-    assert_eq!(received(&relay), [1, 1]);
-}
-
-#[tokio::test]
-async fn listeners_or_a_provider_id_make_several_pending_deliveries_due() {
+async fn replay_leaves_pending_deliveries_alone_however_they_are_selected() {
     let mut relay = start_with_repeated_id(2, &["--retry", "1h"]).await;
     relay.receiver.respond("/ledger", Script::status(500));
     relay.start(&[Program::PushWorker]).await;
-
-    let command = "replay shop --provider-id again --subscription ledger --yes --json";
-    assert_eq!(run(&relay, command).await.code(), 1);
-    let failing = "select count(failing_since) from subscription_cursors";
-    relay.db.wait_for(failing, "1").await;
-
-    for command in [command, &format!("{command} --listeners")] {
-        relay.db.wait_for(WAITING_FOR_RETRY, "2").await;
-        let repeated = run(&relay, command).await;
-        assert_eq!(repeated.code(), 1, "{repeated:?}");
-        assert_eq!(repeated.stdout.lines().count(), 2, "{repeated:?}");
-    }
-
-    let plan = json_lines(&run(&relay, &command.replace("--yes", "--dry-run")).await);
-    assert_eq!(plan[0]["count"], 2);
-
+    run(&relay, "replay shop/1,3 --subscription ledger --yes").await;
     relay.db.wait_for(WAITING_FOR_RETRY, "2").await;
+
     relay.receiver.respond("/ledger", Script::status(200));
-    assert_eq!(json_lines(&run(&relay, command).await).len(), 2);
-    relay.db.wait_for(DELIVERED, "2").await;
-
-    relay.ctl(&["push", "rm", "ledger", "--yes"]).await;
-    let to_nobody = run(&relay, &command.replace("ledger", "all")).await;
-    assert_eq!(to_nobody.code(), 4, "{to_nobody:?}");
-}
-
-#[tokio::test]
-async fn provider_id_is_rejected_if_an_ordered_subscription_has_not_reached_its_events() {
-    let relay = start_with_repeated_id(2, &["--ordered", "--after", "0"]).await;
-    relay.ctl(&["push", "pause", "ledger"]).await;
-
-    let command = "replay shop --provider-id again --subscription ledger --yes";
-    for command in [command, &format!("{command} --listeners")] {
-        let output = run(&relay, command).await;
-        assert_eq!(output.code(), 4, "{output:?}");
+    let mut advice = String::new();
+    for (selection, count) in [
+        ("shop/1", 1),
+        ("shop/1,3", 2),
+        ("shop --provider-id again", 2),
+    ] {
+        let command = format!("replay {selection} --subscription ledger --yes");
+        advice = run(&relay, &command).await.stderr;
+        assert!(
+            advice.contains(&format!("Left alone: {count} ")),
+            "{advice}"
+        );
     }
+    assert_eq!(received(&relay).len(), 2);
+
+    follow_advice(&relay, &advice, "deliveries retry", &["--yes"]).await;
+    relay.db.wait_for(DELIVERED, "2").await;
 }
 
 #[tokio::test]

@@ -9,6 +9,7 @@ use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::process::{Service, Signal};
 use hooks_testkit::receiver::Script;
+use hooks_testkit::relay::replay_request;
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::sign::{self, borrowed};
 use serde_json::json;
@@ -107,8 +108,8 @@ async fn events_of_another_verifier_or_source_keep_their_signature() {
         .call(
             ADMIN,
             "POST",
-            "/api/events/other/1/replay",
-            json!({"push": [id]}),
+            "/api/events/replay",
+            replay_request("other/1", json!([id])),
         )
         .await;
     assert_eq!(response.status / 100, 2);
@@ -217,12 +218,12 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
 
     let advice = stdout
         .lines()
-        .filter(|line| line.contains("Send the backlog now"))
+        .filter(|line| line.contains("Retry the backlog now"))
         .find_map(|line| line.split_once("hooksctl "))
         .expect("a command")
         .1;
     let output = relay
-        .ctl(&advice.split(' ').chain(["--yes"]).collect::<Vec<_>>())
+        .try_ctl_with(&advice.split(' ').chain(["--yes"]).collect::<Vec<_>>(), &[])
         .await;
     assert!(output.stderr.contains("7 deliveries in the backlog"));
     relay.db.wait_for(cycles, "14 7").await;

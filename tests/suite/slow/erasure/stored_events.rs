@@ -174,9 +174,13 @@ async fn erased_address_is_in_no_page_stream_push_table_or_log() {
     )
     .await;
 
-    let replay = json!({"listeners": true, "push": "all"});
     let response = relay
-        .call(ADMIN, "POST", "/api/events/shop/1/replay", replay)
+        .call(
+            ADMIN,
+            "POST",
+            "/api/events/shop/1/replay-to-listeners",
+            json!(null),
+        )
         .await;
     assert_eq!(response.status, 410);
 

@@ -81,7 +81,7 @@ async fn push_stream_and_search_agree_on_batches_patterns_and_compressed_bodies(
         assert_eq!(search(&relay, filter).await, expected, "{filter}");
 
         let listed = relay
-            .ctl(&["events", "list", "crm", "--where", filter, "--json"])
+            .ctl(&["events", "list", "crm", "--search", filter, "--json"])
             .await
             .stdout;
         assert_eq!(listed.lines().count(), expected.len(), "{filter}: {listed}");

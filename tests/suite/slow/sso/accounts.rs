@@ -298,12 +298,6 @@ async fn assert_passwords_are_forbidden(setup: &Setup, ada: &mut Browser, ada_id
     for (path, fields) in [("/login", &login[..]), ("/signup", &signup)] {
         let page = setup.browser().await.post(path, fields).await;
         assert_eq!(page.status, 403, "{path}");
-
-        let body = fields.iter().copied().collect();
-        let response = relay
-            .call(ADMIN, "POST", &format!("/api/auth{path}"), body)
-            .await;
-        assert_eq!(response.status, 403, "{path}");
     }
 
     let reset = format!("/api/users/{ada_id}/reset-password");

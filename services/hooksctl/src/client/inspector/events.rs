@@ -2,19 +2,31 @@
 
 use super::Inspector;
 use crate::client::Pages;
-use anyhow::{Context, Result};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use bytes::Bytes;
+use crate::client::request::NoParameters;
+use crate::error::CommandError;
+use anyhow::Result;
 use hooks_inspector_api::bulk_replay::{BatchResults, BulkReplay, ReplayBatch, ReplayedEvents};
-use hooks_inspector_api::events::{
-    EventDetail, EventSummary, LiveEventQuery, ReplayResult, ReplayTargets, SearchQuery,
-};
-use reqwest::{Method, Response};
+use hooks_inspector_api::events::{EventDetail, EventSummary, LiveEventQuery, SearchQuery};
+use reqwest::{Method, Response, StatusCode};
 
 impl Inspector {
     pub fn search_events(&self, query: &SearchQuery) -> Result<Pages<'_, EventSummary>> {
         self.pages(&["api", "events"], query, "events")
+    }
+
+    /// Whether the token may read events here. A listener's token works only with subscribe.
+    pub async fn may_read(&self) -> Result<bool> {
+        let query = SearchQuery {
+            limit: Some(1),
+            ..SearchQuery::default()
+        };
+        let request = self.api_request(Method::GET, self.query_url(&["api", "events"], &query)?)?;
+
+        match self.try_send(request).await? {
+            Ok(_) => Ok(true),
+            Err(rejection) if rejection.status == StatusCode::FORBIDDEN => Ok(false),
+            Err(rejection) => Err(rejection.explain(self, "events")),
+        }
     }
 
     /// Opens the stream of new events. `after` is the last id of an earlier stream.
@@ -33,21 +45,6 @@ impl Inspector {
         self.get(url, &about(source, sequence)).await
     }
 
-    /// Returns an event's body. Downloads it only if it is too large to be part of the event.
-    pub async fn event_body(&self, event: &EventDetail) -> Result<Bytes> {
-        let about = about(&event.source, event.sequence);
-        if let Some(base64) = &event.body {
-            let body = STANDARD
-                .decode(base64)
-                .with_context(|| format!("the body of {about}"))?;
-            return Ok(body.into());
-        }
-
-        let sequence = event.sequence.to_string();
-        let url = self.url(&["api", "events", &event.source, &sequence, "body"]);
-        self.download(url, &about).await
-    }
-
     pub async fn replay_batch(&self, request: &BulkReplay) -> Result<ReplayBatch> {
         let url = self.url(&["api", "events", "replay"]);
         self.post(url, request, "such source or subscription").await
@@ -59,14 +56,21 @@ impl Inspector {
             .await
     }
 
-    pub async fn replay_event(
-        &self,
-        source: &str,
-        sequence: i64,
-        targets: &ReplayTargets,
-    ) -> Result<ReplayResult> {
-        let url = self.url(&["api", "events", source, &sequence.to_string(), "replay"]);
-        self.post(url, targets, &about(source, sequence)).await
+    pub async fn replay_to_listeners(&self, source: &str, sequence: i64) -> Result<()> {
+        let number = sequence.to_string();
+        let url = self.url(&["api", "events", source, &number, "replay-to-listeners"]);
+        self.act(url, &NoParameters {}, &about(source, sequence))
+            .await
+    }
+
+    /// Fails if the event does not exist or was erased.
+    pub async fn require_stored(&self, source: &str, sequence: i64) -> Result<()> {
+        let event = self.event_detail(source, sequence).await?;
+        if event.erased_at.is_some() {
+            let message = format!("{} was erased", about(source, sequence));
+            return Err(CommandError::erased(message).into());
+        }
+        Ok(())
     }
 }
 

@@ -69,8 +69,8 @@ impl Inspector {
         self.get(url, &about(id)).await
     }
 
-    /// What the subscription's failing events have in common. Empty if the inspector can't say, as
-    /// one of 1.0.0, because no command depends on it.
+    /// What the subscription's failing events have in common. Empty if the inspector can't say,
+    /// because no command depends on it.
     pub async fn findings(&self, id: &SubscriptionId) -> Vec<Finding> {
         let url = self.subscription_url(id, &["findings"]);
         let findings: Result<Findings> = self.get(url, &about(id)).await;
@@ -176,12 +176,6 @@ impl Inspector {
     pub async fn delivery(&self, id: &DeliveryId) -> Result<DeliveryDetail> {
         let url = self.url(&["api", "deliveries", id.as_str()]);
         self.get(url, &format!("delivery {id}")).await
-    }
-
-    pub async fn retry_delivery(&self, id: &DeliveryId) -> Result<()> {
-        let url = self.url(&["api", "deliveries", id.as_str(), "retry"]);
-        self.act(url, &NoParameters {}, &format!("delivery {id}"))
-            .await
     }
 
     pub async fn cancel_delivery(&self, id: &DeliveryId) -> Result<()> {

@@ -1,18 +1,20 @@
 //! `hooksctl deliveries cancel`: cancels a backlog, or deliveries that were given up.
 
-use super::act::{Action, act_on_each};
+use super::named::{Action, Failures, find_one};
 use super::retry::failed_or_pending;
 use crate::args::Global;
 use crate::args::when::{Bounds, Period};
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
+use crate::output::delivery::route;
 use crate::output::fields::json_line;
-use crate::output::{counted, done, line, note};
+use crate::output::{counted, done, line, note, printable, stdout_is_terminal};
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::push::{BulkCancel, StateWord};
 use serde_json::json;
+use std::cmp::Reverse;
 
 /// Cancel waiting, retrying or given-up deliveries
 ///
@@ -55,14 +57,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     let subscription = args.subscription.as_deref();
     if !args.deliveries.is_empty() {
-        return act_on_each(
-            global,
-            &inspector,
-            &args.deliveries,
-            subscription,
-            Action::Cancel,
-        )
-        .await;
+        return cancel_named(global, &inspector, &args.deliveries, subscription).await;
     }
 
     let name = subscription.ok_or_else(|| {
@@ -72,6 +67,38 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         )
     })?;
     cancel_all(global, &inspector, name, &args).await
+}
+
+async fn cancel_named(
+    global: &Global,
+    inspector: &Inspector,
+    names: &[String],
+    subscription: Option<&str>,
+) -> Result<()> {
+    let mut failures = Failures::new(Action::Cancel, names);
+    let mut deliveries = Vec::new();
+    for name in names {
+        match find_one(inspector, name, subscription, Action::Cancel).await {
+            Ok(delivery) => deliveries.push((name, delivery)),
+            Err(error) => failures.add(name, error)?,
+        }
+    }
+
+    // Newest first, because a worker at once sends the delivery behind a cancelled one.
+    deliveries.sort_by_key(|(_, delivery)| Reverse(delivery.sequence));
+    for (name, delivery) in deliveries {
+        let id = &delivery.id;
+        if let Err(error) = inspector.cancel_delivery(id).await {
+            failures.add(name, error)?;
+        } else if global.json {
+            line(&json!({"id": id, "done": "cancelled"}).to_string())?;
+        } else if stdout_is_terminal() {
+            done(&format!("cancelled {}", route(&delivery)));
+        } else {
+            note(&format!("cancelled {}", printable(id.as_str())));
+        }
+    }
+    failures.exit()
 }
 
 /// Counts the matching deliveries of the subscription `name`, asks, and cancels them.

@@ -102,12 +102,6 @@ pub fn explain_backlog(event: &EventName, subscription: &Subscription) -> String
     }
 
     let message = format!("{event} is waiting for {name}: earlier events come first");
-    let argument = quoted(&name);
-    if subscription.settings.keeps_order() {
-        let show = hooksctl!("push show {argument}");
-        with_commands(&message, &[("see what it waits for", &show)])
-    } else {
-        let replay = hooksctl!("replay {event} --subscription {argument}").needs(Role::Operator);
-        with_commands(&message, &[("send it now", &replay)])
-    }
+    let show = hooksctl!("push show {}", quoted(&name));
+    with_commands(&message, &[("see what it waits for", &show)])
 }

@@ -1,11 +1,9 @@
 //! `hooksctl deliveries`: deliveries to subscriptions, through the inspector's API.
 
-mod act;
 mod cancel;
 mod find;
 mod list;
-mod outcome;
-mod results;
+mod named;
 mod retry;
 mod show;
 

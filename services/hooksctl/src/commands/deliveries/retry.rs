@@ -1,45 +1,41 @@
-//! `hooksctl deliveries retry`: sends a delivery now, or retries all that match a filter.
+//! `hooksctl deliveries retry`: sends deliveries now, each with a new schedule.
 
-use super::act::{Action, act_on_each};
-use super::results;
+use super::named::{Action, Failures, find_one};
 use crate::args::Global;
 use crate::args::when::{Bounds, Period};
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::interrupt::unless_interrupted;
 use crate::output::confirm::confirm;
-use crate::output::delivery::{is_stopped, resume};
+use crate::output::delivery::{event_name, is_stopped, resume, resume_advice};
 use crate::output::fields::{json_line, time};
 use crate::output::{
-    Screen, age, counted, done, grouped, line, note, printable, stdout_is_terminal, with_commands,
+    Screen, age, counted, grouped, hooksctl, line, note, printable, quoted, role,
+    stdout_is_terminal, with_commands,
 };
+use crate::results::Results;
 use anyhow::Result;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::DeliveryState;
-use hooks_inspector_api::bulk_replay::ReplayedEvents;
-use hooks_inspector_api::push::{BulkRetry, BulkRetryResult};
+use hooks_inspector_api::Role;
+use hooks_inspector_api::push::{BulkRetry, BulkRetryResult, Delivery, StateWord};
 use serde_json::json;
-use std::time::Duration;
-
-/// How often to update the progress.
-const POLL_INTERVAL: Duration = Duration::from_millis(700);
 
 /// Send waiting, retrying or given-up deliveries now
 ///
 /// Each delivery begins its retry schedule again; its earlier attempts stay in the history. Without
-/// names, retries all such deliveries that match the options: it shows how many there are, and
-/// asks. A delivery that waits only because of `--latest-only` must be named. To send an event that
-/// was delivered or replaced, use `hooksctl replay`.
+/// names, retries all such deliveries that match the options, except those that wait only because
+/// of `--latest-only`. Unless you name one delivery, the command shows its plan and asks. To send
+/// an event that was delivered or replaced, use `hooksctl replay`.
 ///
-/// On a terminal, it then waits for their results, until none has come for ten seconds. Without
-/// names, it exits with 0 once the deliveries are queued, whatever their results are.
+/// The command waits for the first attempts, and exits with 1 if one fails.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Events such as demo/2, or ids of deliveries
-    #[arg(conflicts_with_all = ["source", "since", "until", "status", "state", "all", "dry_run"])]
+    #[arg(conflicts_with_all = ["source", "since", "until", "status", "state", "all"])]
     deliveries: Vec<String>,
     /// Only to this subscription
     #[arg(long, short = 's', value_name = "NAME")]
@@ -78,70 +74,127 @@ pub(super) fn failed_or_pending() -> impl TypedValueParser<Value = DeliveryState
 
 pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
-    if !args.deliveries.is_empty() {
-        return act_on_each(
-            global,
-            &inspector,
-            &args.deliveries,
-            args.subscription.as_deref(),
-            Action::Retry,
-        )
-        .await;
+    if args.deliveries.is_empty() {
+        let request = request(&inspector, &args).await?;
+        args.period.print();
+        return retry(global, &inspector, &args, &request).await;
     }
 
-    let request = request(&inspector, &args).await?;
-    args.period.print();
-    let plan = preview(&inspector, &request).await?;
-    if args.dry_run {
-        return if global.json {
-            json_line(&plan)
-        } else {
-            line(&summary(&plan))
+    let mut failures = Failures::new(Action::Retry, &args.deliveries);
+    let mut ids = Vec::new();
+    for name in &args.deliveries {
+        match find_retryable(&inspector, name, args.subscription.as_deref()).await {
+            Ok(delivery) => ids.push(delivery.id),
+            Err(error) => failures.add(name, error)?,
+        }
+    }
+
+    if !ids.is_empty() {
+        let request = BulkRetry {
+            ids: Some(ids),
+            ..BulkRetry::default()
         };
+        retry(global, &inspector, &args, &request).await?;
+    }
+    failures.exit()
+}
+
+/// Finds a named delivery. If a retry would leave it out, the error says why and what helps.
+async fn find_retryable(
+    inspector: &Inspector,
+    name: &str,
+    subscription: Option<&str>,
+) -> Result<Delivery> {
+    let delivery = find_one(inspector, name, subscription, Action::Retry).await?;
+
+    let message = match delivery.state {
+        DeliveryState::Pending if is_stopped(delivery.subscription_state) => {
+            resume_advice(&inspector.subscription(&delivery.subscription_id).await?)
+        }
+        DeliveryState::Pending | DeliveryState::Failed => return Ok(delivery),
+        DeliveryState::Processing => "the delivery is being sent already".to_owned(),
+        DeliveryState::Delivered | DeliveryState::Cancelled => suggest_replay(&delivery),
+    };
+    Err(CommandError::rejected(message).into())
+}
+
+/// Says that a delivery is finished, and how to send its event again.
+fn suggest_replay(delivery: &Delivery) -> String {
+    let mut text = match delivery.replacement() {
+        Some(newer) => format!("the delivery was replaced by {newer}"),
+        None => format!("the delivery is {}", StateWord::from(delivery.state)),
+    };
+    text += "; only one that is waiting, retrying or given up can be retried";
+    if let Some(warning) = delivery.resend_warning() {
+        text += &format!(". {warning}");
     }
 
-    if plan.count == 0 {
-        return Err(CommandError::not_found(explain_empty(&inspector, &request).await?).into());
+    let event = event_name(delivery);
+    let name = quoted(&printable(&delivery.subscription_name));
+    let replay = hooksctl!("replay {event} --subscription {name}").needs(Role::Operator);
+    with_commands(&text, &[("replay it", &replay)])
+}
+
+/// Shows the plan, asks, queues the deliveries, and reports their first attempts.
+async fn retry(
+    global: &Global,
+    inspector: &Inspector,
+    args: &Args,
+    request: &BulkRetry,
+) -> Result<()> {
+    let plan = preview(inspector, request).await?;
+    if args.dry_run && global.json {
+        return json_line(&plan);
     }
+    if args.dry_run {
+        return line(&summary(&plan));
+    }
+    if plan.count == 0 {
+        return Err(CommandError::not_found(explain_empty(inspector, request).await?).into());
+    }
+
     if !global.json {
         note(&summary(&plan));
     }
-    confirm(args.yes, &question(&args, plan.count))?;
+    let is_single = args.deliveries.len() == 1;
+    let question = format!("Retry {}?", subject(args, plan.count));
+    confirm(args.yes || is_single, &question)?;
 
-    let result = unless_interrupted(retry_all(global, &inspector, &request, plan.count)).await;
-    if result
-        .as_ref()
-        .is_err_and(|error| error.is_exit(Exit::Unreachable))
-    {
-        note(
-            "Some may have been retried. Run it again now, before later events overtake the rest.",
-        );
+    let retried = unless_interrupted(queue(inspector, request, plan.count)).await?;
+    if retried.count + retried.replaced == 0 {
+        let message = "nothing was retried: the deliveries have changed, or their events are no \
+            longer stored";
+        return Err(CommandError::rejected(message).into());
     }
-    let Totals {
-        retried,
-        replaced,
-        first,
-    } = result?;
+
+    let mut results = Results::default();
+    results.add_queued(retried.count);
+    let screen = Screen::with_progress(global.json, retried.count.unsigned_abs());
+    let followed = unless_interrupted(results.follow(inspector, &screen, &retried.queued)).await;
+    screen.clear();
+
     if global.json {
-        return line(&json!({"replayed": retried, "replaced": replaced}).to_string());
-    }
-
-    if stdout_is_terminal() && !first.is_empty() {
-        results::report(&inspector, first, retried).await?;
+        results.print_json(json!({"replaced": retried.replaced}))?;
     } else {
-        note(&format!("queued {retried}"));
+        let subject = subject(args, retried.count);
+        results.print(inspector, &subject, followed.is_ok()).await;
+        if retried.replaced > 0 {
+            note(&format!(
+                "Marked {} as replaced by newer events.",
+                retried.replaced
+            ));
+        }
     }
-    if replaced > 0 {
-        done(&format!("marked {replaced} as replaced by newer events"));
-    }
-    Ok(())
+    followed?;
+    results.exit()
 }
 
-fn question(args: &Args, count: i64) -> String {
+/// Such as `3 deliveries to shop`.
+fn subject(args: &Args, count: i64) -> String {
     let deliveries = counted(count, "delivery");
     match &args.subscription {
-        Some(name) => format!("Retry {deliveries} to {}?", printable(name)),
-        None => format!("Retry {deliveries}?"),
+        Some(name) => format!("{deliveries} to {}", printable(name)),
+        None => deliveries,
     }
 }
 
@@ -162,6 +215,11 @@ async fn explain_empty(inspector: &Inspector, request: &BulkRetry) -> Result<Str
         }
     }
 
+    if request.ids.is_some() && !role::may_be_admin() {
+        let message = "no named delivery can be retried. An administrator has to retry one that \
+            the subscription's filter now excludes, or whose event is of another source";
+        return Ok(message.to_owned());
+    }
     Ok("no matching delivery can be retried".to_owned())
 }
 
@@ -240,80 +298,44 @@ fn summary(plan: &BulkRetryResult) -> String {
 
 /// Says when events were received. A pipe gets exact times, because it may be read much later.
 fn period(oldest: Timestamp, newest: Timestamp) -> String {
-    if stdout_is_terminal() {
-        format!("from {} ago to {} ago", age(oldest.0), age(newest.0))
-    } else {
-        format!("from {} to {}", time(oldest), time(newest))
-    }
-}
-
-/// What a bulk retry has done.
-struct Totals {
-    /// Includes what a request replaced if its response was lost.
-    retried: i64,
-    replaced: i64,
-    /// The first deliveries that the last request has queued. An inspector of 1.1.0 names none.
-    first: Vec<ReplayedEvents>,
-}
-
-/// Retries the deliveries and shows the progress. If a request takes too long, another one
-/// continues with the rest, as long as their number goes down.
-async fn retry_all(
-    global: &Global,
-    inspector: &Inspector,
-    request: &BulkRetry,
-    count: i64,
-) -> Result<Totals> {
-    let screen = Screen::with_progress(global.json, u64::try_from(count).unwrap_or(0));
-    let mut remaining = count;
-    let mut shown_count = 0;
-
-    loop {
-        let mut work = std::pin::pin!(inspector.retry_deliveries(request));
-        let result = loop {
-            tokio::select! {
-                result = &mut work => break result,
-                () = tokio::time::sleep(POLL_INTERVAL) => {
-                    advance(&screen, inspector, request, count, &mut shown_count).await;
-                }
-            }
-        };
-
-        match result {
-            Ok(last) => {
-                return Ok(Totals {
-                    retried: count - remaining + last.count,
-                    replaced: last.replaced,
-                    first: last.queued,
-                });
-            }
-            Err(error) if error.is_exit(Exit::Unreachable) => {
-                let still_remaining = preview(inspector, request).await?.count;
-                if still_remaining >= remaining {
-                    return Err(error);
-                }
-                remaining = still_remaining;
-            }
-            Err(error) => return Err(error),
+    let describe = |at: Timestamp| {
+        if stdout_is_terminal() {
+            format!("{} ago", age(at.0))
+        } else {
+            time(at)
         }
-    }
-}
-
-/// Moves the progress bar to the number of deliveries that no longer match the request.
-async fn advance(
-    screen: &Screen,
-    inspector: &Inspector,
-    request: &BulkRetry,
-    count: i64,
-    shown_count: &mut u64,
-) {
-    let Ok(plan) = preview(inspector, request).await else {
-        return;
     };
 
-    let done = u64::try_from(count - plan.count).unwrap_or(0);
-    if done > *shown_count {
-        screen.advance(done - *shown_count);
-        *shown_count = done;
+    let (from, to) = (describe(oldest), describe(newest));
+    if from == to {
+        return from;
+    }
+    format!("from {from} to {to}")
+}
+
+/// Queues the `count` deliveries of the plan. If a request takes too long, another one continues
+/// with the rest, as long as their number goes down.
+async fn queue(inspector: &Inspector, request: &BulkRetry, count: i64) -> Result<BulkRetryResult> {
+    let mut remaining = count;
+    loop {
+        let error = match inspector.retry_deliveries(request).await {
+            Ok(mut last) => {
+                last.count += count - remaining;
+                return Ok(last);
+            }
+            Err(error) if error.is_exit(Exit::Unreachable) => error,
+            Err(error) => return Err(error),
+        };
+
+        match preview(inspector, request).await {
+            Ok(plan) if plan.count < remaining => remaining = plan.count,
+            _ => {
+                note(
+                    "Some may have been retried. Run it again now, before later events overtake \
+                     the rest.",
+                );
+                return Err(error);
+            }
+        }
     }
 }

@@ -190,7 +190,7 @@ async fn next_step(
                 "See what blocks it",
                 &hooksctl!("deliveries show {}", printable(id.as_str())),
             ),
-            None => step("Send it now", &retry),
+            None => step("Retry it now", &retry),
         },
         DeliveryState::Failed => step("Retry it", &retry),
         DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled => {

@@ -34,9 +34,6 @@ pub struct ShowArgs {
     /// The event, such as demo/2, or the provider's id
     #[arg(value_name = "EVENT")]
     event: String,
-    /// The number, if the first argument is only the source
-    #[arg(hide = true)]
-    number: Option<String>,
     /// Print only the body, byte for byte
     #[arg(long)]
     body: bool,
@@ -62,11 +59,8 @@ pub(crate) async fn run(global: &Global, args: ShowArgs) -> Result<()> {
     show_text(&endpoint, &event, &message, &detail).await
 }
 
-/// Reads `demo/2` and `demo 2` as the name of an event, and looks up anything else as an id.
+/// Reads `demo/2` as the name of an event, and looks up anything else as an id.
 async fn find(endpoint: &Endpoint, args: &ShowArgs) -> Result<EventName> {
-    if let Some(number) = &args.number {
-        return Ok(format!("{}/{number}", args.event).parse()?);
-    }
     if let Ok(name) = args.event.parse() {
         return Ok(name);
     }

@@ -62,7 +62,7 @@ pub struct Args {
     /// Don't show the results in the console
     ///
     /// By default, the relay is told the status and duration of each request, and the scheme, host
-    /// and port of --to. Without that, the console can't offer "Send to my laptop".
+    /// and port of --to. Without that, the console can't offer "Replay to my laptop".
     #[arg(long, hide_short_help = true)]
     no_report: bool,
 }

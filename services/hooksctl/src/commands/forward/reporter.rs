@@ -37,7 +37,7 @@ const RESULT_BYTES: usize = 200;
 pub struct Reporter {
     /// The target's scheme, host and port.
     pub target: String,
-    /// What the connected service wants. None until it has said so, which 1.0.0 never does.
+    /// What the connected service wants. None until it has said so.
     pub wanted: Option<Wanted>,
     is_signed: bool,
     /// Has a permit for each free byte of [`MAX_WAITING_BYTES`].

@@ -1,9 +1,9 @@
 //! Creates, changes and deletes subscriptions.
 
-use super::destination::Removals;
 use super::masks::unmasked_url;
 use super::settings::SubscriptionOptions;
 use super::show;
+use super::unset::{self, Key};
 use crate::args::{Global, NewSecret, value};
 use crate::client::Inspector;
 use crate::client::receiver::spelled_out;
@@ -117,7 +117,7 @@ pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
         settings: SettingsChange {
             name: args.name,
             url,
-            ..args.settings.read(&Removals::default())?
+            ..args.settings.read()?
         },
     };
 
@@ -267,68 +267,26 @@ pub struct UpdateArgs {
     url: Option<String>,
     #[command(flatten)]
     settings: SubscriptionOptions,
-    /// Remove the filter
-    #[arg(long, conflicts_with = "where")]
-    no_where: bool,
-    /// Remove the rate limit
-    #[arg(long, conflicts_with = "rate")]
-    no_rate: bool,
-    /// Use the default timeout
-    #[arg(long, conflicts_with = "timeout", hide_short_help = true)]
-    no_timeout: bool,
-    /// Remove the ordering key; events that wait for their turn are sent
-    #[arg(long, conflicts_with = "ordering_key", hide_short_help = true)]
-    no_ordering_key: bool,
-    /// Send every event again; those that wait for a newer one are sent now
-    #[arg(long, conflicts_with = "latest_only", hide_short_help = true)]
-    no_latest_only: bool,
-    /// Use the default retry schedule
-    #[arg(long, conflicts_with = "retry", hide_short_help = true)]
-    no_retry: bool,
-    /// Count only 2xx as success
-    #[arg(long, conflicts_with = "success_statuses", hide_short_help = true)]
-    no_success_statuses: bool,
-    /// Stop appending the event's path and query
-    #[arg(long, conflicts_with = "preserve_path", hide_short_help = true)]
-    no_preserve_path: bool,
+    /// Remove a setting, or restore its default
+    ///
+    /// KEY is the setting's key in a file, such as `where`, `rate` or `ordering_key`. With `headers`
+    /// or `tls`, only those that other options give remain.
+    #[arg(long, value_name = "KEY", hide_possible_values = true)]
+    unset: Vec<Key>,
     /// Do not ask
     #[arg(long, short = 'y', hide_short_help = true)]
     yes: bool,
-    #[command(flatten)]
-    removals: Removals,
 }
 
 pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
     let mut patch = SettingsChange {
         name: args.name,
         url: args.url.map(|url| spelled_out(&url).into_owned()),
-        ..args.settings.read(&args.removals)?
+        ..args.settings.read()?
     };
 
-    // In a patch, `Some(None)` removes a setting.
-    if args.no_where {
-        patch.r#where = Some(None);
-    }
-    if args.no_rate {
-        patch.rate = Some(None);
-    }
-    if args.no_timeout {
-        patch.timeout = Some(None);
-    }
-    if args.no_ordering_key {
-        patch.ordering_key = Some(None);
-    }
-    if args.no_latest_only {
-        patch.latest_only = Some(None);
-    }
-    if args.no_retry {
-        patch.retry = Some(None);
-    }
-    if args.no_success_statuses {
-        patch.success_statuses = Some(Vec::new());
-    }
-    if args.no_preserve_path {
-        patch.preserve_path = Some(false);
+    for key in &args.unset {
+        unset::apply(*key, &mut patch)?;
     }
 
     if patch.is_empty() {
@@ -341,7 +299,7 @@ pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
     let id = inspector.subscription_id(&args.subscription).await?;
     if patch.headers.is_some() || patch.tls.is_some() {
         let stored_settings = inspector.subscription(&id).await?.settings.encrypted();
-        args.removals.keep_others(&mut patch, stored_settings);
+        unset::keep_others(&args.unset, &mut patch, stored_settings);
     }
 
     let shown_warnings = confirm_new_order(&inspector, &id, &patch, args.yes).await?;
@@ -424,7 +382,7 @@ pub(crate) async fn resume(global: &Global, args: ResumeArgs) -> Result<()> {
         let name = quoted(&printable(&before.settings.name));
         let retry = hooksctl!("deliveries retry --subscription {name} --status 410");
         note("The events that got 410 Gone were given up, so resuming doesn't send them.");
-        note(&step("Send them again", &retry));
+        note(&step("Retry them", &retry));
     }
     Ok(())
 }

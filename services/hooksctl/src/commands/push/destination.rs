@@ -3,7 +3,7 @@
 use crate::args::value;
 use crate::error::CommandError;
 use hooks_inspector_api::push::SettingsChange;
-use hooks_push_api::encrypted::{BasicAuth, EncryptedSettings, Headers, OAuth2, Tls};
+use hooks_push_api::encrypted::{BasicAuth, OAuth2, Tls};
 use std::path::{Path, PathBuf};
 
 /// How to reach the receiver. The values are parsed here, because clap's errors would repeat them.
@@ -48,41 +48,16 @@ pub struct Destination {
     transform: Option<PathBuf>,
 }
 
-/// The options of `push update` that remove these settings.
-#[derive(Debug, Default, clap::Args)]
-pub struct Removals {
-    /// Remove the stored headers
-    ///
-    /// Together with --header, only the given headers remain.
-    #[arg(long, hide_short_help = true)]
-    no_headers: bool,
-    /// Remove the username and the password
-    #[arg(long, conflicts_with = "basic_auth", hide_short_help = true)]
-    no_basic_auth: bool,
-    /// Remove the OAuth2 client
-    #[arg(long, conflicts_with = "oauth2", hide_short_help = true)]
-    no_oauth2: bool,
-    /// Remove the stored certificates and the key
-    ///
-    /// Together with --cacert, --cert or --key, only the given ones remain.
-    #[arg(long, hide_short_help = true)]
-    no_tls: bool,
-    /// Remove the script
-    #[arg(long, conflicts_with = "transform", hide_short_help = true)]
-    no_transform: bool,
-}
-
 impl Destination {
     /// Reads the files and variables. Returns a change of only these settings.
-    pub fn read(&self, removals: &Removals) -> Result<SettingsChange, CommandError> {
+    pub fn read(&self) -> Result<SettingsChange, CommandError> {
         let key = read_file("--key", self.key.as_deref())?;
         let ca = read_file("--cacert", self.cacert.as_deref())?;
         let cert = read_file("--cert", self.cert.as_deref())?;
         let tls = Tls::new(ca, cert, key.map(Into::into));
         let headers = value::headers(&self.header)?;
 
-        // A given value replaces the removal of the same setting.
-        let mut change = removals.to_change();
+        let mut change = SettingsChange::default();
         if tls != Tls::default() {
             change.tls = Some(Some(tls));
         }
@@ -99,50 +74,6 @@ impl Destination {
             change.transform = Some(Some(value::file("--transform", path)?));
         }
         Ok(change)
-    }
-}
-
-impl Removals {
-    /// Returns a change that only removes settings, which it expresses as `Some(None)`.
-    fn to_change(&self) -> SettingsChange {
-        SettingsChange {
-            headers: self.no_headers.then_some(None),
-            basic_auth: self.no_basic_auth.then_some(None),
-            oauth2: self.no_oauth2.then_some(None),
-            tls: self.no_tls.then_some(None),
-            transform: self.no_transform.then_some(None),
-            ..SettingsChange::default()
-        }
-    }
-
-    /// Adds the stored headers and certificates that the options do not name to a change.
-    ///
-    /// The API replaces `headers` and `tls` as a whole. Stored secrets are `***` here, which tells
-    /// the inspector to keep them.
-    pub fn keep_others(&self, change: &mut SettingsChange, stored: EncryptedSettings) {
-        if !self.no_headers
-            && let Some(Some(given)) = &mut change.headers
-            && let Some(stored) = stored.headers
-        {
-            let is_given = |name: &str| given.keys().any(|known| known.eq_ignore_ascii_case(name));
-            let others: Headers = stored
-                .into_iter()
-                .filter(|(name, _)| !is_given(name))
-                .collect();
-            given.extend(others);
-        }
-
-        if !self.no_tls
-            && let Some(Some(given)) = &mut change.tls
-            && let Some(stored) = stored.tls
-        {
-            let Tls { ca, cert, key } = std::mem::take(given);
-            *given = Tls {
-                ca: ca.or(stored.ca),
-                cert: cert.or(stored.cert),
-                key: key.or(stored.key),
-            };
-        }
     }
 }
 

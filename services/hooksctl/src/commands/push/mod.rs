@@ -10,6 +10,7 @@ mod preview;
 mod settings;
 mod show;
 mod test;
+mod unset;
 
 use crate::args::Global;
 use anyhow::Result;

@@ -169,15 +169,11 @@ async fn update(
     current: &Subscription,
 ) -> Result<Option<Step>> {
     let desired = restore_masked(entry.desired.settings.clone(), &current.settings)?;
-    let difference = SettingsChange::between(&current.settings, &desired);
     let request = if current.encrypted_names.is_empty() {
-        difference
+        SettingsChange::between(&current.settings, &desired)
     } else {
-        // Only the inspector can compare secrets, so it gets all settings that 1.1.0 knows too.
-        SettingsChange {
-            timeout: difference.timeout,
-            ..SettingsChange::from(desired)
-        }
+        // Only the inspector can compare secrets, so it gets all settings.
+        SettingsChange::from(desired)
     };
     if request.is_empty() {
         return Ok(None);

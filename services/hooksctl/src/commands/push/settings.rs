@@ -1,6 +1,6 @@
 //! The settings of a subscription as options.
 
-use super::destination::{Destination, Removals};
+use super::destination::Destination;
 use crate::error::CommandError;
 use hooks_core::FieldError;
 use hooks_filter::{Filter, FilterErrors};
@@ -170,7 +170,7 @@ fn retry(text: &str) -> Result<Value, FieldError> {
 
 impl SubscriptionOptions {
     /// Reads the files and variables that the options name. Changes only what was given.
-    pub fn read(self, removals: &Removals) -> Result<SettingsChange, CommandError> {
+    pub fn read(self) -> Result<SettingsChange, CommandError> {
         let SettingsChange {
             headers,
             basic_auth,
@@ -178,7 +178,7 @@ impl SubscriptionOptions {
             tls,
             transform,
             ..
-        } = self.destination.read(removals)?;
+        } = self.destination.read()?;
 
         // No `..`, so that every new setting gets an option.
         Ok(SettingsChange {

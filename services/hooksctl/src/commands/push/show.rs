@@ -333,7 +333,7 @@ fn print_status(
         if problem.kind == ProblemKind::Failing && can_send {
             let name = quoted(&printable(&subscription.settings.name));
             let retry = hooksctl!("deliveries retry --subscription {name}").needs(Role::Operator);
-            adviser.suggest("Send the backlog now", &retry)?;
+            adviser.suggest("Retry the backlog now", &retry)?;
         }
     }
 

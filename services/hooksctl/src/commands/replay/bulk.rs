@@ -1,21 +1,24 @@
 //! Replays any number of events to subscriptions, one batch per request (ADR 48).
 
 use super::plan::{self, ReplayPlan};
-use super::results::{FINISHING, Results, nothing_sent, print_for_scripts};
-use super::wait::Wait;
-use super::{Args, ReplayScope, single};
+use super::{Args, ReplayScope};
 use crate::args::Global;
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::interrupt::GracefulStop;
 use crate::output::delivery::{is_stopped, resume};
-use crate::output::{Screen, hooksctl, note, printable, with_commands};
+use crate::output::{Screen, hooksctl, note, printable, quoted, with_commands};
 use crate::ranges::Ranges;
+use crate::results::{Results, Wait};
 use anyhow::Result;
 use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BulkReplay, EventRange, ReplayBatch, ReplayTotals, ReplayedEvents,
 };
-use hooks_inspector_api::events::{PushTargets, ReplayResult};
+use hooks_inspector_api::events::PushTargets;
+use serde_json::json;
+
+/// What a user sees after Ctrl-C, while a request that queues events is open.
+const FINISHING: &str = "Waiting for the open request. Press Ctrl-C again to quit now.";
 
 /// The most ranges in one request. They fill a batch, and fit into the inspector's 64 KiB.
 const MAX_RANGES: usize = 2 * BATCH_EVENTS;
@@ -29,20 +32,14 @@ struct Batches {
 }
 
 impl Batches {
-    async fn next(&mut self, inspector: &Inspector, args: &Args) -> Result<ReplayBatch> {
+    async fn next(&mut self, inspector: &Inspector) -> Result<ReplayBatch> {
         let ranges = self.remaining.iter().map(|range| EventRange {
             first: *range.start(),
             last: *range.end(),
         });
         self.request.ranges = Some(ranges.take(MAX_RANGES).collect());
 
-        let mut batch = inspector.replay_batch(&self.request).await?;
-        if args.treats_events_singly() {
-            for result in &mut batch.subscriptions {
-                single::add_pending(inspector, &self.request, result).await?;
-            }
-        }
-
+        let batch = inspector.replay_batch(&self.request).await?;
         self.request.cursor = batch.cursor.clone();
         self.remaining = self.remaining.within(batch.next_sequence, batch.range.last);
         Ok(batch)
@@ -54,57 +51,28 @@ pub struct Replay<'a> {
     inspector: &'a Inspector,
     args: &'a Args,
     batches: Batches,
-    has_one_recipient: bool,
     totals: ReplayTotals,
     results: Results,
 }
 
 impl<'a> Replay<'a> {
-    /// Plans a replay whose batches apply the period, the search and the state.
-    pub async fn of_search(
+    /// Plans the replay with a dry run. Its batches apply the period, the search and the state to
+    /// the events with these `numbers`.
+    pub async fn plan(
         inspector: &'a Inspector,
         args: &'a Args,
         scope: &ReplayScope,
+        numbers: Ranges,
         push: &PushTargets,
     ) -> Result<(Self, ReplayPlan)> {
-        let mut request = BulkReplay {
-            q: args.search_text(),
-            subscription: args.state_subscription(push),
-            state: args.state,
-            ..request_for(args, push)
+        let mut batches = Batches {
+            request: request(args, scope, push),
+            remaining: numbers,
         };
-        let remaining = match scope {
-            ReplayScope::Events(events) => events.clone(),
-            ReplayScope::Query(query) => {
-                request.from = query.from;
-                request.until = query.until;
-                Ranges::from(1..=i64::MAX)
-            }
-        };
-        Self::plan(inspector, args, Batches { request, remaining }).await
-    }
 
-    /// Plans a replay of events that are selected already.
-    pub async fn of_events(
-        inspector: &'a Inspector,
-        args: &'a Args,
-        events: &Ranges,
-        push: &PushTargets,
-    ) -> Result<(Self, ReplayPlan)> {
-        let request = request_for(args, push);
-        let remaining = events.clone();
-        Self::plan(inspector, args, Batches { request, remaining }).await
-    }
-
-    /// Makes the plan with a dry run.
-    async fn plan(
-        inspector: &'a Inspector,
-        args: &'a Args,
-        mut batches: Batches,
-    ) -> Result<(Self, ReplayPlan)> {
         let mut dry_run = batches.clone();
         dry_run.request.dry_run = true;
-        let mut batch = dry_run.next(inspector, args).await?;
+        let mut batch = dry_run.next(inspector).await?;
 
         // The first response fixes the end of the replay.
         let EventRange { first, last } = batch.range;
@@ -113,42 +81,44 @@ impl<'a> Replay<'a> {
         let mut plan = ReplayPlan::default();
         loop {
             plan.totals.add(&batch.subscriptions);
+            for result in &batch.subscriptions {
+                plan.deliveries += result.queued.len() as u64;
+            }
             for number in batch.events(|result| &result.queued) {
                 plan.events.push(number..=number);
             }
             if dry_run.remaining.is_empty() {
                 break;
             }
-            batch = dry_run.next(inspector, args).await?;
+            batch = dry_run.next(inspector).await?;
         }
 
         let replay = Self {
             inspector,
             args,
             batches,
-            has_one_recipient: batch.subscriptions.len() == 1,
             totals: ReplayTotals::default(),
             results: Results::default(),
         };
         Ok((replay, plan))
     }
 
-    /// Queues all batches, and prints how to continue if it stops. Returns the results so far.
-    pub async fn run(mut self, global: &Global, plan: &ReplayPlan) -> Result<Results> {
-        let screen = Screen::with_progress(global.json, plan.events.count());
+    /// Queues all batches and reports their results. If it stops, it prints how to continue.
+    pub async fn run(mut self, global: &Global, plan: &ReplayPlan) -> Result<()> {
+        let screen = Screen::with_progress(global.json, plan.deliveries);
         let result = self.queue_all(&screen).await;
         screen.clear();
 
         let queued = plan::events(self.totals.queued.into());
-        let has_news = !global.json && self.totals.queued > 0;
-        if has_news || result.is_err() || self.results.counts().has_failure() {
-            let subject = format!(
-                "{queued} of {} to {}",
-                self.args.selection.source,
-                self.args.names()
-            );
-            self.results.print(&subject, result.is_ok());
+        if !global.json {
+            let source = &self.args.selection.source;
+            let subject = format!("{queued} of {source} to {}", self.args.names());
+            self.results
+                .print(self.inspector, &subject, result.is_ok())
+                .await;
         }
+        self.report_omissions(global, &self.totals)?;
+
         if result.is_err() && !self.batches.remaining.is_empty() {
             // The inspector may have queued a batch whose response did not arrive.
             let text = format!(
@@ -159,32 +129,36 @@ impl<'a> Replay<'a> {
             note(&with_commands(&text, &[("", &continuation)]));
         }
         result?;
-
-        if !global.json {
-            plan::report_filtered_out(&self.totals);
-            if let Some(text) = self.totals.left_alone() {
-                note(&text);
-            }
-        }
-
-        self.fail_if_refused()?;
-        Ok(self.results)
+        self.results.exit()
     }
 
-    /// Fails where the replay of each single event would fail, which keeps the exit codes of 1.0.0.
-    fn fail_if_refused(&self) -> Result<(), CommandError> {
-        if self.totals.queued > 0 || !self.args.treats_events_singly() {
-            return Ok(());
+    /// Reports a replay that would leave all its events alone.
+    pub fn report_unneeded(&self, global: &Global, plan: &ReplayPlan) -> Result<()> {
+        if !global.json {
+            note("Nothing to replay.");
         }
-        if !self.args.listeners {
-            return Err(nothing_sent());
+        self.report_omissions(global, &plan.totals)
+    }
+
+    /// Says which events were not sent. With `--json`, prints them together with the results.
+    fn report_omissions(&self, global: &Global, totals: &ReplayTotals) -> Result<()> {
+        if global.json {
+            return self.results.print_json(json!({
+                "filtered_out": totals.filtered_out,
+                "ignored_filter": totals.ignored_filter,
+                "open": totals.open,
+                "not_reached": totals.not_reached,
+            }));
         }
 
-        if self.has_one_recipient && self.totals.filtered_out == 0 {
-            return Err(CommandError::rejected(format!(
-                "the events went to the listeners, but not to the subscription: check `{}`",
-                hooksctl!("push list")
-            )));
+        if totals.filtered_out > 0 {
+            let excluded = plan::events(totals.filtered_out.into());
+            note(&format!("A subscription's filter left out {excluded}."));
+        }
+        match totals.left_alone() {
+            Some(text) if totals.open > 0 => note(&with_retries(&text, self.args)),
+            Some(text) => note(&text),
+            None => {}
         }
         Ok(())
     }
@@ -193,9 +167,9 @@ impl<'a> Replay<'a> {
         let mut stop = GracefulStop::watch()?;
         let mut wait = Wait::begin();
         loop {
-            let request = self.batches.next(self.inspector, self.args);
+            let request = self.batches.next(self.inspector);
             let batch = stop.finish(request, || screen.note(FINISHING)).await?;
-            let replayed = self.record(screen, &batch)?;
+            let replayed = self.record(&batch);
 
             let follow = self.results.follow(self.inspector, screen, &replayed);
             let mostly_fails = stop.abortable(follow).await?;
@@ -219,14 +193,14 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Counts and prints a batch. Returns the events that it has queued for each subscription.
-    fn record(&mut self, screen: &Screen, batch: &ReplayBatch) -> Result<Vec<ReplayedEvents>> {
+    /// Counts a batch. Returns the events that it has queued for each subscription.
+    fn record(&mut self, batch: &ReplayBatch) -> Vec<ReplayedEvents> {
         self.totals.add(&batch.subscriptions);
 
         let mut replayed = Vec::new();
         for result in &batch.subscriptions {
             if !result.queued.is_empty() {
-                self.results.expect(result.queued.len());
+                self.results.add_queued(result.queued.len() as i64);
                 replayed.push(ReplayedEvents {
                     source: self.args.selection.source.clone(),
                     subscription: result.id.clone(),
@@ -234,75 +208,49 @@ impl<'a> Replay<'a> {
                 });
             }
         }
-
-        let queued = batch.events(|result| &result.queued).len();
-        screen.advance(queued as u64);
-        for line in json_lines(self.args, batch) {
-            if screen.json {
-                screen.line(&serde_json::to_string(&line)?)?;
-            } else if self.args.treats_events_singly() {
-                print_for_scripts(&line.deliveries)?;
-            }
-        }
-        Ok(replayed)
+        replayed
     }
 }
 
-fn request_for(args: &Args, push: &PushTargets) -> BulkReplay {
-    BulkReplay {
+fn request(args: &Args, scope: &ReplayScope, push: &PushTargets) -> BulkReplay {
+    let mut request = BulkReplay {
         source: args.selection.source.clone(),
+        q: args.search_text(),
+        state: args.state,
         push: push.clone(),
         ignore_filter: args.ignore_filter,
         ..BulkReplay::default()
-    }
-}
-
-/// What `--json` prints for a batch.
-fn json_lines(args: &Args, batch: &ReplayBatch) -> Vec<ReplayResult> {
-    let mut events = batch.events(|result| &result.queued);
-    if !args.treats_events_singly() {
-        if events.is_empty() {
-            return Vec::new();
-        }
-        return vec![json_line(args, batch, |_| true)];
-    }
-
-    events.extend(batch.events(|result| &result.open));
-    events.extend(batch.events(|result| &result.not_reached));
-    if args.listeners {
-        events.extend(batch.events(|result| &result.filtered_out));
-    }
-    events
-        .iter()
-        .map(|event| json_line(args, batch, |number| number == event))
-        .collect()
-}
-
-/// Those events of a batch that `includes` accepts, in the form that a single replay has.
-fn json_line(args: &Args, batch: &ReplayBatch, includes: impl Fn(&i64) -> bool) -> ReplayResult {
-    let has_any = |events: &[i64]| events.iter().any(&includes);
-    let mut line = ReplayResult {
-        listeners: args.listeners,
-        ..ReplayResult::default()
     };
 
-    for result in &batch.subscriptions {
-        for (number, delivery) in result.queued.iter().zip(&result.deliveries) {
-            if includes(number) {
-                line.deliveries.push(delivery.clone());
-            }
-        }
-        line.ignored_filter |= has_any(&result.ignored_filter);
-
-        if has_any(&result.queued) {
-            line.recipients.push(result.id.clone());
-        }
-        if has_any(&result.filtered_out) {
-            line.filtered_out.push(result.id.clone());
-        }
-        if has_any(&result.open) || has_any(&result.not_reached) {
-            line.in_flight.push(result.id.clone());
-        }
+    if let ReplayScope::Query(query) = scope {
+        request.from = query.from;
+        request.until = query.until;
     }
-    line
+    // Without a subscription, the state refers to all.
+    if args.state.is_some()
+        && let PushTargets::Only(ids) = push
+    {
+        request.subscription = ids.first().cloned();
+    }
+    request
+}
+
+/// Adds the commands that send the deliveries which the replay has left alone.
+fn with_retries(text: &str, args: &Args) -> String {
+    let source = &args.selection.source;
+    let sequence = args.selection.events.as_ref().and_then(Ranges::only_number);
+
+    let retry = |name: &String| {
+        let name = quoted(&printable(name));
+        match sequence {
+            _ if name == "all" => hooksctl!("deliveries retry --source {source} --state pending"),
+            Some(sequence) => {
+                hooksctl!("deliveries retry {source}/{sequence} --subscription {name}")
+            }
+            None => hooksctl!("deliveries retry --subscription {name} --state pending"),
+        }
+    };
+    let retries: Vec<_> = args.subscription.iter().map(retry).collect();
+    let commands: Vec<_> = retries.iter().map(|retry| ("retry now", retry)).collect();
+    with_commands(text, &commands)
 }

@@ -4,12 +4,8 @@ mod bulk;
 mod direct;
 mod file;
 mod listeners;
-mod matching;
 mod plan;
 mod relayed;
-mod results;
-mod single;
-mod wait;
 
 use crate::args::when::{Bounds, Period};
 use crate::args::{Global, SendOptions, Where};
@@ -17,9 +13,8 @@ use crate::error::CommandError;
 use crate::output::{Hint, printable, quoted};
 use crate::ranges::Ranges;
 use anyhow::Result;
-use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::Filter;
-use hooks_inspector_api::events::{PushFilter, PushTargets, SearchQuery};
+use hooks_inspector_api::events::PushFilter;
 use hooks_subscribe_api::{ListQuery, Order};
 use std::ops::RangeInclusive;
 use std::str::FromStr;
@@ -33,19 +28,18 @@ use std::str::FromStr;
 /// With --to, the events are sent from here, whatever their age. In the folder of `hooksctl dev`,
 /// stale signatures are renewed. Elsewhere, add --sign-with if the receiver checks them.
 ///
-/// With --subscription or --listeners, the relay sends the events. A subscription gets the event
-/// even if it has had it before, but only if its filter matches; `all` means every subscription of
-/// the source. Listeners get it without a change of their position.
+/// With --subscription, the relay sends the events, in batches. A subscription gets an event even
+/// if it has had it before, but only if its filter matches; `all` means every subscription of the
+/// source. A delivery that is unfinished is left alone: `hooksctl deliveries retry` sends that now.
+/// The command waits for the first attempts, and exits with 1 if one fails. It stops if most of a
+/// batch fails. Whenever it stops, it prints how to continue.
 ///
-/// Subscriptions get any number of events, in batches. The command waits for the first attempts,
-/// and exits with 1 if one fails. It stops if most of a batch fails. Whenever it stops, it prints
-/// how to continue.
+/// With --listeners, the connected listeners get one event, without a change of their position.
 ///
 /// Talks to: the subscribe service; with --subscription and --listeners the inspector.
 #[derive(Debug, clap::Args)]
 #[command(
-    group = clap::ArgGroup::new("which"),
-    group = clap::ArgGroup::new("where").required(true).multiple(true),
+    group = clap::ArgGroup::new("where").required(true),
     override_usage = "hooksctl replay [EVENTS] <--to <URL>|--subscription <NAME>|--listeners>"
 )]
 pub struct Args {
@@ -57,9 +51,6 @@ pub struct Args {
         default_value_if("file", clap::builder::ArgPredicate::IsPresent, "-")
     )]
     selection: Selection,
-    /// The numbers, if the first argument is only the source
-    #[arg(group = "which", hide = true)]
-    events: Option<Ranges>,
     /// Send an export instead; - for standard input
     ///
     /// Needs --to, but no relay. Sends the events in the file's order, and does not ask.
@@ -71,23 +62,22 @@ pub struct Args {
     )]
     file: Option<std::path::PathBuf>,
     /// Send to a port (3000), localhost:3000/x or URL
-    #[arg(
-        long,
-        group = "where",
-        value_name = "URL",
-        conflicts_with_all = ["subscription", "listeners"]
-    )]
+    #[arg(long, group = "where", value_name = "URL")]
     to: Option<String>,
     /// Deliver again to a subscription
     #[arg(long, group = "where", value_name = "NAME")]
     subscription: Vec<String>,
-    /// Send to the connected listeners
-    #[arg(long, group = "where")]
+    /// Send one event to the connected listeners
+    #[arg(
+        long,
+        group = "where",
+        conflicts_with_all = ["since", "until", "filter", "search", "state", "ignore_filter"]
+    )]
     listeners: bool,
     #[command(flatten)]
     period: Period,
     /// All events with this provider's id
-    #[arg(long, hide_short_help = true, group = "which", value_name = "ID")]
+    #[arg(long, hide_short_help = true, value_name = "ID")]
     provider_id: Option<String>,
     #[command(flatten)]
     matching: Where,
@@ -131,43 +121,10 @@ impl Args {
         self.search.is_some() || self.state.is_some()
     }
 
-    /// Whether each event is treated as if it had been named alone: it has its own line of output,
-    /// and its pending delivery becomes due. Scripts may rely on both (compatibility.md).
-    fn treats_events_singly(&self) -> bool {
-        self.listeners || self.provider_id.is_some()
-    }
-
     /// The search or the filter, as the inspector takes it.
     fn search_text(&self) -> Option<String> {
         let filter = self.matching.filter.as_ref();
         self.search.clone().or(filter.map(Filter::to_string))
-    }
-
-    /// The subscription to which --state refers. Without one, it refers to all.
-    fn state_subscription(&self, push: &PushTargets) -> Option<SubscriptionId> {
-        match push {
-            PushTargets::Only(ids) if self.state.is_some() => ids.first().cloned(),
-            _ => None,
-        }
-    }
-
-    /// The search that finds the events of `scope`, and more if that is a list of numbers.
-    fn search_query(&self, scope: &ReplayScope, push: &PushTargets) -> SearchQuery {
-        let mut query = SearchQuery {
-            source: Some(self.selection.source.clone()),
-            q: self.search.clone(),
-            subscription: self.state_subscription(push),
-            push: self.state,
-            ..SearchQuery::default()
-        };
-
-        if let ReplayScope::Query(conditions) = scope {
-            query.from = conditions.from;
-            query.until = conditions.until;
-            query.delivery_id = conditions.delivery_id.clone();
-            query.q = self.search_text();
-        }
-        query
     }
 
     /// The subscriptions, for messages.
@@ -242,11 +199,7 @@ enum ReplayScope {
 impl ReplayScope {
     fn from_args(args: &Args) -> Result<Self, CommandError> {
         let source = &args.selection.source;
-        let ambiguous = || CommandError::usage("say in one way only which events to send");
-        if args.selection.events.is_some() && args.events.is_some() {
-            return Err(ambiguous());
-        }
-        let events = args.selection.events.as_ref().or(args.events.as_ref());
+        let events = args.selection.events.as_ref();
         if args
             .search
             .as_ref()
@@ -276,7 +229,9 @@ impl ReplayScope {
             )));
         }
         if selector_count > 1 {
-            return Err(ambiguous());
+            return Err(CommandError::usage(
+                "say in one way only which events to send",
+            ));
         }
 
         if let Some(events) = events {

@@ -3,7 +3,7 @@
 use super::{Args, ReplayScope};
 use crate::args::Global;
 use crate::output::confirm::confirm;
-use crate::output::{counted, line, note, printable};
+use crate::output::{counted, line, note};
 use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_inspector_api::bulk_replay::ReplayTotals;
@@ -14,6 +14,8 @@ use serde_json::json;
 pub struct ReplayPlan {
     pub events: Ranges,
     pub totals: ReplayTotals,
+    /// How many deliveries it queues, for all subscriptions together.
+    pub deliveries: u64,
 }
 
 impl ReplayPlan {
@@ -55,12 +57,11 @@ impl ReplayPlan {
             args.selection.source
         );
 
-        let mut targets = args.subscription.clone();
         if args.listeners {
-            targets.push("the listeners".to_owned());
+            text += " to the listeners";
         }
-        if !targets.is_empty() {
-            text += &format!(" to {}", printable(&targets.join(", ")));
+        if !args.subscription.is_empty() {
+            text += &format!(" to {}", args.names());
         }
 
         if self.totals.filtered_out > 0 {
@@ -80,14 +81,6 @@ impl ReplayPlan {
         }
 
         text
-    }
-}
-
-/// Says after a replay how many events a subscription's filter has excluded, if any.
-pub fn report_filtered_out(totals: &ReplayTotals) {
-    if totals.filtered_out > 0 {
-        let excluded = events(totals.filtered_out.into());
-        note(&format!("A subscription's filter left out {excluded}."));
     }
 }
 

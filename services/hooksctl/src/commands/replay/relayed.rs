@@ -1,173 +1,85 @@
 //! Asks the relay to send events again, to subscriptions or listeners.
 
+use super::bulk::Replay;
 use super::plan::{self, ReplayPlan};
-use super::results::nothing_sent;
-use super::{Args, ReplayScope, bulk, listeners, matching, single};
+use super::{Args, ReplayScope, listeners};
 use crate::args::Global;
 use crate::client::Inspector;
 use crate::error::CommandError;
-use crate::output::delivery::{is_stopped, resume};
+use crate::output::delivery::{is_stopped, resume_advice};
 use crate::output::fields::warn_about;
 use crate::output::{hooksctl, note, printable, quoted, role, with_commands};
 use crate::ranges::Ranges;
 use anyhow::Result;
-use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::events::{PushTargets, SearchQuery};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::LatestOnly;
 
 const OLD_SIGNATURE_WARNING: &str = "The provider's signature is not renewed and may have expired, \
     so your handler can drop these events even if it responds with 200.";
 
-/// The requests that a replay makes.
-enum Route<'a> {
-    /// One request for this event, to all of its targets.
-    Single(i64),
-    /// One request for each event.
-    Listeners,
-    /// Batches for the subscriptions. Any listeners get the events before them.
-    Batches(Box<bulk::Replay<'a>>),
-    /// None, because the source has no subscription.
-    Nobody,
-}
-
 pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()> {
     let inspector = global.inspector()?;
-    let source = args.selection.source.as_str();
-    let targets = ReplayTargets {
-        listeners: args.listeners,
-        push: push_targets(&inspector, &args.subscription).await?,
-        ignore_filter: args.ignore_filter,
-        dry_run: false,
-    };
+    let numbers = numbers(&inspector, &args.selection.source, &scope).await?;
+    if args.listeners {
+        return listeners::run(global, &inspector, args, &scope, numbers).await;
+    }
 
-    let (route, plan) = make_plan(&inspector, args, &scope, &targets).await?;
+    let push = push_targets(&inspector, &args.subscription).await?;
+    let (replay, plan) = Replay::plan(&inspector, args, &scope, numbers, &push).await?;
+    let recipients = recipients(&inspector, &args.selection.source, &push).await?;
     if !plan.events.is_empty() {
-        warn_about_recipients(&inspector, source, &targets.push).await?;
+        warn_about_recipients(&inspector, &args.selection.source, &recipients).await;
     }
     if args.dry_run {
         return plan.print(global, args);
     }
+
+    if plan.events.is_empty() && plan.totals.left_alone().is_some() {
+        replay.report_unneeded(global, &plan)?;
+        return check_recipients(&recipients);
+    }
     if plan.events.is_empty() {
-        return explain_empty_plan(&inspector, args, &scope, &plan, &targets.push).await;
+        return explain_empty_plan(&inspector, args, &scope, &plan).await;
     }
+
     plan.confirm(global, args, &scope)?;
-
-    let results = match route {
-        Route::Single(number) => {
-            single::send(global, &inspector, args, number, &plan, &targets).await?
-        }
-        Route::Listeners => {
-            return listeners::send(&inspector, args, &plan.events, global.json, false).await;
-        }
-        Route::Nobody => return Err(nothing_sent().into()),
-        Route::Batches(batches) => {
-            if args.listeners {
-                listeners::send(&inspector, args, &plan.events, global.json, true).await?;
-            }
-            batches.run(global, &plan).await?
-        }
-    };
-
-    report_inactive_subscriptions(&inspector, args).await?;
-    results.exit()
+    replay.run(global, &plan).await
 }
 
-/// Chooses the route, and finds out with dry runs what it would send.
-async fn make_plan<'a>(
-    inspector: &'a Inspector,
-    args: &'a Args,
-    scope: &ReplayScope,
-    targets: &ReplayTargets,
-) -> Result<(Route<'a>, ReplayPlan)> {
-    let source = args.selection.source.as_str();
-    let push = &targets.push;
-
-    let Some(events) = list_events(inspector, args, scope, push).await? else {
-        let (batches, plan) = bulk::Replay::of_search(inspector, args, scope, push).await?;
-        return Ok((Route::Batches(Box::new(batches)), plan));
+/// The numbers among which a replay selects its events.
+async fn numbers(inspector: &Inspector, source: &str, scope: &ReplayScope) -> Result<Ranges> {
+    let provider_id = match scope {
+        ReplayScope::Events(events) => return Ok(events.clone()),
+        ReplayScope::Query(query) => &query.delivery_id,
     };
-    if let Some(number) = events.only_number() {
-        let plan = single::plan(inspector, source, number, targets).await?;
-        return Ok((Route::Single(number), plan));
-    }
-
-    let mut plan = ReplayPlan {
-        events,
-        ..ReplayPlan::default()
-    };
-    if plan.events.is_empty() || !has_recipient(inspector, source, push).await? {
-        let route = if args.listeners {
-            Route::Listeners
-        } else {
-            Route::Nobody
-        };
-        return Ok((route, plan));
-    }
-
-    let (batches, queued) = bulk::Replay::of_events(inspector, args, &plan.events, push).await?;
-    // Listeners also get the events that no subscription needs.
-    if args.listeners {
-        plan.totals = queued.totals;
-    } else {
-        plan = queued;
-    }
-    Ok((Route::Batches(Box::new(batches)), plan))
-}
-
-/// Lists the selected events. Returns `None` if the batches can select them by themselves.
-async fn list_events(
-    inspector: &Inspector,
-    args: &Args,
-    scope: &ReplayScope,
-    push: &PushTargets,
-) -> Result<Option<Ranges>> {
-    if let ReplayScope::Events(events) = scope
-        && let Some(number) = events.only_number()
-        && !args.has_search()
-    {
-        if let Some(filter) = &args.matching.filter
-            && !matching::matches(inspector, &args.selection.source, number, filter).await?
-        {
-            return Ok(Some(Ranges::default()));
-        }
-        return Ok(Some(events.clone()));
-    }
-
-    if args.listeners {
-        return Ok(Some(listeners::select(inspector, args, scope, push).await?));
+    if provider_id.is_none() {
+        return Ok(Ranges::from(1..=i64::MAX));
     }
 
     // The search has an index of the providers' ids, while a batch would read every event.
-    if args.provider_id.is_some() {
-        let query = args.search_query(scope, push);
-        let found = inspector.search_events(&query)?.all().await?;
-        let stored = found.iter().filter(|event| event.erased_at.is_none());
-        return Ok(Some(stored.map(|event| event.sequence).collect()));
-    }
-    Ok(None)
+    let query = SearchQuery {
+        source: Some(source.to_owned()),
+        delivery_id: provider_id.clone(),
+        ..SearchQuery::default()
+    };
+    let found = inspector.search_events(&query)?.all().await?;
+    let stored = found.iter().filter(|event| event.erased_at.is_none());
+    Ok(stored.map(|event| event.sequence).collect())
 }
 
-async fn has_recipient(inspector: &Inspector, source: &str, push: &PushTargets) -> Result<bool> {
-    if *push == PushTargets::All {
-        return Ok(!inspector.subscriptions(Some(source)).await?.is_empty());
-    }
-    Ok(*push != PushTargets::None)
-}
-
-/// Says why there is nothing to send. That is an error, unless the events are on their way.
+/// Fails with the reason why there is nothing to send.
 async fn explain_empty_plan(
     inspector: &Inspector,
     args: &Args,
     scope: &ReplayScope,
     plan: &ReplayPlan,
-    push: &PushTargets,
 ) -> Result<()> {
     let source = args.selection.source.as_str();
-
-    if let Some(left_alone) = plan.totals.left_alone() {
-        note(&format!("Nothing to replay. {left_alone}"));
-        report_inactive_subscriptions(inspector, args).await?;
-        return fail_if_failing(inspector, source, push).await;
+    if let ReplayScope::Events(events) = scope
+        && let Some(sequence) = events.only_number()
+    {
+        inspector.require_stored(source, sequence).await?;
     }
 
     let filter = args.matching.filter.as_ref();
@@ -181,9 +93,6 @@ async fn explain_empty_plan(
 
 /// Resolves the values of `--subscription`.
 async fn push_targets(inspector: &Inspector, names: &[String]) -> Result<PushTargets> {
-    if names.is_empty() {
-        return Ok(PushTargets::None);
-    }
     if names == ["all"] {
         return Ok(PushTargets::All);
     }
@@ -195,23 +104,24 @@ async fn push_targets(inspector: &Inspector, names: &[String]) -> Result<PushTar
     Ok(PushTargets::Only(ids))
 }
 
-/// Prints a warning for each recipient that has `latest_only`, or that gets old signatures.
-async fn warn_about_recipients(
+async fn recipients(
     inspector: &Inspector,
     source: &str,
     push: &PushTargets,
-) -> Result<()> {
-    let mut recipients = Vec::new();
-    match push {
-        PushTargets::None => {}
-        PushTargets::All => recipients = inspector.subscriptions(Some(source)).await?,
-        PushTargets::Only(ids) => {
-            for id in ids {
-                recipients.push(inspector.subscription(id).await?);
-            }
-        }
-    }
+) -> Result<Vec<Subscription>> {
+    let PushTargets::Only(ids) = push else {
+        return inspector.subscriptions(Some(source)).await;
+    };
 
+    let mut recipients = Vec::new();
+    for id in ids {
+        recipients.push(inspector.subscription(id).await?);
+    }
+    Ok(recipients)
+}
+
+/// Prints a warning for each recipient that has `latest_only`, or that gets old signatures.
+async fn warn_about_recipients(inspector: &Inspector, source: &str, recipients: &[Subscription]) {
     // The events of a deleted source can be replayed too.
     let has_expiring_signatures = recipients.iter().any(keeps_old_signatures)
         && inspector
@@ -224,12 +134,11 @@ async fn warn_about_recipients(
         if recipient.settings.latest_only.is_some() {
             warnings.push(LatestOnly::RESEND_WARNING.to_owned());
         }
-        if has_expiring_signatures && keeps_old_signatures(&recipient) {
+        if has_expiring_signatures && keeps_old_signatures(recipient) {
             warnings.push(OLD_SIGNATURE_WARNING.to_owned());
         }
         warn_about(&recipient.settings.name, &warnings);
     }
-    Ok(())
 }
 
 fn keeps_old_signatures(subscription: &Subscription) -> bool {
@@ -248,42 +157,18 @@ fn all_filtered_out(count: i64) -> CommandError {
     CommandError::rejected(message)
 }
 
-/// Points out the named subscriptions that send nothing until they are resumed.
-async fn report_inactive_subscriptions(inspector: &Inspector, args: &Args) -> Result<()> {
-    // Who replays only to listeners may lack the right to read subscriptions.
-    if args.subscription.is_empty() {
-        return Ok(());
-    }
-
-    let source = args.selection.source.as_str();
-    for subscription in inspector.subscriptions(Some(source)).await? {
-        let name = printable(&subscription.settings.name);
-        let is_named = |value: &String| *value == name || value == subscription.id.as_str();
-        if is_stopped(subscription.state) && args.subscription.iter().any(is_named) {
-            let message = format!("{name} gets it when it is resumed:");
-            note(&with_commands(&message, &[("", &resume(&subscription))]));
+/// Says why events that were left alone are not arriving. Fails if a receiver is failing, because
+/// repeating a failed replay would otherwise look like a success.
+fn check_recipients(recipients: &[Subscription]) -> Result<()> {
+    for recipient in recipients {
+        let name = printable(&recipient.settings.name);
+        if is_stopped(recipient.state) {
+            note(&resume_advice(recipient));
         }
-    }
-    Ok(())
-}
-
-/// Fails if pending events wait for a receiver that is failing. Otherwise repeating a failed replay
-/// would look like a success.
-async fn fail_if_failing(inspector: &Inspector, source: &str, push: &PushTargets) -> Result<()> {
-    for subscription in inspector.subscriptions(Some(source)).await? {
-        let is_recipient = match push {
-            PushTargets::Only(ids) => ids.contains(&subscription.id),
-            _ => true,
-        };
-        if !is_recipient || subscription.failing_since.is_none() {
-            continue;
+        if recipient.failing_since.is_some() {
+            let message = format!("the events have not arrived, because {name} is failing");
+            return Err(CommandError::failed(message).into());
         }
-
-        let name = printable(&subscription.settings.name);
-        let retry = hooksctl!("deliveries retry --subscription {}", quoted(&name));
-        let message = format!("the events have not arrived, because {name} is failing");
-        let text = with_commands(&message, &[("after the repair", &retry)]);
-        return Err(CommandError::failed(text).into());
     }
     Ok(())
 }

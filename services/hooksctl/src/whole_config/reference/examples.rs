@@ -44,11 +44,11 @@ impl Examples {
     }
 }
 
-/// The sources of a new `hooksctl dev`, which snippets may refer to, and the URL that some schemes
+/// The source of a new `hooksctl dev`, which snippets may refer to, and the URL that some schemes
 /// sign.
 fn base() -> Value {
     let source = json!({"verifier": "standard_webhooks", "secret": SECRET});
-    json!({"public_url": "https://hooks.example.com", "sources": {"try": source, "demo": source}})
+    json!({"public_url": "https://hooks.example.com", "sources": {"demo": source}})
 }
 
 /// Adds the keys of a snippet to a file. Entries of top-level mappings, such as sources, are added

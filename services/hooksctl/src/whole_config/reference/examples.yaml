@@ -1,4 +1,4 @@
-# Configurations for the tests of the reference. `public_url` and the sources `try` and `demo` are added to each.
+# Configurations for the tests of the reference. `public_url` and the source `demo` are added to each.
 
 # Valid, with as few keys as possible. Together they contain every section. The tests add keys to them.
 minimal:

@@ -1,22 +1,41 @@
-//! Queues one batch of a bulk replay for a subscription (ADR 48).
+//! Queues one batch of a replay for a subscription (ADR 48).
 
 use super::error::OperatorError;
-use super::event_replay::{Candidate, lock_recipient, queue_events};
 use super::recipients::Recipient;
 use super::rights::{Action, authorize};
 use super::store::statements::{
-    BUSY_SUBSCRIPTIONS, CHECK_BATCH, END_BACKOFF, LAGGING_RECIPIENTS, LOCK_BATCH, REPLAY_RESULTS,
+    BUSY_SUBSCRIPTIONS, CHECK_BATCH, END_BACKOFF, LAGGING_RECIPIENTS, LOCK_BATCH, REPLAY_EVENT,
+    REPLAY_RESULTS,
 };
+use super::transaction::lock_live;
 use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
-use hooks_core::query;
+use hooks_core::event::delivery::DeliveryId;
+use hooks_core::event::ids;
 use hooks_core::timing::day::Day;
+use hooks_core::{FieldError, query};
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::bulk_replay::{
     BatchResults, BulkReplay, BusySubscription, ReplayedEvents, SubscriptionBatch,
 };
+use hooks_inspector_api::events::PushTargets;
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use serde_json::json;
 use std::collections::HashMap;
+use time::OffsetDateTime;
+use uuid::Uuid;
+
+/// An event to which a subscription's filter and ordering key were applied.
+#[derive(Debug, Clone, Copy)]
+pub struct Candidate {
+    /// Number of the event within its source.
+    pub sequence: i64,
+    /// When the event was received.
+    pub received_at: OffsetDateTime,
+    /// Whether the filter matches.
+    pub is_match: bool,
+    /// The hash of its ordering key, if it has one.
+    pub key_hash: Option<Uuid>,
+}
 
 /// Whether a subscription gets an event even without a replay.
 #[derive(FromRow)]
@@ -33,6 +52,29 @@ struct EventStatus {
 struct Position {
     id: String,
     sequence: i64,
+}
+
+/// Reads the subscriptions that a replay is addressed to.
+///
+/// # Errors
+/// If a named one does not exist, or the actor may not replay to it.
+pub async fn find_recipients(
+    db: &Connection,
+    actor: &Actor,
+    source: &str,
+    targets: &PushTargets,
+) -> Result<Vec<Recipient>, OperatorError> {
+    match targets {
+        PushTargets::All => Recipient::all(db, source).await,
+        PushTargets::Only(ids) => {
+            let mut recipients = Vec::new();
+            for id in ids {
+                authorize(db, actor, id, Action::Deliveries(Some(source))).await?;
+                recipients.push(Recipient::find(db, id).await?);
+            }
+            Ok(recipients)
+        }
+    }
 }
 
 /// Queues events of one day, which must be sorted oldest first. Writes one audit row.
@@ -98,6 +140,59 @@ pub async fn replay_batch(
     Ok(result)
 }
 
+/// Locks a subscription. Fails if the actor may not act, or the filter or key has changed.
+async fn lock_recipient(
+    db: &Connection,
+    actor: &Actor,
+    recipient: &Recipient,
+    action: Action<'_>,
+) -> Result<(), OperatorError> {
+    lock_live(db, &recipient.id).await?;
+    authorize(db, actor, &recipient.id, action).await?;
+
+    if Recipient::find(db, &recipient.id).await?.filter_id != recipient.filter_id {
+        let message = "a subscription's filter or key has just changed; replay again";
+        return Err(FieldError::new("push", message).into());
+    }
+    Ok(())
+}
+
+/// Makes the deliveries of events due, and returns their ids. Requires [`lock_recipient`].
+async fn queue_events(
+    db: &Connection,
+    recipient: &Recipient,
+    source: &str,
+    events: &[Candidate],
+) -> Result<Vec<DeliveryId>, OperatorError> {
+    let now = OffsetDateTime::now_utc();
+    let new_ids: Vec<_> = events.iter().map(|_| ids::delivery_id(now)).collect();
+    let sequences: Vec<_> = events.iter().map(|event| event.sequence).collect();
+    let received_ats: Vec<_> = events.iter().map(|event| event.received_at).collect();
+    let matches: Vec<_> = events.iter().map(|event| event.is_match).collect();
+    let key_hashes: Vec<_> = events.iter().map(|event| event.key_hash).collect();
+
+    let query = query!(REPLAY_EVENT {
+        subscription_id: recipient.id,
+        filter_id: recipient.filter_id,
+        source,
+        new_ids,
+        sequences,
+        received_ats,
+        matches,
+        key_hashes
+    });
+    let rows = db.rows(query).await?;
+
+    // A matching event that the statement leaves out is sent anyway, but an excluded one is not.
+    if rows.len() < events.len() && matches.contains(&false) {
+        let message = "an excluded event would overtake earlier events; replay \
+                       again when the subscription has caught up";
+        return Err(FieldError::new("ignore_filter", message).into());
+    }
+
+    Ok(rows.iter().map(|row| row.get("id")).collect())
+}
+
 fn audit_entry(source: &str, result: &SubscriptionBatch) -> AuditEntry {
     let mut details = json!({
         "source": source,
@@ -109,7 +204,7 @@ fn audit_entry(source: &str, result: &SubscriptionBatch) -> AuditEntry {
         details["excluded_events"] = json!(result.ignored_filter);
     }
 
-    AuditEntry::new(AuditAction::EventReplayMany, &result.id)
+    AuditEntry::new(AuditAction::EventReplay, &result.id)
         .affected(result.queued.len() as i64)
         .details(details)
 }

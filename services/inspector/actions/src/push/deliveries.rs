@@ -1,12 +1,12 @@
-//! Replays and cancels deliveries, one by one or in bulk. Failed deliveries are the dead letters,
-//! which stay failed until they are replayed or cancelled.
+//! Retries and cancels deliveries. Failed deliveries are the dead letters, which stay failed until
+//! somebody retries, replays or cancels them.
 
 use super::cause::{ErrorKeys, FailureGroup};
 use super::error::OperatorError;
 use super::newest_of_keys::NewestOfKeys;
 use super::recipients::Recipient;
 use super::rights::{Action, authorize};
-use super::store::deliveries::{CancelScope, by_ids};
+use super::store::deliveries::CancelScope;
 use super::store::statements::*;
 use super::transaction::{lock, lock_live};
 use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
@@ -16,7 +16,7 @@ use hooks_core::{FieldError, query};
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, ReplayedEvents};
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
-use hooks_push_api::{LatestOnly, SubscriptionState};
+use hooks_push_api::LatestOnly;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -29,8 +29,8 @@ pub use crate::push::delivery_detail::{show, show_all};
 /// How many deliveries one transaction of a bulk action changes. Claims of the subscription wait
 /// meanwhile.
 pub const BATCH_SIZE: i64 = 1_000;
-/// How many of its deliveries a bulk retry names: as many as one request for results may.
-pub const MAX_LISTED: usize = BATCH_EVENTS;
+/// How many of its deliveries a retry lists. Their numbers take about 8 MB.
+const MAX_LISTED: i64 = 1_000_000;
 /// How long a plan or a batch may read events, to apply a changed filter or ordering key to them.
 /// A user waits for it.
 const CHECK_TIME: Duration = Duration::from_secs(3);
@@ -83,48 +83,21 @@ impl BulkFilter {
     }
 }
 
-/// A delivery that a retry has queued.
-#[derive(Debug, Clone, PartialEq, Eq, FromRow)]
-pub struct QueuedDelivery {
-    /// Its id.
-    pub id: DeliveryId,
-    /// The subscription that gets it.
-    pub subscription_id: SubscriptionId,
-    /// The source of its event.
-    pub source: String,
-    /// The number of its event.
-    pub sequence: i64,
-    /// When its event was received.
-    pub received_at: OffsetDateTime,
+/// The event of a delivery that a retry has queued.
+#[derive(FromRow)]
+struct QueuedEvent {
+    source: String,
+    sequence: i64,
+    received_at: OffsetDateTime,
 }
 
-/// Groups deliveries as the requests for their results name them. Each group's events ascend.
-pub fn by_subscription_and_source(deliveries: &[QueuedDelivery]) -> Vec<ReplayedEvents> {
-    let mut sequences: BTreeMap<_, Vec<i64>> = BTreeMap::new();
-    for delivery in deliveries {
-        let key = (&delivery.subscription_id, &delivery.source);
-        sequences.entry(key).or_default().push(delivery.sequence);
-    }
-
-    let mut groups = Vec::new();
-    for ((subscription, source), mut events) in sequences {
-        events.sort_unstable();
-        groups.push(ReplayedEvents {
-            source: source.clone(),
-            subscription: subscription.clone(),
-            events,
-        });
-    }
-    groups
-}
-
-/// What a bulk retry did, or would do.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+/// What a retry did, or would do.
+#[derive(Debug, Clone, Default)]
 pub struct RetrySummary {
     /// The number of deliveries.
     pub count: i64,
-    /// The first [`MAX_LISTED`] of them. A plan has none.
-    pub queued: Vec<QueuedDelivery>,
+    /// Their events, in batches whose results can be read with one request. A plan has none.
+    pub queued: Vec<ReplayedEvents>,
     /// How many of them are pending. The others have failed.
     pub pending: i64,
     /// How many failed ones were not retried, because a newer event has replaced them. They are not
@@ -143,12 +116,23 @@ pub struct RetrySummary {
 }
 
 impl RetrySummary {
-    /// Counts one delivery, and lists it if it is among the first.
-    pub fn add(&mut self, delivery: QueuedDelivery) {
-        self.count += 1;
-        self.extend_period(delivery.received_at);
-        if self.queued.len() < MAX_LISTED {
-            self.queued.push(delivery);
+    /// Counts and lists deliveries of one subscription.
+    fn add(&mut self, subscription: &SubscriptionId, mut events: Vec<QueuedEvent>) {
+        events.sort_by(|a, b| (&a.source, a.sequence).cmp(&(&b.source, b.sequence)));
+        for event in &events {
+            self.extend_period(event.received_at);
+        }
+
+        let by_source = events.chunk_by(|a, b| a.source == b.source);
+        for batch in by_source.flat_map(|events| events.chunks(BATCH_EVENTS)) {
+            if self.count < MAX_LISTED {
+                self.queued.push(ReplayedEvents {
+                    source: batch[0].source.clone(),
+                    subscription: subscription.clone(),
+                    events: batch.iter().map(|event| event.sequence).collect(),
+                });
+            }
+            self.count += batch.len() as i64;
         }
     }
 
@@ -158,80 +142,8 @@ impl RetrySummary {
     }
 }
 
-/// Makes a failed or pending delivery due now and ends a pause of the window. The delivery begins a
-/// new retry cycle; its earlier attempts stay in the history.
-///
-/// # Errors
-/// [`OperatorError::NotActive`] unless the subscription is active, [`OperatorError::NotRetryable`]
-/// or [`OperatorError::Replaced`] in any other state of the delivery, and
-/// [`OperatorError::EventExpired`] if retention has deleted its event.
-pub async fn retry(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<(), OperatorError> {
-    let delivery = find(db, id).await?;
-    let mut keys = NewKeyHashes::of(db, &delivery.subscription_id).await?;
-    keys.add(db, &delivery).await?;
-
-    let action = if delivery.is_excluded(db, keys.recipient.as_ref()).await? {
-        Action::IgnoreFilter
-    } else {
-        Action::Deliveries(Some(&delivery.source))
-    };
-
-    transaction(db, async {
-        let state = lock(db, &delivery.subscription_id).await?;
-        authorize(db, actor, &delivery.subscription_id, action).await?;
-        if state != SubscriptionState::Active {
-            // `NotActive` suggests resuming it, so an actor who may not gets another error.
-            authorize(db, actor, &delivery.subscription_id, Action::PauseOrResume).await?;
-            return Err(OperatorError::NotActive { state });
-        }
-
-        keys.check(db).await?;
-        let day = Day::containing(delivery.received_at);
-        let mut changed = db
-            .run(query!(RETRY_DELIVERY {
-                id,
-                day_start: day.start(),
-                day_end: day.end(),
-                key_hashes: Json(&keys.hashes)
-            }))
-            .await?;
-
-        if changed > 0 || delivery.state == DeliveryState::Pending {
-            changed += db
-                .run(query!(END_BACKOFF {
-                    subscription_id: delivery.subscription_id
-                }))
-                .await?;
-        }
-        if changed > 0 {
-            record(db, actor, AuditEntry::new(AuditAction::DeliveryRetry, id)).await?;
-            return Ok(());
-        }
-
-        // Read the state again under the lock: it explains why nothing changed.
-        let Some(current) = by_ids(db, std::slice::from_ref(id)).await?.pop() else {
-            return Err(OperatorError::NoDelivery(id.to_owned()));
-        };
-        if let Some(event) = current.replacement() {
-            return Err(OperatorError::Replaced { event });
-        }
-
-        match current.state {
-            DeliveryState::Pending => Ok(()),
-            DeliveryState::Failed => Err(OperatorError::EventExpired),
-            state @ (DeliveryState::Processing
-            | DeliveryState::Delivered
-            | DeliveryState::Cancelled) => Err(OperatorError::NotRetryable { state }),
-        }
-    })
-    .await?;
-
-    notify_or_log(db, "!push").await;
-    Ok(())
-}
-
-/// Counts what [`retry_where`] would replay. The count includes deliveries whose event is gone; the
-/// replay skips them.
+/// Counts what [`retry_where`] would send. The count includes deliveries whose event is gone; the
+/// retry skips them.
 ///
 /// # Errors
 /// If a statement fails.
@@ -338,12 +250,14 @@ async fn retry_groups(
     Ok(groups)
 }
 
-/// Retries every failed or waiting delivery that matches the filter, as [`retry`] does, in batches.
-/// Each batch has its own audit row, so everything is audited even if the action breaks off. If
-/// nothing matches, there is one audit row, too.
+/// Makes every failed or waiting delivery that matches the filter due now, and ends a pause of its
+/// subscription's window. Each begins a new retry cycle, and keeps its earlier attempts.
 ///
-/// Leaves out deliveries that wait only for their period. With `latest_only`, marks a failed one
-/// as replaced if its key has a newer one, unless the filter names it.
+/// Works in batches. Each has its own audit row, so everything is audited even if the action breaks
+/// off. If nothing matches, there is one audit row, too.
+///
+/// Unless the filter names them, it leaves out deliveries that wait only for their period, and with
+/// `latest_only` marks a failed one as replaced if its key has a newer one.
 ///
 /// # Errors
 /// If the actor lacks the rights, or an ordering key changes meanwhile. Earlier batches stay.
@@ -385,12 +299,12 @@ pub async fn retry_where(
     }
 
     if summary.count + summary.replaced == 0 {
-        audit_retries(db, actor, filter, 0).await?;
+        audit_retries(db, actor, filter, &[]).await?;
     }
     Ok(summary)
 }
 
-/// The part of a bulk retry that concerns one subscription.
+/// The part of a retry that concerns one subscription.
 struct SubscriptionRetry<'a> {
     db: &'a Connection,
     actor: &'a Actor,
@@ -424,7 +338,7 @@ impl SubscriptionRetry<'_> {
             notify_or_log(db, "!push").await;
         }
         for ids in waiting.chunks(self.batch_size as usize) {
-            self.send_now(ids).await?;
+            self.retry_waiting(ids).await?;
             notify_or_log(db, "!push").await;
         }
 
@@ -482,7 +396,7 @@ impl SubscriptionRetry<'_> {
     }
 
     /// Makes waiting deliveries due, each with a new cycle.
-    async fn send_now(&mut self, ids: &[String]) -> Result<(), OperatorError> {
+    async fn retry_waiting(&mut self, ids: &[String]) -> Result<(), OperatorError> {
         let Self {
             db,
             subscription_id,
@@ -492,16 +406,14 @@ impl SubscriptionRetry<'_> {
         let rows = transaction(db, async {
             self.lock_and_hold().await?;
             db.run(query!(END_BACKOFF { subscription_id })).await?;
-            let rows: Vec<QueuedDelivery> = db.list(query!(SEND_NOW { ids })).await?;
-            audit_retries(db, self.actor, &self.filter, rows.len() as i64).await?;
+            let rows: Vec<QueuedEvent> = db.list(query!(RETRY_WAITING { ids })).await?;
+            audit_retries(db, self.actor, &self.filter, &rows).await?;
             Ok::<_, OperatorError>(rows)
         })
         .await?;
 
         self.summary.pending += rows.len() as i64;
-        for delivery in rows {
-            self.summary.add(delivery);
-        }
+        self.summary.add(subscription_id, rows);
         Ok(())
     }
 
@@ -530,16 +442,14 @@ impl SubscriptionRetry<'_> {
             let queued = batch.retry(db).await?;
             if !queued.is_empty() {
                 db.run(query!(END_BACKOFF { subscription_id })).await?;
-                audit_retries(db, self.actor, &self.filter, queued.len() as i64).await?;
+                audit_retries(db, self.actor, &self.filter, &queued).await?;
             }
             Ok::<_, OperatorError>((replaced, queued))
         })
         .await?;
 
         self.summary.replaced += replaced;
-        for delivery in queued {
-            self.summary.add(delivery);
-        }
+        self.summary.add(subscription_id, queued);
         Ok(batch.continue_after)
     }
 }
@@ -548,17 +458,18 @@ async fn audit_retries(
     db: &Connection,
     actor: &Actor,
     filter: &BulkFilter,
-    count: i64,
+    queued: &[QueuedEvent],
 ) -> Result<(), OperatorError> {
+    let name = |event: &QueuedEvent| format!("{}/{}", event.source, event.sequence);
     let details = json!({
-        "subscription": filter.subscription,
-        "source": filter.source,
+        "first": queued.iter().min_by_key(|event| event.sequence).map(name),
+        "last": queued.iter().max_by_key(|event| event.sequence).map(name),
         "status": filter.status,
-        "ids": filter.ids.as_ref().map(Vec::len),
         "cause": filter.cause_text(),
     });
-    let entry = AuditEntry::new(AuditAction::DeliveryRetryMany, "deliveries")
-        .affected(count)
+    let subject = filter.subscription.as_deref().unwrap_or("deliveries");
+    let entry = AuditEntry::new(AuditAction::DeliveryRetry, subject)
+        .affected(queued.len() as i64)
         .details(details);
 
     Ok(record(db, actor, entry).await?)
@@ -654,14 +565,14 @@ impl FailedBatch {
     /// Makes the deliveries due, if they are still failed. Requires the lock.
     ///
     /// Returns those that have changed.
-    async fn retry(&self, db: &Connection) -> Result<Vec<QueuedDelivery>, OperatorError> {
+    async fn retry(&self, db: &Connection) -> Result<Vec<QueuedEvent>, OperatorError> {
         let mut queued = Vec::new();
 
         for ((day, source), group) in &self.groups {
             let ids: Vec<_> = group.iter().map(|delivery| &delivery.id).collect();
             let sequences: Vec<_> = group.iter().map(|delivery| delivery.sequence).collect();
 
-            let rows: Vec<QueuedDelivery> = db
+            let rows: Vec<QueuedEvent> = db
                 .list(query!(RETRY_PICKED {
                     ids,
                     source,

@@ -4,7 +4,6 @@ use hooks_core::FieldError;
 use hooks_core::db::StoreError;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::push::StateWord;
-use hooks_push_api::SubscriptionState;
 use hooks_push_api::encrypted::EncryptedSetting;
 
 /// Why an operator's action failed. It changed nothing.
@@ -44,28 +43,6 @@ pub enum OperatorError {
          subscription"
     )]
     NameTaken,
-    /// The delivery is neither failed nor pending.
-    #[error(
-        "the delivery is {}; only one that is waiting, retrying or given up can be retried",
-        StateWord::from(*.state)
-    )]
-    NotRetryable {
-        /// The state of the delivery.
-        state: DeliveryState,
-    },
-    /// The delivery cannot be retried, because a newer event has replaced it (invariant
-    /// "the newest event wins").
-    #[error("the delivery was replaced by {event}; replay it to send the older event anyway")]
-    Replaced {
-        /// The newer event, such as `cms/57`.
-        event: String,
-    },
-    /// The action needs an active subscription.
-    #[error("the subscription is {state}; resume it first")]
-    NotActive {
-        /// The state of the subscription.
-        state: SubscriptionState,
-    },
     /// The delivery is neither pending nor failed.
     #[error(
         "the delivery is {}; only one that is waiting, retrying or given up can be cancelled",
@@ -75,12 +52,6 @@ pub enum OperatorError {
         /// The state of the delivery.
         state: DeliveryState,
     },
-    /// A replay would overtake a running request, or an earlier event.
-    #[error("the event is already being sent to this subscription, or is waiting for its turn")]
-    InFlight,
-    /// Retention has deleted the delivery's event.
-    #[error("the delivery's event is no longer in the log")]
-    EventExpired,
     /// The input is invalid.
     #[error("{}", errors.iter().map(FieldError::to_string).collect::<Vec<_>>().join("; "))]
     Invalid {

@@ -13,7 +13,7 @@ pub mod deliveries;
 mod delivery_detail;
 pub mod encrypted;
 pub mod error;
-pub mod event_replay;
+pub mod listener_replay;
 mod newest_of_keys;
 mod open_keys;
 pub mod ordering;

@@ -48,7 +48,10 @@ impl Recipient {
 
     /// Whether its filter matches a parsed event.
     pub fn accepts(&self, document: &Document) -> bool {
-        accepts(self.filter.as_ref(), document)
+        let Some(filter) = &self.filter else {
+            return true;
+        };
+        Filter::try_from(filter).is_ok_and(|filter| filter.matches(document))
     }
 
     /// How its deliveries get their keys, if they have any.
@@ -75,14 +78,29 @@ impl Recipient {
         }
     }
 
-    /// Whether the subscription's filter matches the event.
+    /// Whether the subscription's filter matches the event. It does not if the filter or the event
+    /// cannot be read.
     pub(super) async fn matches(
         &self,
         db: &Connection,
         source: &str,
         sequence: i64,
     ) -> Result<bool, OperatorError> {
-        Ok(matches(db, std::slice::from_ref(self), source, sequence).await? == [true])
+        if self.filter.is_none() {
+            return Ok(true);
+        }
+
+        let _turn = body_memory::turn().await;
+        let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await? else {
+            return Ok(false);
+        };
+
+        // Parsing a large body takes a while, which must not hold up other requests.
+        let recipient = self.clone();
+        let task = tokio::task::spawn_blocking(move || {
+            recipient.accepts(&Document::event(&filter_input(&event)))
+        });
+        Ok(task.await.expect("filters do not panic"))
     }
 }
 
@@ -105,43 +123,4 @@ pub(super) async fn key_hash(
         rule.hash(&id, &Document::event(&filter_input(&event)))
     });
     Ok(task.await.expect("keys do not panic"))
-}
-
-/// Whether each recipient's filter matches the event. It does not if the filter or the event cannot
-/// be read.
-pub(super) async fn matches(
-    db: &Connection,
-    recipients: &[Recipient],
-    source: &str,
-    sequence: i64,
-) -> Result<Vec<bool>, OperatorError> {
-    let filters: Vec<_> = recipients
-        .iter()
-        .map(|recipient| recipient.filter.clone())
-        .collect();
-    if filters.iter().all(Option::is_none) {
-        return Ok(vec![true; filters.len()]);
-    }
-
-    let _turn = body_memory::turn().await;
-    let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await? else {
-        return Ok(filters.iter().map(Option::is_none).collect());
-    };
-
-    // Parsing a large body takes a while, which must not hold up other requests.
-    let task = tokio::task::spawn_blocking(move || {
-        let document = Document::event(&filter_input(&event));
-        filters
-            .iter()
-            .map(|filter| accepts(filter.as_ref(), &document))
-            .collect()
-    });
-    Ok(task.await.expect("filters do not panic"))
-}
-
-fn accepts(filter: Option<&Value>, document: &Document) -> bool {
-    let Some(filter) = filter else {
-        return true;
-    };
-    Filter::try_from(filter).is_ok_and(|filter| filter.matches(document))
 }

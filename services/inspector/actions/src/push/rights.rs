@@ -19,23 +19,14 @@ const RESUME_NEEDS_ADMIN: &str =
     "an administrator has paused this subscription, so resuming it requires an administrator";
 const OTHER_SOURCE_NEEDS_ADMIN: &str =
     "deliveries to a subscription of another source require an administrator";
-pub(super) const EARLY_REPLAY_NEEDS_ADMIN: &str =
-    "the subscription has not reached this event yet; sending it early requires an administrator";
 
 /// What an actor wants to do with a subscription.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Action<'a> {
     Test,
     PauseOrResume,
-    /// Retry or cancel the deliveries of this source. `None` stands for every source.
-    ///
-    /// A replay checks this first, before it reads the subscription.
+    /// Replay, retry or cancel the events of this source. `None` stands for every source.
     Deliveries(Option<&'a str>),
-    /// Queue the event with this source and sequence.
-    Replay {
-        source: &'a str,
-        sequence: i64,
-    },
     IgnoreFilter,
     SkipBacklog,
 }
@@ -44,7 +35,6 @@ pub(super) enum Action<'a> {
 #[derive(FromRow)]
 struct Rights {
     source: String,
-    cursor: i64,
     paused_by_admin: bool,
     is_admin: bool,
     is_operator: bool,
@@ -61,17 +51,7 @@ impl Rights {
             Action::Deliveries(source) if source != Some(self.source.as_str()) => {
                 Some(OTHER_SOURCE_NEEDS_ADMIN)
             }
-            Action::Replay { source, .. } if source != self.source => {
-                Some(OTHER_SOURCE_NEEDS_ADMIN)
-            }
-            // The operator could then cancel the new delivery, and so skip a part of the backlog.
-            Action::Replay { sequence, .. } if sequence > self.cursor => {
-                Some(EARLY_REPLAY_NEEDS_ADMIN)
-            }
-            Action::Test
-            | Action::PauseOrResume
-            | Action::Deliveries(_)
-            | Action::Replay { .. } => None,
+            Action::Test | Action::PauseOrResume | Action::Deliveries(_) => None,
         }
     }
 }

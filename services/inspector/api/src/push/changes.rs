@@ -127,11 +127,7 @@ impl From<NewSubscription> for CreateSubscriptionRequest {
             start,
             secret,
             declared,
-            settings: SettingsChange {
-                // An inspector of 1.1.0 rejects this member, even if it is null.
-                timeout: settings.timeout.map(Some),
-                ..SettingsChange::from(settings)
-            },
+            settings: SettingsChange::from(settings),
         }
     }
 }
@@ -158,16 +154,6 @@ mod tests {
 
         assert_eq!(change, json!({"where": null, "max_in_flight": 2}));
         assert!(SettingsChange::between(&old, &old).is_empty());
-    }
-
-    #[test]
-    fn new_subscription_without_a_timeout_does_not_name_one() {
-        let new = NewSubscription::new("shop", "stripe", "https://example.com");
-
-        let request = json!(CreateSubscriptionRequest::from(new));
-
-        assert_eq!(request["name"], "shop");
-        assert_eq!(request.get("timeout"), None);
     }
 
     #[test]

@@ -80,22 +80,18 @@ pub struct Delivery {
     pub replayed: bool,
     /// Whether its subscription belongs to another source. Only administrators can retry or cancel
     /// it then.
-    #[serde(default)]
     pub from_other_source: bool,
     /// Why it failed.
     pub failure: Option<FailureReason>,
     /// Whether the subscription's script cancelled it.
     pub cancelled_by_script: bool,
     /// Whether only a replay was cancelled, and the subscription has received the event before.
-    #[serde(default)]
     pub delivered_before_cancel: bool,
     /// Whether its subscription has `latest_only`.
-    #[serde(default)]
     pub is_latest_only: bool,
     /// With `latest_only`: the sequence of the newer event for which it was cancelled.
     pub replaced_by: Option<i64>,
     /// With `latest_only`: whether it only waits for newer events, until `next_attempt_at`.
-    #[serde(default)]
     pub waits_for_period: bool,
     /// When it was created.
     pub created_at: Timestamp,
@@ -221,7 +217,6 @@ pub struct DeliveryDetail {
     /// of it. Also set after a success, if the provider's SDK considers that signature expired.
     pub stale_signature_seconds: Option<f64>,
     /// Whether the relay records the error responses of all subscriptions.
-    #[serde(default)]
     pub record_error_responses: bool,
     /// For pages: the caller is an operator, and the filter excludes the event by now.
     #[serde(skip)]
@@ -365,7 +360,8 @@ pub struct BulkRetry {
     /// Only `failed` or only `pending` deliveries.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<DeliveryState>,
-    /// Only these deliveries, at most 1,000.
+    /// Only these deliveries, at most 1,000. Unlike other conditions, this also selects those that
+    /// only wait for `latest_only`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ids: Option<Vec<DeliveryId>>,
     /// Count the deliveries and change nothing.
@@ -381,9 +377,8 @@ pub struct BulkRetry {
 pub struct BulkRetryResult {
     /// Number of deliveries.
     pub count: i64,
-    /// The first 500 of them, by subscription and source. Send an item to
-    /// `POST /api/events/replay-results` to count its results. Missing if nothing was queued.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    /// Their events, in batches of up to 500. Send a batch to `POST /api/events/replay-results` to
+    /// count its results. It has the first million, and is empty with `dry_run`.
     pub queued: Vec<ReplayedEvents>,
     /// How many of them are pending.
     pub pending: i64,
@@ -392,7 +387,6 @@ pub struct BulkRetryResult {
     /// How many failed deliveries with `latest_only` were marked as replaced and not sent, because
     /// their key has a newer delivery. They are not part of `count`. Always 0 with `ids`, and with
     /// `dry_run`, which counts them as `failed`.
-    #[serde(default)]
     pub replaced: i64,
     /// With `dry_run`: how many of them the subscription's current filter excludes. They are
     /// retried too.

@@ -44,14 +44,12 @@ pub struct Subscription {
     pub settings: SubscriptionSettings,
     /// Which of `headers`, `basic_auth`, `oauth2`, `tls` and `transform` are set. Such a setting is
     /// null if the caller is not an administrator, or if the inspector cannot decrypt it.
-    #[serde(default)]
     pub encrypted_names: Vec<EncryptedSetting>,
     /// When it was created.
     pub created_at: Timestamp,
     /// Who created it, as in the audit log.
     pub created_by: String,
     /// Whether `hooksctl push apply` has created it.
-    #[serde(default)]
     pub declared: bool,
     /// When its settings or its secret last changed.
     pub updated_at: Timestamp,
@@ -68,7 +66,6 @@ pub struct Subscription {
     /// When the state last changed.
     pub state_at: Timestamp,
     /// Whether an administrator has paused it, so that an operator cannot resume it.
-    #[serde(default)]
     pub paused_by_admin: bool,
     /// Whether its source is paused, so that nothing is sent.
     pub source_paused: bool,
@@ -151,7 +148,6 @@ pub struct UpdatedSubscription {
     pub key_preview: Option<KeyPreview>,
     /// What to check, such as a script that fails for a recent event. A dry run does not try the
     /// script.
-    #[serde(default)]
     pub warnings: Vec<String>,
 }
 
@@ -166,7 +162,6 @@ pub struct SubscriptionWithSecret {
     /// Set for a new subscription with an `ordering_key`.
     pub key_preview: Option<KeyPreview>,
     /// What to check in a new subscription, such as a script that fails for a recent event.
-    #[serde(default)]
     pub warnings: Vec<String>,
     /// Set if requests keep the provider's signature: says that the receiver can keep checking that,
     /// and so needs no `signing_secret`.
@@ -215,7 +210,6 @@ pub struct SubscriptionStatus {
     /// In an ordered subscription: the id of the delivery that holds up all others.
     pub blocked_by: Option<DeliveryId>,
     /// With an `ordering_key`: up to 20 failing deliveries for which others wait.
-    #[serde(default)]
     pub blocked_keys: Vec<BlockedKey>,
 }
 

@@ -1,5 +1,5 @@
 -- The incidents of these $kinds, each with the reason for its end in case that no rule finds it.
--- For the six basic kinds, only the table `incidents` says whether one is open. Takes no locks.
+-- For the basic kinds, only the table `incidents` says whether one is open. Takes no locks.
 with basic as (
     select basic_kind.kind, basic_kind.subject_kind, incident.subject, incident.since,
         incident.opened_at

@@ -1,5 +1,4 @@
-//! Retries and cancels many deliveries: selected ones at once, and all that match a filter after a
-//! preview.
+//! Retries and cancels many deliveries: the ticked ones, or all that match a filter.
 
 use super::retried::outcome_path;
 use crate::console::parts::group_name::NamedGroup;
@@ -10,7 +9,7 @@ use crate::push::api::deliveries::{
 };
 use crate::push::api::subscriptions::visible;
 use crate::push::cause::{ErrorKeys, FailureGroup};
-use crate::push::deliveries::{self, BulkFilter, QueuedDelivery, RetrySummary};
+use crate::push::deliveries::{self, BulkFilter};
 use crate::push::store::deliveries::CancelScope;
 use crate::push::{OperatorError, rights, store};
 use crate::ui::confirm::{self, Confirmation};
@@ -20,7 +19,7 @@ use crate::ui::words::{count, date_time, time_ago};
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
-use hooks_inspector_api::push::{BulkCancel, Delivery, StateWord, Subscription};
+use hooks_inspector_api::push::{BulkCancel, StateWord, Subscription};
 use hooks_inspector_api::quantity;
 use hooks_inspector_api::store::audit::Actor;
 use hooks_push_api::SubscriptionState;
@@ -49,14 +48,6 @@ fn selected_ids(form: &Pairs) -> Result<Vec<DeliveryId>, Error> {
         return Err(Error::NotFound("delivery"));
     }
     Ok(ids)
-}
-
-/// Reads deliveries in the order of their events. Workers run between the actions on them, so the
-/// order matters.
-async fn oldest_first(db: &Connection, ids: &[DeliveryId]) -> Result<Vec<Delivery>, Error> {
-    let mut found = store::deliveries::by_ids(db, ids).await?;
-    found.sort_by_key(|delivery| delivery.sequence);
-    Ok(found)
 }
 
 /// Reads which deliveries an action is for. A tab of the list selects exactly its deliveries.
@@ -111,6 +102,18 @@ fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
     })
 }
 
+/// Reads which deliveries a retry is for: the ticked ones, or else all that match.
+fn parse_retry(query: &Pairs) -> Result<BulkFilter, Error> {
+    if !query.has("id") {
+        return parse_filter(query);
+    }
+
+    Ok(BulkFilter {
+        ids: Some(selected_ids(query)?),
+        ..BulkFilter::default()
+    })
+}
+
 /// The list that shows the deliveries of an action.
 fn list_address(query: &Pairs) -> ListAddress {
     let shows_pending = query.get("state") == Some("pending") || query.flag(UNDELIVERED);
@@ -138,20 +141,20 @@ fn path_back(context: &RequestContext, form: &Pairs, word: &str, total: i64) -> 
 
 /// Shows which deliveries a retry would affect.
 pub(crate) async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
-    let filter = parse_filter(&context.query)?;
+    let filter = parse_retry(&context.query)?;
     let plan = run_retry(&context, &filter, BulkMode::DryRun).await?;
     let inactive = inactive_subscriptions(&context, &filter).await?;
     let name = subscription_name(&context, &filter).await?;
     let cause = named_cause(&context, &filter).await?;
 
     let mut facts = cause.map(|cause| cause.facts()).unwrap_or_default();
-    if !inactive.is_empty() {
+    let has_all_ticked = filter
+        .ids
+        .as_ref()
+        .is_some_and(|ids| ids.len() as i64 == plan.count);
+    if !inactive.is_empty() && !has_all_ticked {
         let text = html! { "Deliveries that wait until you resume " (inactive.join(", ")) };
         facts.push(("Left out", text));
-    }
-    if is_whole_backlog(&filter) {
-        let text = html! { "Not counted here, because it follows as soon as the receiver accepts" };
-        facts.push(("Rest of the backlog", text));
     }
     if let Some(warning) = plan.filter_warning() {
         facts.push(("Filter", html! { strong { (warning) } }));
@@ -169,13 +172,6 @@ pub(crate) async fn plan_retry(context: RequestContext) -> Result<Response, Erro
         newest: plan.newest.map(|at| at.0),
     };
     Ok(preview.page(&context, &filter, name))
-}
-
-/// Whether a retry is "Send backlog now". It changes only the deliveries that aren't due yet, so it
-/// counts fewer than the subscription's page.
-fn is_whole_backlog(filter: &BulkFilter) -> bool {
-    let is_narrowed = filter.state.is_some() || filter.retrying.is_some() || filter.cause.is_some();
-    filter.subscription.is_some() && !is_narrowed
 }
 
 /// Asks again for the last response that was entered. With GET, the form would put its CSRF token
@@ -242,15 +238,13 @@ async fn inactive_subscriptions(
     Ok(all.into_iter().map(|one| one.settings.name).collect())
 }
 
-/// Retries all deliveries that match the form's filter, or the selected ones, and leads to the
-/// outcome.
+/// Retries the deliveries that the confirmation has counted, and leads to the outcome.
 pub(crate) async fn retry(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
-    let summary = if form.flag("all") {
-        retry_matching(&context, &parse_filter(&form)?, BulkMode::Apply).await?
-    } else {
-        retry_selected(&context, &selected_ids(&form)?).await?
-    };
+    if !form.flag("all") && !form.has("id") {
+        return Err(Error::invalid("select at least one delivery"));
+    }
+    let summary = retry_matching(&context, &parse_retry(&form)?, BulkMode::Apply).await?;
 
     // A delivery can fail again for another cause, which the list must not hide.
     let mut list = ListAddress::filters_of(&context.query).without(&[Param::Cause]);
@@ -260,39 +254,6 @@ pub(crate) async fn retry(context: RequestContext) -> Result<Response, Error> {
 
     let path = outcome_path(&list.with_tab(Tab::Failed), &summary);
     Ok(Response::see_other(path))
-}
-
-/// Retries these deliveries. It is an error if none of them can be retried.
-async fn retry_selected(
-    context: &RequestContext,
-    ids: &[DeliveryId],
-) -> Result<RetrySummary, Error> {
-    let db = context.connection().await?;
-    let actor = context.actor();
-
-    let mut summary = RetrySummary::default();
-    let mut rejection = None;
-    for delivery in oldest_first(&db, ids).await? {
-        match deliveries::retry(&db, &actor, &delivery.id).await {
-            Ok(()) => summary.add(QueuedDelivery {
-                id: delivery.id,
-                subscription_id: delivery.subscription_id,
-                source: delivery.source,
-                sequence: delivery.sequence,
-                received_at: delivery.received_at.0,
-            }),
-            Err(OperatorError::Database(error)) => return Err(error.into()),
-            // The caller may not see it.
-            Err(OperatorError::NoSubscription(_)) => {}
-            // It changed after the page was loaded, or its subscription is paused.
-            Err(error) => rejection = Some(error),
-        }
-    }
-
-    if summary.count == 0 {
-        return Err(rejection.map_or(Error::NotFound("delivery"), Error::from));
-    }
-    Ok(summary)
 }
 
 /// The subscriptions whose deliveries the filter matches.
@@ -497,7 +458,8 @@ async fn cancel_undelivered(
 
 /// Cancels these deliveries, and returns how many of them were still pending or failed.
 async fn cancel_selected(db: &Connection, actor: &Actor, ids: &[DeliveryId]) -> Result<i64, Error> {
-    let selected = oldest_first(db, ids).await?;
+    let mut selected = store::deliveries::by_ids(db, ids).await?;
+    selected.sort_by_key(|delivery| delivery.sequence);
 
     // Newest first, because cancelling the head of a queue lets the next delivery be sent.
     let mut cancelled = 0;
@@ -523,9 +485,8 @@ enum BulkAction {
 }
 
 impl BulkAction {
-    fn verb(self, filter: &BulkFilter) -> &'static str {
+    fn verb(self) -> &'static str {
         match self {
-            Self::Retry if is_whole_backlog(filter) => "Send",
             Self::Retry => "Retry",
             Self::Cancel => "Cancel",
         }
@@ -533,7 +494,8 @@ impl BulkAction {
 
     fn consequence(self, count: i64) -> &'static str {
         match (self, count) {
-            (_, 0) => "No deliveries match this filter.",
+            (Self::Retry, 0) => "None of these deliveries can be retried now.",
+            (Self::Cancel, 0) => "No deliveries match this filter.",
             (Self::Retry, 1) => {
                 "It is sent now. If it fails again, it starts its retry schedule from the beginning."
             }
@@ -578,7 +540,7 @@ impl BulkPreview {
     ) -> Response {
         let noun = quantity::noun(self.count, "delivery");
         let number = count(self.count, BulkCancel::MAX_EXACT_COUNT);
-        let verb = self.action.verb(filter);
+        let verb = self.action.verb();
         let button = format!("{verb} {number} {noun}");
         let question = match name {
             _ if self.count == 0 => format!("Nothing to {}", verb.to_lowercase()),
@@ -668,6 +630,10 @@ impl BulkPreview {
     }
 
     fn fields(&self, context: &RequestContext, filter: &BulkFilter) -> Markup {
+        if let Some(ids) = &filter.ids {
+            return html! { @for id in ids { input type="hidden" name="id" value=(id); } };
+        }
+
         let is_retry = self.action == BulkAction::Retry;
         let takes_failures = filter
             .retrying

@@ -4,12 +4,12 @@ use crate::event_log::store::events::ListPosition;
 use crate::event_log::titles::Titles;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
-use crate::push::api::deliveries::find;
-use crate::push::deliveries;
+use crate::push::api::deliveries::{BulkMode, find, retry_matching};
+use crate::push::deliveries::{self, BulkFilter};
 use crate::ui::confirm::Confirmation;
 use crate::ui::fields::copyable;
 use crate::ui::links::{event_path, with_query};
-use crate::ui::list_address::{ListAddress, Param, Tab};
+use crate::ui::list_address::ListAddress;
 use crate::ui::phrases::capped;
 use crate::ui::words::{Tone, date_and_age, date_and_age_or, sentence_case, status};
 use hooks_core::db::Connection;
@@ -17,22 +17,6 @@ use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_inspector_api::push::{Delivery, DeliveryDetail};
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
-
-/// Leads from the lists of deliveries that 1.0.0 had to the same filter in the list of events.
-pub(crate) async fn redirect_list(context: RequestContext) -> Result<Response, Error> {
-    let filters = ListAddress::filters_of(&context.query);
-    let mut address = match context.query.get("state") {
-        _ if filters.has(Param::Cause) => filters.with_tab(Tab::Failed),
-        Some("processing") => filters.with_tab(Tab::Pending),
-        state => filters.with_optional(Param::Tab, state),
-    };
-
-    let id = context.param("id");
-    if !id.is_empty() {
-        address = address.with(Param::Subscription, id);
-    }
-    Ok(Response::see_other(address.path()))
-}
 
 /// The titles of the deliveries' events.
 pub(crate) async fn titles(
@@ -106,8 +90,16 @@ fn back(context: &RequestContext, detail: &DeliveryDetail, done: &str) -> Respon
 pub(crate) async fn retry(context: RequestContext) -> Result<Response, Error> {
     let detail = find(&context).await?;
 
-    let db = context.connection().await?;
-    deliveries::retry(&db, &context.actor(), &context.id()).await?;
+    let filter = BulkFilter {
+        ids: Some(vec![detail.delivery.id.clone()]),
+        ..BulkFilter::default()
+    };
+    let summary = retry_matching(&context, &filter, BulkMode::Apply).await?;
+    if summary.count == 0 {
+        return Err(Error::invalid(
+            "this delivery can't be retried now; reload its page to see its state",
+        ));
+    }
     Ok(back(&context, &detail, "retried"))
 }
 

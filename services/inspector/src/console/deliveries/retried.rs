@@ -3,15 +3,13 @@
 use crate::console::parts::results::{OutcomeCard, QueuedEvents, Results, Tally};
 use crate::http::error::Error;
 use crate::http::{RequestContext, paging};
-use crate::push::deliveries::{
-    MAX_LISTED, QueuedDelivery, RetrySummary, by_subscription_and_source,
-};
+use crate::push::deliveries::RetrySummary;
 use crate::ui::icons::styled_icon;
 use crate::ui::links::with_query;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::phrases::counted;
 use crate::ui::words::grouped;
-use hooks_inspector_api::bulk_replay::ResultCounts;
+use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, ReplayedEvents, ResultCounts};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -40,7 +38,7 @@ impl Retried {
 
         let retried = paging::decode::<Self>(Some(text)).ok().flatten()?;
         let listed: i64 = retried.first.iter().map(|(_, events)| events.count()).sum();
-        if listed > retried.count || listed > MAX_LISTED as i64 {
+        if listed > retried.count || listed > BATCH_EVENTS as i64 {
             return None;
         }
         Some(retried)
@@ -49,11 +47,11 @@ impl Retried {
 
 /// The address of a list with the outcome of a retry. It names as many deliveries as fit.
 pub(super) fn outcome_path(list: &ListAddress, summary: &RetrySummary) -> String {
-    for length in (0..=summary.queued.len()).rev() {
+    for length in (0..=BATCH_EVENTS).rev() {
         let retried = Retried {
             count: summary.count,
             replaced: summary.replaced,
-            first: compact_groups(&summary.queued[..length]),
+            first: first_events(&summary.queued, length),
         };
 
         let path = path_with_outcome(list, Some(&paging::encode(&retried)));
@@ -69,13 +67,20 @@ pub fn path_with_outcome(list: &ListAddress, retried: Option<&str>) -> String {
     with_query(ListAddress::PATH, list.query().with(RETRIED, retried))
 }
 
-fn compact_groups(deliveries: &[QueuedDelivery]) -> Vec<(String, QueuedEvents)> {
-    let mut groups = Vec::new();
-    for group in by_subscription_and_source(deliveries) {
-        let events = QueuedEvents::new(group.subscription, &group.events);
-        groups.push((group.source, events));
+/// The first `limit` events of the batches, with their sources.
+fn first_events(batches: &[ReplayedEvents], mut limit: usize) -> Vec<(String, QueuedEvents)> {
+    let mut first = Vec::new();
+    for batch in batches {
+        if limit == 0 {
+            break;
+        }
+
+        let events = &batch.events[..limit.min(batch.events.len())];
+        limit -= events.len();
+        let queued = QueuedEvents::new(batch.subscription.clone(), events);
+        first.push((batch.source.clone(), queued));
     }
-    groups
+    first
 }
 
 /// What has become of a retry so far.

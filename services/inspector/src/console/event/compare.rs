@@ -2,7 +2,7 @@
 
 use super::detail_data::MAX_BODY_BYTES;
 use super::payload::read_body;
-use crate::console::replay::chosen::chosen_events;
+use crate::console::replay::selection::chosen_events;
 use crate::event_log::store::events::ListPosition;
 use crate::events::api::{find, find_one};
 use crate::events::search::Search;

@@ -12,7 +12,7 @@ use crate::push::{self, subscriptions};
 use crate::{audit, event_log, sources};
 use hooks_core::db::Connection;
 use hooks_core::event::Event;
-use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
+use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::Exclusion;
 use hooks_inspector_api::push::{DeliveryDetail, Subscription};
 use hooks_inspector_api::sources::Listener;
@@ -71,7 +71,7 @@ impl EventData {
             sources::store::listeners::had_listener(&db, source, event.received_at).await?;
         let laptops = Laptops::read(context, &db, &event).await?;
         let duplicates = event_log::store::events::duplicates(&db, source, sequence).await?;
-        let actions = operator_actions(context, &db, &event, &ids).await?;
+        let actions = operator_actions(context, &db, &event).await?;
         let deliveries = details(context, &db, &ids).await?;
 
         let mut exclusion_by_id =
@@ -164,19 +164,17 @@ impl EventData {
     }
 }
 
-/// The audit entries about an event and its deliveries. Only administrators get any.
+/// The audit entries about an event. Only administrators get any.
 async fn operator_actions(
     context: &RequestContext,
     db: &Connection,
     event: &Event,
-    delivery_ids: &[DeliveryId],
 ) -> Result<Vec<AuditRow>, Error> {
     if !context.caller.is_admin() {
         return Ok(Vec::new());
     }
 
-    let mut subjects: Vec<String> = delivery_ids.iter().map(DeliveryId::to_string).collect();
-    subjects.push(format!("{}/{}", event.source, event.sequence));
+    let subjects = [format!("{}/{}", event.source, event.sequence)];
     Ok(audit::store::entries::by_subjects(db, &subjects).await?)
 }
 

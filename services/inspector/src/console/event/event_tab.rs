@@ -15,10 +15,9 @@ pub enum Tab {
 
 impl Tab {
     pub fn chosen(context: &RequestContext) -> Self {
-        // In 1.0.0, the headers were one of the views.
-        match (context.query.get("tab"), context.query.get("view")) {
-            (Some("deliveries"), _) => Self::Deliveries,
-            (Some("headers"), _) | (_, Some("headers")) => Self::Headers,
+        match context.query.get("tab") {
+            Some("deliveries") => Self::Deliveries,
+            Some("headers") => Self::Headers,
             _ => Self::Payload,
         }
     }

@@ -1,25 +1,23 @@
-//! "Send to my laptop", and what `hooksctl forward` has reported for an event.
+//! "Replay to my laptop", and what `hooksctl forward` has reported for an event.
 //!
 //! A report is a claim of a client. It is shown with its sender, and changes nothing else.
 
 use super::detail_data::EventData;
 use super::event_tab::Tab;
 use crate::console::parts::outcome::{Card, error_block};
-use crate::events::replay::check_permissions;
+use crate::events::listeners::may_replay;
 use crate::http::error::Error;
-use crate::http::{RequestContext, Response};
-use crate::push::event_replay::send_to_forward;
+use crate::http::{Pairs, RequestContext};
 use crate::sources::api::sources::visible_listeners;
 use crate::sources::laptops;
 use crate::sources::store::forwards::{ForwardRequest, ReportedResult};
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::csrf;
-use crate::ui::links::{event_path, with_query};
+use crate::ui::links::with_query;
 use crate::ui::list_address::ListAddress;
 use crate::ui::phrases::status_text;
 use crate::ui::words::{Tone, duration, time_ago, without_scheme};
 use hooks_core::event::Event;
-use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::sources::Listener;
 use hooks_subscribe_api::forward::ForwardError;
 use hooks_verify::USUAL_TOLERANCE;
@@ -29,51 +27,26 @@ use uuid::Uuid;
 /// After this many seconds without a result, the page says why there may be none.
 const PATIENCE_SECONDS: f64 = 5.0;
 
-/// Sending needs the same rights as a replay to listeners.
-fn check_may_send(context: &RequestContext) -> Result<(), Error> {
-    check_permissions(
-        context,
-        &ReplayTargets {
-            listeners: true,
-            ..ReplayTargets::default()
-        },
-    )
-}
-
-pub(crate) async fn send(context: RequestContext) -> Result<Response, Error> {
+/// Finds the `forward` of the caller that the form of [`button`] names.
+pub(super) async fn chosen(context: &RequestContext, form: &Pairs) -> Result<Listener, Error> {
     let source = context.param("source");
-    let sequence = context.sequence()?;
     if !context.caller.visible_sources().covers(source) {
         return Err(Error::NotFound("event"));
     }
-    check_may_send(&context)?;
 
     // A `forward` that has reconnected is another listener, so the form also names its target.
-    let form = context.form()?;
-    let listeners = visible_listeners(&context, Some(source)).await?;
+    let listeners = visible_listeners(context, Some(source)).await?;
     let mut own = listeners
         .iter()
-        .filter(|listener| laptops::is_own_forward(&context, listener));
+        .filter(|listener| laptops::is_own_forward(context, listener));
     let chosen = own
         .clone()
         .find(|listener| form.get("listener") == Some(&listener.id.to_string()));
     let listener = chosen
         .or_else(|| own.rfind(|listener| listener.forward_target.as_deref() == form.get("target")));
-    let listener = listener.ok_or(Error::invalid(
+    listener.cloned().ok_or(Error::invalid(
         "nothing was sent, because this `hooksctl forward` of yours is no longer connected",
-    ))?;
-
-    send_to_forward(
-        &*context.connection().await?,
-        &context.actor(),
-        listener,
-        sequence,
-    )
-    .await?;
-
-    let list = ListAddress::of(&context.query);
-    let query = list.query().with("tab", context.query.get("tab"));
-    Ok(Response::see_other(event_path(source, sequence, &query)))
+    ))
 }
 
 /// The button, while a `forward` of the caller is connected. With several, it opens a menu.
@@ -83,23 +56,24 @@ pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Markup 
         .iter()
         .filter(|listener| laptops::is_own_forward(context, listener))
         .collect();
-    if check_may_send(context).is_err() {
+    if !may_replay(context) {
         return html! {};
     }
 
     let list = ListAddress::of(&context.query);
     let query = list.query().with("tab", context.query.get("tab"));
-    let action = with_query(&format!("{here}/forward"), query);
+    let action = with_query(&format!("{here}/replay"), query);
     let form = |id: Uuid, target: &str, button: Markup| {
         html! { form.inline method="post" action=(action) {
             (csrf(&context.caller))
+            input type="hidden" name="to" value="laptop";
             input type="hidden" name="listener" value=(id);
             input type="hidden" name="target" value=(target);
             (button)
         } }
     };
     let target = |listener: &Listener| listener.forward_target.clone().unwrap_or_default();
-    let label = html! { (icon("laptop")) span.laptop-label { "Send to my laptop" } };
+    let label = html! { (icon("laptop")) span.laptop-label { "Replay to my laptop" } };
     // Otherwise, the main button is that of a retry.
     let is_main = data.subscriptions.is_empty() && data.deliveries.is_empty();
 

@@ -1,61 +1,94 @@
-//! Asks who receives an event again.
+//! Replays the event of a page: to subscriptions, to all listeners, or to the caller's laptop.
 
 use super::detail_data::EventData;
-use crate::console::replay::targets::{Forecasts, TargetChoices, consequence, target_fields};
+use super::laptop;
+use crate::console::replay::plan;
+use crate::console::replay::targets::parse_subscriptions;
+use crate::events::bulk_replay::replay_one;
+use crate::events::listeners::{self, may_replay};
 use crate::http::error::Error;
-use crate::http::{RequestContext, Response};
-use crate::ui::confirm::Confirmation;
+use crate::http::{Pairs, RequestContext, Response};
 use crate::ui::icons::icon;
 use crate::ui::links::event_path;
 use crate::ui::list_address::ListAddress;
+use hooks_inspector_api::bulk_replay::{BulkReplay, SubscriptionBatch};
 use hooks_inspector_api::push::Subscription;
 use maud::{Markup, html};
 
 /// The link from the event's page, whose path is `here`. `keys.js` finds it by its id.
 pub(super) fn link(context: &RequestContext, here: &str) -> Markup {
-    html! { @if may_replay(context) {
-        a.button id="replay" href=(path(context, here)) data-dialog { (icon("retry")) "Replay…" }
-    } }
-}
+    let path = ListAddress::of(&context.query).at(&format!("{here}/replay"));
 
-fn path(context: &RequestContext, here: &str) -> String {
-    ListAddress::of(&context.query).at(&format!("{here}/replay"))
+    html! { @if may_replay(context) {
+        a.button id="replay" href=(path) data-dialog { (icon("retry")) "Replay…" }
+    } }
 }
 
 /// Asks before one event is replayed.
 pub(crate) async fn confirm(context: RequestContext) -> Result<Response, Error> {
     let data = EventData::read(&context).await?;
     let event = &data.event;
-    let here = event_path(&event.source, event.sequence, "");
 
     // Prefer a subscription whose filter matches, and that has not received the event.
-    let preselected = data
+    let preferred = data
         .subscriptions
         .iter()
         .filter(|subscription| !data.excluding_ids.contains(&subscription.id))
         .min_by_key(|subscription| was_delivered(&data, subscription));
-    let choices = TargetChoices {
-        subscriptions: &data.subscriptions,
-        preselected,
-        listener_count: Some(data.listeners.len()),
-        is_one_source: true,
-        forecasts: &Forecasts::default(),
-    };
+    let preferred = preferred.map(|subscription| subscription.id.as_str());
 
-    let confirmation = Confirmation {
-        question: format!("Replay {}/{}?", event.source, event.sequence),
-        consequence: consequence(None, true),
-        fields: target_fields(&context, choices),
-        action: path(&context, &here),
-        back: ListAddress::of(&context.query).at(&here),
-        button: may_replay(&context).then(|| "Replay event".to_owned()),
-        ..Confirmation::default()
-    };
-    Ok(confirmation.respond(&context))
+    plan::for_event(&context, &event.source, event.sequence, preferred).await
 }
 
-fn may_replay(context: &RequestContext) -> bool {
-    context.caller.is_operator() || context.caller.acts_as_user()
+/// Replays the event, and returns to its page.
+pub(crate) async fn replay(context: RequestContext) -> Result<Response, Error> {
+    let form = context.form()?;
+    let done = match form.get("to") {
+        // The page shows the laptop's result, which needs no notice.
+        Some("laptop") => {
+            let listener = laptop::chosen(&context, &form).await?;
+            listeners::replay(&context, Some(&listener)).await?;
+            None
+        }
+        Some("listeners") => {
+            listeners::replay(&context, None).await?;
+            Some("replayed")
+        }
+        _ => Some(replay_to_subscriptions(&context, &form).await?),
+    };
+
+    let list = ListAddress::of(&context.query);
+    let query = list.query().replacing("tab", context.query.get("tab"));
+    let query = query.with("done", done);
+    let path = event_path(context.param("source"), context.sequence()?, &query);
+    Ok(Response::see_other(path))
+}
+
+/// Returns the name of the notice that the event's page then shows.
+async fn replay_to_subscriptions(
+    context: &RequestContext,
+    form: &Pairs,
+) -> Result<&'static str, Error> {
+    let request = BulkReplay {
+        source: context.param("source").to_owned(),
+        push: parse_subscriptions(form)?,
+        ignore_filter: form.flag("ignore_filter"),
+        ..BulkReplay::default()
+    };
+    let results = replay_one(context, context.sequence()?, request).await?;
+
+    if results.iter().any(SubscriptionBatch::has_left_alone) {
+        return Ok("left_alone");
+    }
+    if results.iter().any(|result| !result.queued.is_empty()) {
+        return Ok("replayed");
+    }
+
+    let mut message = "nothing was sent, because the filter excludes this event".to_owned();
+    if context.caller.is_admin() {
+        message += ": choose another subscription, or select \"Ignore its filter\"";
+    }
+    Err(Error::invalid(message))
 }
 
 fn was_delivered(data: &EventData, subscription: &Subscription) -> bool {

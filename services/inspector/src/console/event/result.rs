@@ -142,9 +142,7 @@ fn subscription_cards(
         .map(|(index, (_, lack))| match lack {
             // The retry in the first card is the main button of the page.
             Lack::Delivery(detail) => delivery_card(context, data, detail, index == 0),
-            Lack::Backlog(subscription, status) => {
-                pending_card(context, data, subscription, status)
-            }
+            Lack::Backlog(subscription, status) => pending_card(context, subscription, status),
             Lack::Skipped(subscription) => skipped_card(context, data, subscription),
         });
     cards.collect()
@@ -175,15 +173,13 @@ fn delivery_card(
     card(detail).with_buttons(buttons)
 }
 
-fn pending_card(
-    context: &RequestContext,
-    data: &EventData,
-    subscription: &Subscription,
-    status: &Status,
-) -> Card {
+fn pending_card(context: &RequestContext, subscription: &Subscription, status: &Status) -> Card {
+    let is_active = subscription.state == SubscriptionState::Active;
+    let hint = html! { @if context.caller.is_operator() && !is_active { (resume_hint(context)) } };
+
     let title = html! { "Waiting for " (subscription_link(subscription)) };
     let text = html! { (status.message) (blocker(subscription, &status.activity)) };
-    Card::new(Tone::Busy, title, text).with_buttons(send_now(context, data, subscription))
+    Card::new(Tone::Busy, title, text).with_buttons(hint)
 }
 
 fn subscription_link(subscription: &Subscription) -> Markup {
@@ -215,19 +211,6 @@ fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<C
     cards
 }
 
-/// The button that sends an event before its subscription reaches it, unless the subscription keeps
-/// the order. An inactive subscription gets a hint to resume it instead.
-fn send_now(context: &RequestContext, data: &EventData, subscription: &Subscription) -> Markup {
-    let is_active = subscription.state == SubscriptionState::Active;
-
-    html! {
-        @if context.caller.is_operator() && !is_active { (resume_hint(context)) }
-        @else if context.caller.is_admin() && !subscription.settings.keeps_order() {
-            (replay_button(context, data, &subscription.id, "Send now"))
-        }
-    }
-}
-
 fn skipped_card(context: &RequestContext, data: &EventData, subscription: &Subscription) -> Card {
     let title = html! { "Not sent to " (subscription_link(subscription)) };
     let text = html! { "It was cancelled with the backlog." };
@@ -253,22 +236,14 @@ fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId)
         let plan = format!("/events/replay?id={event}&{}={id}", Param::Recipient.name());
         return confirm::link(&plan, "Replay", "button");
     }
-    replay_button(context, data, id, "Replay")
-}
 
-fn replay_button(
-    context: &RequestContext,
-    data: &EventData,
-    id: &SubscriptionId,
-    label: &str,
-) -> Markup {
     let here = event_path(&data.event.source, data.event.sequence, "");
     let list = ListAddress::of(&context.query);
 
     html! { form.inline method="post" action=(format!("{here}/replay?{}", list.query())) {
         (csrf(&context.caller))
         input type="hidden" name="to" value=(id);
-        button { (label) }
+        button { "Replay" }
     } }
 }
 

@@ -16,6 +16,7 @@ use crate::ui::words::{
 };
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::DeliveryState;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::{Attempt, DeliveryDetail, Try};
 use hooks_inspector_api::sources::Listener;
 use hooks_push_api::Outcome;
@@ -102,10 +103,7 @@ impl Timeline {
 
     pub fn of_event(data: &EventData) -> Self {
         let event = &data.event;
-        let actions = data
-            .actions
-            .iter()
-            .filter_map(|row| operator_step(row, data));
+        let actions = data.actions.iter().filter_map(operator_step);
         let duplicates = data.duplicates.latest.iter();
         let duplicates =
             duplicates.map(|at| Step::new(Some(at.0), "inbox", "Duplicate received", html! {}));
@@ -442,22 +440,21 @@ fn attempt_details(attempt: &Attempt) -> Markup {
     }
 }
 
-/// The step for a replay or a retry in the audit log. None for other actions.
-fn operator_step(row: &AuditRow, data: &EventData) -> Option<Step> {
-    let (name, note) = match row.action.as_str() {
-        "event.replay_to_listeners" => ("Replayed", html! { "to listeners by " (row.actor) }),
-        "event.send_to_forward" => ("Sent to a laptop", html! { "by " (row.actor) }),
-        "delivery.retry" => {
-            let mut deliveries = data.deliveries.iter().map(|detail| &detail.delivery);
-            let delivery = deliveries.find(|delivery| delivery.id.as_str() == row.subject)?;
-            (
-                "Retried",
-                html! { "for " (delivery.subscription_name) " by " (row.actor) },
-            )
-        }
-        _ => return None,
+/// The step for a replay to listeners in the audit log. None for other actions.
+fn operator_step(row: &AuditRow) -> Option<Step> {
+    if row.action != AuditAction::EventReplayToListeners.as_str() {
+        return None;
+    }
+
+    let details = row.details.as_ref();
+    let is_for_laptop = details.is_some_and(|details| details["own_laptop"] == true);
+    let recipient = if is_for_laptop {
+        "a laptop"
+    } else {
+        "listeners"
     };
-    Some(Step::new(Some(row.at), "retry", name, note))
+    let note = html! { "to " (recipient) " by " (row.actor) };
+    Some(Step::new(Some(row.at), "retry", "Replayed", note))
 }
 
 /// The next attempt, if its time is known.

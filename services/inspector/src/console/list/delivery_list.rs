@@ -23,7 +23,7 @@ use crate::push::store::deliveries::{by_ids, ids_by_event};
 use crate::push::subscriptions;
 use crate::ui::confirm;
 use crate::ui::icons::icon;
-use crate::ui::layout::csrf;
+use crate::ui::layout::csrf_token;
 use crate::ui::links::event_path;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::phrases::counted;
@@ -251,23 +251,20 @@ pub(super) fn render(
         _ => pending_head(view, newest),
     };
 
-    let selectable: Vec<_> = deliveries
+    let has_selectable = deliveries
         .iter()
-        .filter(|delivery| is_selectable(view, delivery))
-        .collect();
-    let resend_warning = selectable
-        .iter()
-        .find_map(|delivery| delivery.resend_warning());
+        .any(|delivery| is_selectable(view, delivery));
 
     // With `autocomplete`, Back would restore the ticks by position, although the rows have moved.
     html! {
-        form.listing.picking id="deliveries" autocomplete="off" method="post"
-            action=(view.address.at("/deliveries/retry"))
+        form.listing.picking id="deliveries" autocomplete="off" method="get"
+            action="/deliveries/retry"
         {
-            (csrf(&view.context.caller))
-            @if !items.is_empty() || next.is_some() { (head_line(view, &head, !selectable.is_empty())) }
+            @for param in Param::FILTERS { @if let Some(value) = view.address.get(param) {
+                input type="hidden" name=(param.name()) value=(value);
+            } }
+            @if !items.is_empty() || next.is_some() { (head_line(view, &head, has_selectable)) }
             div.rows id="rows" {
-                @if let Some(warning) = resend_warning { p.note.wait { (warning) } }
                 ol { @for entry in items { (row(view, entry, deliveries, &page.titles, open)) } }
                 @if items.is_empty() { @match view.tab {
                     Tab::Failed => (empty::failures_message(view, summary, next)),
@@ -311,10 +308,10 @@ fn head_line(view: &View<'_>, head: &Head, has_selectable: bool) -> Markup {
         @if has_selectable {
             b.if-ticked data-ticked-count {}
             span.line.end.if-ticked {
-                button formaction=(view.address.at("/deliveries/cancel")) { "Cancel selected" }
-                button id="retry-selected" {
-                    (icon("retry")) @if view.tab == Tab::Failed { "Retry selected" } @else { "Send selected" }
-                }
+                // As a field, the CSRF token would get into the address of the retry's confirmation.
+                button formmethod="post" formaction=(view.address.at("/deliveries/cancel"))
+                    name="csrf_token" value=(csrf_token(&view.context.caller)) { "Cancel selected" }
+                button id="retry-selected" data-dialog { (icon("retry")) "Retry selected…" }
             }
         }
     } }

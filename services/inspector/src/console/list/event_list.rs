@@ -128,12 +128,14 @@ fn head(view: &View<'_>, first_at: Option<OffsetDateTime>) -> Markup {
     let now = OffsetDateTime::now_utc();
     let at = first_at.unwrap_or(now);
     let date = at.format(format_description!("[day padding:none] [month repr:long]"));
+    // Members replay only to listeners, which get single events.
+    let replay_limit = (!view.context.caller.is_operator()).then_some(1);
 
     html! { div.rows-head {
         (select_all("if-ticked"))
         span.if-ticked data-ticked-count {}
         button.small.end.if-ticked formaction="/events/compare" data-needs="2" { (icon("compare")) "Compare" }
-        button.small.if-ticked data-dialog { (icon("retry")) "Replay…" }
+        button.small.if-ticked data-dialog data-needs=[replay_limit] { (icon("retry")) "Replay…" }
 
         span.line.unless-ticked data-day=(Timestamp(at)) {
             b { @if at.date() == now.date() { "Today" } @else { (at.weekday()) } } " "

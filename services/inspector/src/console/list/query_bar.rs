@@ -139,7 +139,7 @@ pub(super) fn actions(view: &View<'_>, page: &ListPage, class: &str) -> Markup {
             .any(skips_events);
 
     html! { @if view.tab.lists_events() {
-        @if is_filtered && !is_empty && !may_list_skipped {
+        @if view.context.caller.is_operator() && is_filtered && !is_empty && !may_list_skipped {
             a class=(class) href=(view.address.at("/events/replay")) data-dialog {
                 (icon("retry")) "Replay all…"
             }

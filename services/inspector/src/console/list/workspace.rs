@@ -260,7 +260,7 @@ fn foot(
         @if view.tab == Tab::Failed && view.context.caller.is_operator() {
             span.keys data-script hidden { kbd { "T" } "Retry" }
         } @else if laptop.is_some_and(OwnLaptop::is_connected) {
-            span.keys data-script hidden { kbd { "L" } "Send to my laptop" }
+            span.keys data-script hidden { kbd { "L" } "Replay to my laptop" }
         } @else {
             button.keys type="button" data-shortcuts data-script hidden { kbd { "?" } "All keys" }
         }

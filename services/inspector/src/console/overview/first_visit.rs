@@ -19,17 +19,15 @@ use crate::ui::links::{event_path, new_subscription_path};
 use crate::ui::plot::Axis;
 use crate::ui::task::{self, FlowEnd, Step, command, flow, heading};
 use crate::ui::words::{grouped, short_time, without_scheme};
-use hooks_core::ExposeSecret as _;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::Connection;
 use hooks_inspector_api::problems::{ProblemKind, Severity};
-use hooks_inspector_api::shell::quoted;
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 
-/// The sources that `hooksctl dev` and Compose come with. Their events are tests.
-const EXAMPLE_SOURCES: [&str; 2] = ["try", "demo"];
+/// The source that `hooksctl dev` and Compose come with. Its events are tests.
+const DEMO_SOURCE: &str = "demo";
 /// How many providers get a button.
 const OFFERED_PROVIDERS: usize = 3;
 /// How many of the newest events the page lists.
@@ -86,10 +84,10 @@ impl<'a> FirstVisit<'a> {
 
     /// A source that has accepted an event other than a sample, and is not an example.
     pub fn provider(&self) -> Option<&'a Source> {
-        self.sources.iter().copied().find(|source| {
-            source.last_provider_received_at.is_some()
-                && !EXAMPLE_SOURCES.contains(&source.name.as_str())
-        })
+        self.sources
+            .iter()
+            .copied()
+            .find(|source| source.last_provider_received_at.is_some() && source.name != DEMO_SOURCE)
     }
 
     /// The source for the commands: that of the newest event, or else one that accepts a test.
@@ -98,10 +96,8 @@ impl<'a> FirstVisit<'a> {
             .sources
             .iter()
             .filter(|source| source.status == SourceStatus::Active);
-        let best = active.max_by_key(|source| {
-            let is_try = source.name == "try" && try_url(self.context).is_some();
-            (source.last_received_at, is_try, source.name == "demo")
-        });
+        let best =
+            active.max_by_key(|source| (source.last_received_at, source.name == DEMO_SOURCE));
         best.map(|source| source.name.as_str())
     }
 
@@ -176,11 +172,9 @@ impl<'a> FirstVisit<'a> {
     }
 
     fn event_step(&self, newest: Option<&PreviewRow>) -> Step {
-        let send = match (try_url(self.context), self.example_source()) {
-            (Some(url), _) => Some(format!("curl -i {} -d '{{\"test\":true}}'", quoted(url))),
-            (None, Some(source)) => Some(test_command(self.context, source)),
-            (None, None) => None,
-        };
+        let send = self
+            .example_source()
+            .map(|source| test_command(self.context, source));
 
         let content = html! { @match (newest, &send) {
             (Some(PreviewRow { event, .. }), _) => {
@@ -229,7 +223,7 @@ impl<'a> FirstVisit<'a> {
         let waiting = self
             .sources
             .iter()
-            .filter(|source| has_guide(source) && !EXAMPLE_SOURCES.contains(&source.name.as_str()))
+            .filter(|source| has_guide(source) && source.name != DEMO_SOURCE)
             .min_by_key(|source| source.status != SourceStatus::NeedsSecret);
 
         let content = html! {
@@ -339,12 +333,6 @@ async fn has_receiver(db: &Connection, sources: &[&Source]) -> Result<bool, Erro
     let subject = Subject::Sources(&names);
     let totals = totals::read(db, subject, week.from..week.to, week.slot_length()).await?;
     Ok(totals.iter().any(|total| total.succeeded > 0))
-}
-
-/// The address of the source `try` during development, with its key.
-fn try_url(context: &RequestContext) -> Option<&str> {
-    let dev = context.state.dev.as_ref()?;
-    Some(dev.try_url.as_ref()?.expose_secret())
 }
 
 fn hide_form(context: &RequestContext, text: &str, label: &str) -> Markup {

@@ -354,11 +354,6 @@ pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool
     } else {
         ""
     };
-    let label = if delivery.waits_for_period {
-        "Send now"
-    } else {
-        "Retry now"
-    };
 
     html! { @if has_actions {
         @if detail.retry_needs_admin {
@@ -368,7 +363,7 @@ pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool
             @if delivery.state == DeliveryState::Failed || delivery.next_attempt_at.is_some() {
                 form.inline method="post" action=(action("retry")) {
                     (csrf(&context.caller))
-                    button data-retry-for=(delivery.subscription_id) class=(class) { (label) }
+                    button data-retry-for=(delivery.subscription_id) class=(class) { "Retry now" }
                 }
             }
         }

@@ -1,6 +1,20 @@
-//! The pages that send stored events again.
+//! Replays stored events: a page with the plan, and then one with the progress (ADR 48).
 
-pub mod all;
-pub mod chosen;
-mod results;
+pub(super) mod plan;
+pub mod progress;
+pub(super) mod selection;
 pub(super) mod targets;
+
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response, paging};
+
+/// The address of both pages.
+const PATH: &str = "/events/replay";
+
+/// Shows the plan, or how far a replay has got.
+pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
+    match paging::decode(context.query.get("progress"))? {
+        Some(progress) => progress::show(&context, &progress).await,
+        None => plan::for_list(&context).await,
+    }
+}

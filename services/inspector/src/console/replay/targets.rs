@@ -6,7 +6,7 @@ use crate::ui::phrases::counted;
 use crate::ui::words::grouped;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::ReplayTotals;
-use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::events::PushTargets;
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::LatestOnly;
 use maud::{Markup, html};
@@ -16,13 +16,19 @@ use std::collections::HashMap;
 #[derive(Default)]
 pub struct Forecasts {
     pub totals: HashMap<SubscriptionId, ReplayTotals>,
-    /// Whether counting stopped before the last event.
-    pub is_partial: bool,
+    /// The first sequence that was not counted, if time ran out.
+    pub uncounted_from: Option<i64>,
 }
 
 impl Forecasts {
+    /// Whether the dry run has read all events, and selected none.
+    pub(super) fn has_no_events(&self) -> bool {
+        let is_empty = |totals: &ReplayTotals| *totals == ReplayTotals::default();
+        self.uncounted_from.is_none() && self.totals.values().all(is_empty)
+    }
+
     /// What one subscription would get, such as `20 events; 3 are already in its backlog`.
-    pub(super) fn of(&self, id: &SubscriptionId) -> String {
+    fn of(&self, id: &SubscriptionId) -> String {
         let Some(totals) = self.totals.get(id) else {
             return String::new();
         };
@@ -53,7 +59,11 @@ impl Forecasts {
     }
 
     fn amount(&self, count: i64, noun: &str) -> String {
-        let prefix = if self.is_partial { "at least " } else { "" };
+        let prefix = if self.uncounted_from.is_some() {
+            "at least "
+        } else {
+            ""
+        };
         format!("{prefix}{}", counted(count, noun))
     }
 }
@@ -78,10 +88,8 @@ pub struct TargetChoices<'a> {
     /// The subscription that is selected at first.
     pub preselected: Option<&'a Subscription>,
     pub forecasts: &'a Forecasts,
-    /// None if the events are too many for listeners.
+    /// None for several events, which listeners cannot get.
     pub listener_count: Option<usize>,
-    /// Whether all events are of one source. Only then can a single subscription be chosen.
-    pub is_one_source: bool,
 }
 
 /// The fields that choose who receives the events. Members may not send them to subscriptions.
@@ -89,10 +97,7 @@ pub fn target_fields(context: &RequestContext, choices: TargetChoices<'_>) -> Ma
     let subscriptions = choices.subscriptions;
     let default_id = choices.preselected.map(|subscription| &subscription.id);
     let offers_push = context.caller.is_operator() && !subscriptions.is_empty();
-    let offers_one = offers_push && choices.is_one_source;
-    // Checked at first: all subscriptions for several sources, else the preselected subscription.
-    // The listeners are the fallback.
-    let prefers_listeners = !offers_push || (offers_one && default_id.is_none());
+    let prefers_listeners = !offers_push || default_id.is_none();
 
     let has_filter = subscriptions
         .iter()
@@ -105,19 +110,19 @@ pub fn target_fields(context: &RequestContext, choices: TargetChoices<'_>) -> Ma
 
     html! {
         fieldset { legend { "Send to" } div.picks {
-            @if offers_one { @for subscription in subscriptions {
-                @let id = &subscription.id;
-                @let forecast = choices.forecasts.of(id);
-                (pick(id.as_str(), &subscription.settings.name, &forecast, default_id == Some(id)))
-            } }
             @if offers_push {
-                (pick("all", all_label, &choices.forecasts.of_all(), !choices.is_one_source))
+                @for subscription in subscriptions {
+                    @let id = &subscription.id;
+                    @let forecast = choices.forecasts.of(id);
+                    (pick(id.as_str(), &subscription.settings.name, &forecast, default_id == Some(id)))
+                }
+                (pick("all", all_label, &choices.forecasts.of_all(), false))
             }
             @if let Some(count) = choices.listener_count {
                 (pick("listeners", "Listeners", &format!("{count} connected"), prefers_listeners))
             }
         } }
-        @if offers_one && has_filter && context.caller.is_admin() {
+        @if offers_push && has_filter && context.caller.is_admin() {
             label.check {
                 input type="checkbox" name="ignore_filter" value="1"; "Ignore its filter"
             }
@@ -147,19 +152,11 @@ fn resend_warning(subscriptions: &[Subscription]) -> Markup {
     } }
 }
 
-/// Reads what was chosen in [`target_fields`].
-pub(super) fn parse_targets(form: &Pairs) -> Result<ReplayTargets, Error> {
-    let push = match form.text("to")?.as_deref() {
-        Some("listeners") => PushTargets::None,
-        Some("all") => PushTargets::All,
-        Some(id) => PushTargets::Only(vec![id.into()]),
-        None => return Err(Error::invalid("choose who receives the event")),
-    };
-
-    Ok(ReplayTargets {
-        listeners: push.is_none(),
-        push,
-        ignore_filter: form.flag("ignore_filter"),
-        dry_run: false,
-    })
+/// Reads the subscriptions that were chosen in [`target_fields`].
+pub fn parse_subscriptions(form: &Pairs) -> Result<PushTargets, Error> {
+    match form.text("to")?.as_deref() {
+        Some("all") => Ok(PushTargets::All),
+        Some(id) => Ok(PushTargets::Only(vec![id.into()])),
+        None => Err(Error::invalid("choose who receives the event")),
+    }
 }

@@ -138,8 +138,3 @@ fn rejected_count(rejected: &[Rejections], source: &Source) -> Markup {
         (grouped(recent.requests)) span.sr { " rejected" (recent.qualifier()) }
     } }
 }
-
-/// Redirects to the sources, whose routes have the listeners.
-pub(crate) async fn listeners(_: RequestContext) -> Result<Response, Error> {
-    Ok(Response::see_other(SOURCES.1))
-}

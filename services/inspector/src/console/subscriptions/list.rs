@@ -1,7 +1,6 @@
 //! Subscriptions: the list, and actions on one.
 
 use super::alerts;
-use super::new_subscription::PREFILLED;
 use crate::console::parts::outcome::{full_text, response_preview};
 use crate::console::parts::problem_view;
 use crate::console::parts::routes::{self, Detail, PageNumber, Route, SUBSCRIPTION_COLUMNS};
@@ -18,7 +17,7 @@ use crate::sources::api::sources::select;
 use crate::ui::fields::{button, copyable};
 use crate::ui::icons::icon;
 use crate::ui::layout::{csrf, detail, finding, page_with, sentence};
-use crate::ui::links::{SUBSCRIPTIONS, new_subscription_path, with_query};
+use crate::ui::links::{SUBSCRIPTIONS, new_subscription_path};
 use crate::ui::period;
 use crate::ui::phrases::status_text;
 use crate::ui::words::{Tone, prose, took};
@@ -31,13 +30,8 @@ use hooks_inspector_api::push::{
 use hooks_inspector_api::sources::Source;
 use maud::{Markup, html};
 
-/// Lists subscriptions. `?alerts` shows administrators a form instead, and `?new` is where 1.0.0
-/// had the form for a new subscription.
+/// Lists subscriptions. `?alerts` shows administrators a form instead.
 pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
-    if context.caller.is_admin() && context.query.raw("new").is_some() {
-        let path = with_query("/push/new", context.query.only(&PREFILLED));
-        return Ok(Response::see_other(path));
-    }
     if context.caller.is_admin() && context.query.raw("alerts").is_some() {
         return Ok(alerts::page(&context, &Pairs::default(), None));
     }

@@ -17,7 +17,7 @@ use url::{Host, Url};
 
 /// The fields that a link can fill in. A script from a link would wait unseen for an administrator
 /// to save it.
-pub const PREFILLED: [&str; 6] = ["source", "url", "name", "where", "start", "signing"];
+const PREFILLED: [&str; 6] = ["source", "url", "name", "where", "start", "signing"];
 
 /// How many subscriptions can share a derived name before the API's random one is used.
 const MAX_NAME_NUMBER: u8 = 9;

@@ -133,9 +133,6 @@ impl StatusPanel {
     /// Renders the problems that the causes don't tell, including those of the relay.
     pub fn problem_list(&self, context: &RequestContext) -> Markup {
         let is_operator = context.caller.is_operator();
-        let path = self.list(Tab::All).at("/deliveries/retry");
-        let label = html! { (icon("send")) "Send backlog now" };
-        let send_backlog = confirm::link(&path, label, "button primary");
 
         let mut lines = Vec::new();
         let untold = self
@@ -149,7 +146,7 @@ impl StatusPanel {
                 lines.push(finding(
                     problem_view::tone(problem),
                     words,
-                    send_backlog.clone(),
+                    self.retry_button(context),
                 ));
             } else {
                 lines.push(problem_view::line(context, problem));
@@ -163,10 +160,10 @@ impl StatusPanel {
             lines.push(finding(Tone::Busy, words, html! {}));
         }
 
-        // While deliveries are retrying, "Retry all" ends the delay.
+        // While deliveries are retrying, the button of the failures ends the delay.
         if is_operator && self.is_delayed() && self.retrying == 0 && !self.is_down() {
             let words = html! { "The backlog is waiting for its next attempt." };
-            lines.push(finding(Tone::Busy, words, send_backlog));
+            lines.push(finding(Tone::Busy, words, self.retry_button(context)));
         }
 
         html! { @if !lines.is_empty() { ul.findings { @for line in lines { (line) } } } }
@@ -235,23 +232,34 @@ impl StatusPanel {
     }
 
     fn bulk_buttons(&self, context: &RequestContext) -> Markup {
-        let list = self.list(Tab::Failed);
+        let cancel = self.list(Tab::Failed).at("/deliveries/cancel");
+        let is_active = self.subscription.state == SubscriptionState::Active;
+
+        html! { div.buttons {
+            (confirm::link(&cancel, "Cancel all", "button"))
+            @if is_active || self.given_up > 0 { (self.retry_button(context)) }
+        } }
+    }
+
+    /// Renders the button that retries the failures, after which the rest of the backlog follows.
+    /// Without failures, it retries the deliveries that are delayed.
+    fn retry_button(&self, context: &RequestContext) -> Markup {
+        let failures = self.failures();
+        let tab = if failures > 0 { Tab::Failed } else { Tab::All };
 
         // A retry leaves out what waits for an inactive subscription, and what the caller may not
         // change. Only the confirmation knows that number.
         let is_active = self.subscription.state == SubscriptionState::Active;
         let takes_all = is_active && context.caller.is_admin();
-        let has_number = takes_all && (2..=MAX_COUNTED).contains(&self.failures());
-        let label = html! {
-            (icon("retry")) "Retry all" @if has_number { " " (grouped(self.failures())) }
+        let words = match failures {
+            0 => "now".to_owned(),
+            1..=MAX_COUNTED if takes_all => counted(failures, "failure"),
+            _ => "failures".to_owned(),
         };
 
-        html! { div.buttons {
-            (confirm::link(&list.at("/deliveries/cancel"), "Cancel all", "button"))
-            @if is_active || self.given_up > 0 {
-                (confirm::link(&list.at("/deliveries/retry"), label, "button primary"))
-            }
-        } }
+        let path = self.list(tab).at("/deliveries/retry");
+        let label = html! { (icon("retry")) "Retry " (words) };
+        confirm::link(&path, label, "button primary")
     }
 
     /// Folds the problems that the causes tell, because their advice is on no other page.

@@ -8,7 +8,7 @@ use crate::event_log::store::erased::{self, ErasedEvent};
 use crate::event_log::store::events::{EventRow, ListPosition};
 use crate::event_log::titles::{Title, Titles};
 use crate::http::error::Error;
-use crate::http::{Json, Query, RequestContext, Response, paging, period_start};
+use crate::http::{Json, NoContent, Query, RequestContext, Response, paging, period_start};
 use crate::{event_log, push, sources};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -19,7 +19,7 @@ use hooks_core::event::{Event, stored_body};
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::events::{
     CompletionQuery, Completions, EventDetail, EventSummary, ExcludedSubscription, Header,
-    PushState, ReplayResult, ReplayTargets, SearchQuery,
+    PushState, SearchQuery,
 };
 use hooks_inspector_api::push::Delivery;
 use hooks_verify::mask::MASK;
@@ -378,13 +378,7 @@ fn file_name(source: &str) -> String {
     source.replace(is_unsafe, "_")
 }
 
-pub(crate) async fn replay(
-    context: RequestContext,
-    Json(targets): Json<ReplayTargets>,
-) -> Result<Json<ReplayResult>, Error> {
-    let source = context.param("source");
-    let sequence = context.sequence()?;
-
-    let result = crate::events::replay::replay(&context, source, sequence, &targets).await?;
-    Ok(Json(result))
+pub(crate) async fn replay_to_listeners(context: RequestContext) -> Result<NoContent, Error> {
+    super::listeners::replay(&context, None).await?;
+    Ok(NoContent)
 }

@@ -260,7 +260,7 @@ pub struct SourceFacts {
     pub has_accepted_since: bool,
     /// Whether the source or its provider seems to have been corrected since.
     pub is_rejection_over: bool,
-    /// The most seconds between two of these rejections. An ingest of 1.0.0 does not record it.
+    /// The most seconds between two of these rejections.
     pub longest_rejection_pause: Option<f64>,
     /// Since when the source has rejected its provider's requests, and accepted none.
     pub rejects_all_since: Option<OffsetDateTime>,

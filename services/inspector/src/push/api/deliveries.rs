@@ -1,4 +1,4 @@
-//! Lists, shows, replays and cancels deliveries.
+//! Lists, shows, retries and cancels deliveries.
 
 use super::subscriptions::{old_signature, signature_advice};
 use crate::event_log::store::events::{self, WITHOUT_BODY};
@@ -297,14 +297,6 @@ pub(crate) async fn show(context: RequestContext) -> Result<Json<DeliveryDetail>
     Ok(Json(find(&context).await?))
 }
 
-pub(crate) async fn retry(context: RequestContext) -> Result<NoContent, Error> {
-    ensure_visible(&context).await?;
-
-    let db = context.connection().await?;
-    deliveries::retry(&db, &context.actor(), &context.id()).await?;
-    Ok(NoContent)
-}
-
 pub(crate) async fn cancel(context: RequestContext) -> Result<NoContent, Error> {
     ensure_visible(&context).await?;
 
@@ -345,9 +337,6 @@ pub(crate) async fn bulk_retry(
             "no filter given: add one, or set `all` to retry all failures",
         ));
     }
-    if filter.ids.as_ref().is_some_and(|ids| ids.len() > MAX_IDS) {
-        return Err(Error::invalid(format!("ids: at most {MAX_IDS}")));
-    }
 
     let mode = if input.dry_run {
         BulkMode::DryRun
@@ -367,6 +356,9 @@ pub(crate) async fn retry_matching(
         && !matches!(state, DeliveryState::Failed | DeliveryState::Pending)
     {
         return Err(Error::invalid("state: must be failed or pending"));
+    }
+    if filter.ids.as_ref().is_some_and(|ids| ids.len() > MAX_IDS) {
+        return Err(Error::invalid(format!("ids: at most {MAX_IDS}")));
     }
 
     let db = context.connection().await?;
@@ -394,7 +386,7 @@ pub(crate) async fn run_retry(
 
     Ok(BulkRetryResult {
         count: summary.count,
-        queued: deliveries::by_subscription_and_source(&summary.queued),
+        queued: summary.queued,
         pending: summary.pending,
         failed: summary.count - summary.pending,
         replaced: summary.replaced,

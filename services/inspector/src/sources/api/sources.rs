@@ -7,10 +7,10 @@ use crate::sources::store::managed::StoredSource;
 use crate::sources::store::sources::Head;
 use crate::sources::store::{self, samples};
 use crate::state::State;
+use hooks_core::Timestamp;
 use hooks_core::api::Page;
 use hooks_core::db::Connection;
 use hooks_core::sources::Entry;
-use hooks_core::{ExposeSecret as _, Timestamp};
 use hooks_ingest_api::recovery::Recovery;
 use hooks_inspector_api::sources::{
     Listener, ListenerQuery, ManagedBy, SecretRenewal, Source, SourceDetail, SourceSettings,
@@ -23,7 +23,7 @@ use time::{Duration, OffsetDateTime};
 
 /// The URL to which the provider sends. An inspector of `hooksctl dev` knows at least the one on
 /// this machine.
-pub fn ingest_url(state: &State, is_admin: bool, name: &str) -> Option<String> {
+pub fn ingest_url(state: &State, name: &str) -> Option<String> {
     let config = &state.config;
     let source = state.source(name)?;
     if let Some(url) = public_address(&source.verification(config), &source.path()) {
@@ -31,12 +31,6 @@ pub fn ingest_url(state: &State, is_admin: bool, name: &str) -> Option<String> {
     }
 
     let dev = state.dev.as_ref()?;
-    if name == "try"
-        && is_admin
-        && let Some(url) = &dev.try_url
-    {
-        return Some(url.expose_secret().to_owned());
-    }
     Some(format!("{}{}", dev.ingest_url.as_ref()?, source.path()))
 }
 
@@ -131,7 +125,7 @@ fn view(
             .unwrap_or_default(),
         body_protected: scheme.is_some_and(|scheme| scheme.body_protected),
         time_protected: scheme.is_some_and(|scheme| scheme.time_protected),
-        url: ingest_url(state, is_admin, name),
+        url: ingest_url(state, name),
         last_sequence: head.map_or(0, |head| head.newest),
         last_received_at: head.and_then(|head| head.received_at).map(Timestamp),
         last_provider_sequence: head.and_then(|head| head.provider_sequence),

@@ -14,7 +14,7 @@ hooks_core::statements! {
     NEWEST_FORWARD_REQUEST =
         "select request.token_id, request.target, request.requested_at,
              extract(epoch from now() - request.requested_at)::float8 as age_seconds
-         from hooks_relay.forward_requests as request
+         from hooks_relay.replay_requests as request
          join hooks_relay.tokens as token on token.id = request.token_id
          where request.source = $source and request.sequence = $sequence
              and (token.owner_id = $user_id
@@ -64,7 +64,7 @@ pub fn is_success(status: Option<i32>) -> bool {
     status.is_some_and(|status| (200..300).contains(&status))
 }
 
-/// A click on "Send to my laptop".
+/// A click on "Replay to my laptop".
 #[derive(Debug, FromRow)]
 pub struct ForwardRequest {
     pub token_id: Uuid,

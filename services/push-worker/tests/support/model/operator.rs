@@ -1,10 +1,10 @@
 //! Runs the real actions of operators, and stops them before each transaction.
 
 use super::story::{Action, Customer, Order, PERIOD};
+use crate::support::again;
 use crate::support::rig::{Rig, SOURCE, settings_context, tester};
-use hooks_actions::push::batch_replay::replay_batch;
+use hooks_actions::push::batch_replay::{Candidate, find_recipients, replay_batch};
 use hooks_actions::push::deliveries::{self, BulkFilter};
-use hooks_actions::push::event_replay::{Candidate, find_recipients, replay_event};
 use hooks_actions::push::store::deliveries::CancelScope;
 use hooks_actions::push::{OperatorError, subscriptions};
 use hooks_core::Secret;
@@ -12,7 +12,7 @@ use hooks_core::db::{Connection, ConnectionOptions, Target, connect, transaction
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_filter::{Document, EventParts};
 use hooks_inspector_api::bulk_replay::BulkReplay;
-use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::events::PushTargets;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy, Trip};
 use serde_json::{Value, json};
@@ -112,7 +112,9 @@ impl Operator {
             Action::Pause => subscriptions::pause(db, actor, id, None).await?,
             Action::Resume => subscriptions::resume(db, actor, id).await?,
             Action::Change(order) => change(db, settings_of(order)).await,
-            Action::Retry(_) => deliveries::retry(db, actor, delivery()).await?,
+            Action::Retry(_) => {
+                again::try_retry(db, delivery()).await?;
+            }
             Action::Cancel(_) => deliveries::cancel(db, actor, delivery()).await?,
             Action::RetryAll => {
                 deliveries::retry_where(db, actor, &BulkFilter::default(), BATCH_SIZE).await?;
@@ -128,14 +130,7 @@ impl Operator {
                 deliveries::cancel_backlog(db, actor, id).await?;
                 deliveries::cancel_pending(db, actor, scope, BATCH_SIZE).await?;
             }
-            Action::Replay(_) => {
-                let targets = ReplayTargets {
-                    push: PushTargets::All,
-                    ..ReplayTargets::default()
-                };
-                replay_event(db, actor, SOURCE, events[0].sequence, &targets).await?;
-            }
-            Action::ReplayAll => self.replay_in_batches(events).await?,
+            Action::Replay(_) | Action::ReplayAll => self.replay_in_batches(events).await?,
             Action::Erase(_) | Action::EraseAll(_) => {
                 let sequences: Vec<i64> = events.iter().map(|event| event.sequence).collect();
                 let sources = vec![SOURCE; events.len()];

@@ -513,14 +513,13 @@ impl Reference {
 
         match action {
             Action::Resume => is_retrying,
-            Action::Retry(_) => self.is_active && (is_failed || is_retrying),
+            Action::Retry(_) => is_failed || self.is_active && is_retrying,
             Action::RetryAll => is_failed || self.is_active && is_waiting,
             Action::Cancel(_) => is_failed || matches!(event.state, State::Pending | State::InLog),
             Action::CancelAll => {
                 matches!(event.state, State::Pending | State::InLog)
             }
-            Action::Replay(_) => is_retrying || !event.is_open() && !event.is_erased,
-            Action::ReplayAll => !event.is_open() && !event.is_erased,
+            Action::Replay(_) | Action::ReplayAll => !event.is_open() && !event.is_erased,
             Action::Pause | Action::Erase(_) | Action::EraseAll(_) | Action::Change(_) => false,
         }
     }
@@ -542,11 +541,6 @@ impl Reference {
                 event.key = None;
             }
             Action::Retry(_) if is_pending && self.is_active => event.cycle = due_now,
-            Action::Replay(_) if is_pending => {
-                event.cycle = due_now;
-                event.is_replay = true;
-                event.has_period = false;
-            }
             // A replacement that waits for its receiver counts as a retry.
             Action::RetryAll | Action::Resume if event.cycle.retry_after.latest > 0 => {
                 event.cycle.due.earliest = 0;
@@ -644,7 +638,7 @@ impl Reference {
         let event = self.events[index];
 
         match (event.state, row.state, self.action) {
-            (Pending, Pending, Some(Retry(_) | RetryAll | Replay(_) | Resume))
+            (Pending, Pending, Some(Retry(_) | RetryAll | Resume))
                 if row.tries == 0 && event.cycle.tries > 0 =>
             {
                 self.events[index].cycle = Cycle::default();

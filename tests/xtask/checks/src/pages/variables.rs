@@ -387,12 +387,6 @@ const DEVELOPMENT: &[Variable] = &[
         ..PLAIN
     },
     Variable {
-        names: &["HOOKS_TRY_URL"],
-        read_by: "inspector, hooksctl",
-        meaning: "The address of the source `try`, with its key.",
-        ..PLAIN
-    },
-    Variable {
         names: &["HOOKS_COMMAND"],
         read_by: "hooksctl",
         meaning: "What hints print in place of `hooksctl`. A launcher that runs the program sets it.",

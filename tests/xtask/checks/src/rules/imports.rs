@@ -34,8 +34,8 @@ const LAYERS: [(&str, &str); 6] = [
     ("inspector/actions", "push event_log phrases"),
     (
         "hooksctl",
-        "commands args dev forwarding client database whole_config discovery output compose \
-         durable process ranges interrupt error platform",
+        "commands args dev forwarding results client database whole_config discovery output \
+         compose durable process ranges interrupt error platform",
     ),
 ];
 

@@ -1,146 +1,168 @@
-//! Finds events with the inspector, which has a search index and knows summaries and deliveries.
+//! Finds events with the inspector, which lists them by time, newest first.
 
 use super::ListArgs;
-use super::rows::{ListedEvent, Remainder};
+use super::rows::Remainder;
 use crate::args::Global;
 use crate::args::search::Selection;
-use crate::error::CommandError;
+use crate::args::when::Bounds;
+use crate::client::Inspector;
+use crate::error::{CommandError, Exit, ExitExt as _};
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::events::{EventSummary, SearchQuery};
-use std::collections::HashMap;
-use std::time::Duration;
+use time::{Duration, OffsetDateTime};
 
-/// The events that the inspector's index has found.
-pub struct IndexMatches {
-    pub events: Vec<EventSummary>,
-    pub remainder: Remainder,
-}
+/// `--asc` reads a period whole if it has at most this many events more than are missing.
+const SPARE_EVENTS: usize = 50;
 
-/// Searches the inspector's index.
-///
-/// Returns `None` if subscribe has to scan instead: the inspector lacks an option, rejects a
-/// listener's token, does not show the source, or cannot be reached.
-pub(crate) async fn search_index(
+/// Returns the matching events within the limit, in the order of the list.
+pub(crate) async fn search(
     global: &Global,
+    inspector: &Inspector,
     args: &ListArgs,
     selection: &Selection,
-) -> Option<IndexMatches> {
-    if args.asc || !args.prefers_inspector(global) {
-        return None;
-    }
-
-    let Selection { source, text, .. } = selection;
-    // The JSON is the same from both services.
-    if global.json && source.is_some() && text.is_none() {
-        return None;
-    }
-
-    let unfiltered_query = SearchQuery {
-        source: source.clone(),
+) -> Result<(Vec<EventSummary>, Remainder)> {
+    let Bounds { from, until } = args.period.bounds()?;
+    let mut query = SearchQuery {
+        source: selection.source.clone(),
+        q: selection.text.clone(),
+        event_type: args.event_type.clone(),
+        delivery_id: args.provider_id.clone(),
+        push: args.state,
+        summaries: if global.json { None } else { Some(true) },
+        from,
+        until,
         ..SearchQuery::default()
     };
-    let query = args.inspector_query(global, selection).ok()?;
-
-    let inspector = global.inspector().ok()?;
-    let mut pages = inspector.search_events(&query).ok()?;
-    let mut events = Vec::new();
-    while events.len() < args.limit()
-        && let Some(mut page) = pages.next().await.ok()?
-    {
-        page.retain(|event| is_listed(event, &query));
-        events.extend(page);
-    }
-
-    if events.is_empty() {
-        // The inspector also returns an empty list for a source that is misspelt or that the token
-        // may not see.
-        let any_event = inspector
-            .search_events(&unfiltered_query)
-            .ok()?
-            .find(|_| true)
-            .await;
-        if !matches!(any_event, Ok(Some(_))) {
-            return None;
-        }
-    }
-
-    let remainder = if events.len() > args.limit() || pages.has_next() {
-        Remainder::More
-    } else {
-        Remainder::Nothing
-    };
-    events.truncate(args.limit());
-    Some(IndexMatches { events, remainder })
-}
-
-/// Finds events by their subscription or state. The inspector lists the newest first, so `--asc`
-/// reads the whole period.
-pub(crate) async fn search_by_delivery(
-    global: &Global,
-    args: &ListArgs,
-    selection: &Selection,
-) -> Result<IndexMatches> {
-    if global.may_name_other_relays() {
-        let message = "--subscription and --state need the inspector: add --inspector URL";
-        return Err(CommandError::usage(message).into());
-    }
-
-    let inspector = global.inspector()?;
-    let mut query = args.inspector_query(global, selection)?;
     if let Some(name) = &args.subscription {
         query.subscription = Some(inspector.subscription_id(name).await?);
     }
-
-    let mut pages = inspector.search_events(&query)?;
-    let mut events = Vec::new();
-    let mut has_more = false;
-    while (args.asc || events.len() < args.limit())
-        && let Some(page) = pages.next().await?
-    {
-        events.extend(page.into_iter().filter(|event| is_listed(event, &query)));
-        has_more |= args.keep_first(&mut events, |event| (event.received_at, event.sequence));
+    if let Some(source) = &selection.source {
+        narrow_to_numbers(inspector, source, args, &mut query).await?;
     }
 
+    let mut events = if args.asc {
+        oldest(inspector, args, &query).await?
+    } else {
+        newest(inspector, args, &query, args.limit()).await?
+    };
     if events.is_empty()
         && let Some(source) = &selection.source
+        && source != SYSTEM_SOURCE
     {
-        // A misspelt source must be an error, and not look as if nothing had failed.
+        // A misspelt source must be an error, and not look as if nothing had happened.
         inspector.source(source).await?;
     }
 
-    let remainder = if has_more || pages.has_next() {
+    let has_more = args.keep_first(&mut events, |event| (event.received_at, event.sequence));
+    let remainder = if has_more {
         Remainder::More
     } else {
         Remainder::Nothing
     };
-    Ok(IndexMatches { events, remainder })
+    Ok((events, remainder))
 }
 
-/// Reads `rows`, which are oldest first, from the inspector. `None` unless it shows all of them.
-pub(crate) async fn look_up(
-    global: &Global,
-    mut query: SearchQuery,
-    rows: &[ListedEvent],
-) -> Option<Vec<EventSummary>> {
-    let newest = rows.last()?.event.received_at;
-    query.from = Some(rows.first()?.event.received_at);
-    // The end of a period is exclusive.
-    query.until = Some(Timestamp(newest.0 + Duration::from_millis(1)));
+/// Limits the period to the times of the events that `--after` and `--before` name.
+async fn narrow_to_numbers(
+    inspector: &Inspector,
+    source: &str,
+    args: &ListArgs,
+    query: &mut SearchQuery,
+) -> Result<()> {
+    let received_at = async |sequence| match inspector.event_detail(source, sequence).await {
+        Err(error) if error.is_exit(Exit::NotFound) => Ok(None),
+        event => event.map(|event| Some(event.received_at)),
+    };
 
-    let inspector = global.inspector().ok()?;
-    let mut pages = inspector.search_events(&query).ok()?;
-    let mut by_id = HashMap::new();
-    while let Some(page) = pages.next().await.ok()? {
-        for event in page {
-            by_id.insert(event.event_id.clone(), event);
-        }
+    if let Some(after) = args.after.filter(|after| *after > 0) {
+        query.from = query.from.max(received_at(after).await?);
     }
 
-    rows.iter()
-        .map(|row| by_id.remove(&row.event.event_id))
-        .collect()
+    let Some(before) = args.before else {
+        return Ok(());
+    };
+    if let Some(at) = received_at(before).await? {
+        // The end of a period is exclusive, and earlier events can have the same time.
+        let end = Timestamp(at.0 + Duration::MILLISECOND);
+        query.until = Some(query.until.map_or(end, |until| until.min(end)));
+    } else if before <= inspector.source(source).await?.last_sequence {
+        let message = format!("--before: there is no event {source}/{before}; use --until instead");
+        return Err(CommandError::not_found(message).into());
+    }
+    Ok(())
+}
+
+/// Reads the newest events, until there are more than `limit`.
+async fn newest(
+    inspector: &Inspector,
+    args: &ListArgs,
+    query: &SearchQuery,
+    limit: usize,
+) -> Result<Vec<EventSummary>> {
+    let is_too_old = |event: &EventSummary| args.after.is_some_and(|after| event.sequence <= after);
+    let is_too_new = |event: &EventSummary| args.before.is_some_and(|end| event.sequence >= end);
+
+    let mut pages = inspector.search_events(query)?;
+    let mut events = Vec::new();
+    while events.len() <= limit
+        && let Some(page) = pages.next().await?
+    {
+        for event in page {
+            if is_too_old(&event) {
+                return Ok(events);
+            }
+            if !is_too_new(&event) && is_listed(&event, query) {
+                events.push(event);
+            }
+        }
+    }
+    Ok(events)
+}
+
+/// Reads the oldest events, until there are more than the limit of the list.
+///
+/// A period with too many events is halved, so that this doesn't read the whole log.
+async fn oldest(
+    inspector: &Inspector,
+    args: &ListArgs,
+    query: &SearchQuery,
+) -> Result<Vec<EventSummary>> {
+    let mut events = Vec::new();
+    let mut periods = vec![query.clone()];
+
+    while events.len() <= args.limit()
+        && let Some(period) = periods.pop()
+    {
+        let limit = (args.limit() - events.len()).saturating_add(SPARE_EVENTS);
+        let found = newest(inspector, args, &period, limit).await?;
+        if found.len() <= limit {
+            events.extend(found);
+            continue;
+        }
+
+        // The first half ends before most of what was just read, unless those arrived together.
+        let start = period
+            .from
+            .map_or(OffsetDateTime::UNIX_EPOCH, |from| from.0);
+        let half = (found[limit].received_at.0 - start) / 2;
+        if half < Duration::MILLISECOND {
+            events.extend(newest(inspector, args, &period, usize::MAX).await?);
+            continue;
+        }
+
+        let middle = Some(Timestamp(start + half));
+        periods.push(SearchQuery {
+            from: middle,
+            ..period.clone()
+        });
+        periods.push(SearchQuery {
+            until: middle,
+            ..period
+        });
+    }
+    Ok(events)
 }
 
 /// Whether to print an event: not an erased one, and the relay's own only on request.

@@ -1,4 +1,4 @@
-//! `hooksctl events list`: lists events from the service that supports the given options.
+//! `hooksctl events list`: lists events from the inspector or, without access to it, from subscribe.
 
 mod inspector;
 mod rows;
@@ -8,22 +8,15 @@ use super::hints::search_hints;
 use super::plan;
 use crate::args::Global;
 use crate::args::search::{SearchArgs, Selection};
-use crate::args::when::{Bounds, Period};
-use crate::client::Endpoint;
+use crate::args::when::Period;
 use crate::error::CommandError;
 use crate::output::fields::List;
 use crate::output::{Hint, hooksctl, note, printable, quoted, step, with_commands};
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::events::{PushFilter, SearchQuery};
-use inspector::IndexMatches;
+use hooks_inspector_api::events::PushFilter;
 use rows::{COLUMNS, ListedEvent, PAGE_COLUMNS, Remainder, cells, page_cells};
-
-/// The options that conflict with `--subscription` and `--state`.
-///
-/// Only the inspector knows deliveries, and its list lacks these options.
-const NOT_WITH_DELIVERIES: [&str; 3] = ["containing", "after", "before"];
 
 fn event_number(text: &str) -> Result<i64, String> {
     text.parse().map_err(|_| match text {
@@ -43,10 +36,9 @@ fn event_number(text: &str) -> Result<i64, String> {
 ///
 ///   hooksctl events list demo ada@example.com type=order.paid headers.x-region=eu
 ///
-/// Talks to: the subscribe service, which checks up to 20,000 events of each source and says how
-/// far it got. The list comes from the inspector instead if the token may, and the only options are
-/// a search, --since, --until, --limit and --asc. Its rows then have the summary and the delivery
-/// state. --subscription and --state always need the inspector.
+/// Talks to: the inspector. With only --server, or with a listener's token, it reads from the
+/// subscribe service instead, which checks up to 20,000 events of each source and knows neither
+/// summaries nor deliveries.
 #[derive(Debug, clap::Args)]
 pub struct ListArgs {
     #[command(flatten)]
@@ -74,14 +66,14 @@ pub struct ListArgs {
     #[arg(long = "type", value_name = "TYPE", conflicts_with = "containing")]
     event_type: Option<String>,
     /// Only events for this subscription (name or id)
-    #[arg(long, short = 's', value_name = "NAME", conflicts_with_all = NOT_WITH_DELIVERIES)]
+    #[arg(long, short = 's', value_name = "NAME", conflicts_with = "containing")]
     subscription: Option<String>,
     /// Only in this state, such as failed or undelivered
     ///
     /// One of `delivered`, `failed` (given up), `pending` (waiting or retrying) and `cancelled`, or
     /// `undelivered` for the last three. `none` finds events without deliveries. With
     /// --subscription, only its state counts.
-    #[arg(long, conflicts_with_all = NOT_WITH_DELIVERIES)]
+    #[arg(long, conflicts_with = "containing")]
     state: Option<PushFilter>,
     /// Oldest first
     #[arg(long)]
@@ -112,27 +104,6 @@ impl ListArgs {
 
     fn has_delivery_condition(&self) -> bool {
         self.subscription.is_some() || self.state.is_some()
-    }
-
-    /// Whether the inspector may replace the subscribe service for this list.
-    fn prefers_inspector(&self, global: &Global) -> bool {
-        !self.has_field_condition() && !global.may_name_other_relays()
-    }
-
-    /// The options as the inspector takes them, except for the subscription.
-    fn inspector_query(&self, global: &Global, selection: &Selection) -> Result<SearchQuery> {
-        let Bounds { from, until } = self.period.bounds()?;
-        Ok(SearchQuery {
-            source: selection.source.clone(),
-            q: selection.text.clone(),
-            event_type: self.event_type.clone(),
-            delivery_id: self.provider_id.clone(),
-            push: self.state,
-            summaries: if global.json { None } else { Some(true) },
-            from,
-            until,
-            ..SearchQuery::default()
-        })
     }
 
     fn has_number_range(&self) -> bool {
@@ -186,7 +157,7 @@ pub(crate) async fn run(global: &Global, args: ListArgs) -> Result<()> {
             note(&empty_message(&args, &selection))
         }
         Remainder::Nothing if row_count == 0 && !global.json => note("No events match."),
-        Remainder::More if selection.source.is_some() && !args.has_delivery_condition() => {
+        Remainder::More if selection.source.is_some() => {
             note("There are more. Show them with --limit or --before.")
         }
         Remainder::More => note("There are more. Show them with --limit."),
@@ -220,54 +191,23 @@ struct ListOutcome {
     remainder: Remainder,
 }
 
-/// Prints the list from the service that supports the options.
 async fn print_events(
     global: &Global,
     args: &ListArgs,
     selection: &Selection,
 ) -> Result<ListOutcome> {
-    if args.has_delivery_condition() {
-        let matches = inspector::search_by_delivery(global, args, selection).await?;
-        return print_index_matches(global, matches);
-    }
-    if args.asc && !global.json && args.prefers_inspector(global) {
-        return list_oldest(global, args, selection).await;
+    if global.may_name_other_relays() {
+        return print_from_subscribe(global, args, selection, "add --inspector URL").await;
     }
 
-    match inspector::search_index(global, args, selection).await {
-        Some(matches) => print_index_matches(global, matches),
-        None => list_from_subscribe(global, &global.subscribe()?, args, selection).await,
+    let inspector = global.inspector()?;
+    if !inspector.may_read().await? {
+        let remedy = "use a personal token instead of a listener's";
+        return print_from_subscribe(global, args, selection, remedy).await;
     }
-}
 
-/// Prints the oldest events. The subscribe service finds them, and the inspector describes them.
-async fn list_oldest(
-    global: &Global,
-    args: &ListArgs,
-    selection: &Selection,
-) -> Result<ListOutcome> {
-    let mut rows = Vec::new();
-    let remainder = subscribe::list_selection(&global.subscribe()?, args, selection, |page| {
-        rows.extend(page);
-        Ok(())
-    })
-    .await?;
-
-    let query = args.inspector_query(global, selection)?;
-    match inspector::look_up(global, query, &rows).await {
-        Some(events) => List::new(global.json, &PAGE_COLUMNS).print(&events, page_cells)?,
-        None => List::new(global.json, &COLUMNS).print(&rows, cells)?,
-    }
-    Ok(ListOutcome {
-        row_count: rows.len(),
-        remainder,
-    })
-}
-
-fn print_index_matches(global: &Global, matches: IndexMatches) -> Result<ListOutcome> {
-    let IndexMatches { events, remainder } = matches;
+    let (events, remainder) = inspector::search(global, &inspector, args, selection).await?;
     let row_count = events.len();
-
     if global.json {
         let rows: Vec<_> = events
             .into_iter()
@@ -287,13 +227,19 @@ fn print_index_matches(global: &Global, matches: IndexMatches) -> Result<ListOut
     })
 }
 
-/// Prints the matching events that the subscribe service finds.
-async fn list_from_subscribe(
+/// Prints the matching events that the subscribe service finds. `remedy` says how to reach the
+/// inspector instead.
+async fn print_from_subscribe(
     global: &Global,
-    endpoint: &Endpoint,
     args: &ListArgs,
     selection: &Selection,
+    remedy: &str,
 ) -> Result<ListOutcome> {
+    if args.has_delivery_condition() {
+        let message = format!("--subscription and --state need the inspector: {remedy}");
+        return Err(CommandError::usage(message).into());
+    }
+
     let mut list = List::new(global.json, &COLUMNS);
     let mut row_count = 0;
     let print = |events: Vec<ListedEvent>| {
@@ -301,7 +247,7 @@ async fn list_from_subscribe(
         list.print(&events, cells)
     };
 
-    let remainder = subscribe::list_selection(endpoint, args, selection, print).await?;
+    let remainder = subscribe::list_selection(&global.subscribe()?, args, selection, print).await?;
     Ok(ListOutcome {
         row_count,
         remainder,
@@ -318,7 +264,8 @@ fn empty_message(args: &ListArgs, selection: &Selection) -> String {
     if let Some(search) = &selection.text
         && !args.has_delivery_condition()
     {
-        let list = |search: &str| hooksctl!("events list {} {search}", source.unwrap_or("--where"));
+        let list =
+            |search: &str| hooksctl!("events list {} {search}", source.unwrap_or("--search"));
         return with_commands(
             &format!("{no_events} match `{}`. Search for", printable(search)),
             &[

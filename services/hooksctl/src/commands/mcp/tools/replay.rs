@@ -7,8 +7,10 @@ use crate::commands::mcp::arguments::EventArgument;
 use crate::commands::mcp::summary::short;
 use crate::forwarding::suggestion::expiry_warning;
 use crate::forwarding::{AttemptResult, masked_headers};
+use crate::output::{hooksctl, quoted};
 use anyhow::{Context as _, Result, anyhow, ensure};
-use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::bulk_replay::{BulkReplay, EventRange};
+use hooks_inspector_api::events::PushTargets;
 use hooks_inspector_api::push::Subscription;
 use hooks_outgoing::handler_error::is_error;
 use hooks_push_api::LatestOnly;
@@ -19,7 +21,8 @@ use std::time::Instant;
 
 /// Sends one stored event again, once. Without `subscription`, sends it to the handler that the
 /// user has set with --to, and returns the status and the start of the response. With
-/// `subscription`, queues a delivery; explain_event shows its result.
+/// `subscription`, queues a delivery; explain_event shows its result. An event that is still in the
+/// subscription's backlog is left alone.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReplayEvent {
@@ -54,25 +57,48 @@ async fn queue(context: &Context, event: &EventArgument, name: &str) -> Result<V
 
     let inspector = context.global.inspector()?;
     let subscription = recipient(&inspector, event, name).await?;
-    let push = PushTargets::Only(vec![subscription.id]);
-    let targets = ReplayTargets {
-        push,
-        ..ReplayTargets::default()
-    };
-    let result = inspector
-        .replay_event(&event.source, event.sequence, &targets)
+    inspector
+        .require_stored(&event.source, event.sequence)
         .await?;
 
+    let request = BulkReplay {
+        source: event.source.clone(),
+        ranges: Some(vec![EventRange {
+            first: event.sequence,
+            last: event.sequence,
+        }]),
+        push: PushTargets::Only(vec![subscription.id]),
+        ..BulkReplay::default()
+    };
+    let mut batch = inspector.replay_batch(&request).await?;
+    let result = batch
+        .subscriptions
+        .pop()
+        .context("the event is no longer stored")?;
     ensure!(
         result.filtered_out.is_empty(),
         "the filter of {name} excludes this event: explain_event has the condition"
     );
-    let delivery = result.deliveries.first().with_context(|| {
-        format!("{name} is sending this event now or has not reached it yet: call explain_event")
-    })?;
 
-    let mut queued =
-        json!({"event": event.to_string(), "subscription": name, "delivery": delivery});
+    let mut queued = json!({
+        "event": event.to_string(),
+        "subscription": name,
+        "delivery": result.deliveries.first(),
+        "left_alone": result.open.len() + result.not_reached.len(),
+    });
+    if !result.open.is_empty() {
+        let retry = hooksctl!(
+            "deliveries retry {} --subscription {}",
+            event.to_string(),
+            quoted(name)
+        );
+        let advice =
+            format!("its delivery is unfinished; to send it now, ask the user to run `{retry}`");
+        queued["advice"] = advice.into();
+    }
+    if !result.not_reached.is_empty() {
+        queued["advice"] = "the subscription sends it when it has reached it".into();
+    }
     if subscription.settings.latest_only.is_some() {
         queued["resend_warning"] = LatestOnly::RESEND_WARNING.into();
     }

@@ -1,6 +1,6 @@
 -- What a token, or else a session, may do now with a subscription. Returns no row if there is no
 -- such subscription. Takes no locks.
-select cursor_row.source, cursor_row.cursor, cursor_row.paused_by_admin,
+select cursor_row.source, cursor_row.paused_by_admin,
     rights.is_admin is true as is_admin,
     rights.is_operator is true as is_operator,
     rights.reads is null or cursor_row.source = any(rights.reads) as sees_source

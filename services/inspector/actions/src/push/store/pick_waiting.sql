@@ -9,11 +9,12 @@ where delivery.subscription_id = $subscription_id and delivery.state = 'pending'
             and ($error_key::bigint is null or delivery.error_key = $error_key)
             and ($excluded_keys::bigint[] is null
                 or (delivery.error_key = any($excluded_keys)) is not true)
-        when $retrying::bool then true
+        when $retrying::bool or $ids::text[] is not null then true
         else greatest(delivery.next_attempt_at, cursor_row.backoff_until) > now() end
     and ($retrying is null or $retrying = delivery.is_tried_in_cycle)
-    and not hooks_relay.waits_for_period(delivery.next_attempt_at, delivery.period_ends_at)
-    and coalesce(delivery.claim_expires_at, delivery.next_attempt_at) is not null
+    and ($ids is not null
+        or not hooks_relay.waits_for_period(delivery.next_attempt_at, delivery.period_ends_at)
+            and coalesce(delivery.claim_expires_at, delivery.next_attempt_at) is not null)
     and ($source::text is null or delivery.source = $source)
     and ($from::timestamptz is null or delivery.received_at >= $from)
     and ($until::timestamptz is null or delivery.received_at < $until)

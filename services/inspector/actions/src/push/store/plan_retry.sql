@@ -1,4 +1,4 @@
--- Counts the deliveries that a bulk retry would send, by subscription and state. A null parameter
+-- Counts the deliveries that a retry would send, by subscription and state. A null parameter
 -- matches all. Uses the indexes that contain only failed or only open deliveries.
 --
 -- `unchecked` counts those that are not known to match the subscription's current filter. The
@@ -31,7 +31,7 @@ from (
 
     -- These wait for a retry or for the end of a pause. With a $cause, this includes retries that
     -- are due already, as the count of that cause does. So it does with $retrying, which selects
-    -- only those that were tried in this cycle, or only the others.
+    -- only those that were tried in this cycle, or only the others. $ids selects any pending one.
     select pending.id, pending.subscription_id, pending.source, pending.sequence,
         pending.received_at, pending.state, pending.from_other_source, pending.matched_filter_id,
         cursor_row.filter_id
@@ -44,11 +44,12 @@ from (
                 and ($error_key::bigint is null or pending.error_key = $error_key)
                 and ($excluded_keys::bigint[] is null
                     or (pending.error_key = any($excluded_keys)) is not true)
-            when $retrying::bool then true
+            when $retrying::bool or $ids::text[] is not null then true
             else greatest(pending.next_attempt_at, cursor_row.backoff_until) > now() end
         and ($retrying is null or $retrying = pending.is_tried_in_cycle)
-        and not hooks_relay.waits_for_period(pending.next_attempt_at, pending.period_ends_at)
-        and coalesce(pending.claim_expires_at, pending.next_attempt_at) is not null
+        and ($ids is not null
+            or not hooks_relay.waits_for_period(pending.next_attempt_at, pending.period_ends_at)
+                and coalesce(pending.claim_expires_at, pending.next_attempt_at) is not null)
 ) candidate
 cross join lateral (
     select candidate.filter_id is not null

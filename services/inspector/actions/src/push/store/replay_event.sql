@@ -1,7 +1,7 @@
 -- Queues events for a subscription again, oldest first. Requires the lock on its cursor row.
 --
--- An existing delivery is due now and starts a new retry cycle. A missing one is created. Changes
--- nothing if the delivery is being sent, or if a subscription that keeps an order has not reached
+-- A finished delivery is due now and starts a new retry cycle, and a missing one is created. Changes
+-- nothing if the delivery is unfinished, or if a subscription that keeps an order has not reached
 -- the event yet.
 insert into hooks_relay.deliveries as delivery (
     id, subscription_id, source, sequence, received_at, state, next_attempt_at, due_reason,
@@ -26,12 +26,7 @@ on conflict (subscription_id, source, sequence) do update
 set state = 'pending', cycle_attempts = 0, unsent = 0, unsent_reason = null,
     next_attempt_at = clock_timestamp(), due_reason = 'replay', completed_at = null, failure = null,
     lost_claims = 0, replayed = true,
-    -- The ordering key may have changed. An open delivery keeps its hash, and so its place in the
-    -- order. It then also keeps its `matched_filter_id`, which shows that the hash is outdated.
-    key_hash = case when delivery.completed_at is null
-        then delivery.key_hash else excluded.key_hash end,
-    matched_filter_id = case
-        when delivery.completed_at is null and delivery.key_hash is distinct from excluded.key_hash
-        then delivery.matched_filter_id else excluded.matched_filter_id end
-where delivery.state <> 'processing'
+    -- The filter and the ordering key may have changed.
+    matched_filter_id = excluded.matched_filter_id, key_hash = excluded.key_hash
+where delivery.completed_at is not null
 returning delivery.id

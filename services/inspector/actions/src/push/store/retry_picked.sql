@@ -1,4 +1,7 @@
--- Retries failed deliveries as retry_delivery.sql does. Their events share one source and one day.
+-- Makes failed deliveries due now, each with a new retry cycle, if their events still exist. These
+-- share one source and one day. Requires the lock on the subscription's cursor row.
+--
+-- $key_hashes maps the ids of deliveries to the new hashes of their ordering keys.
 --
 -- The order of rows does not matter: if a later event gets its key's turn, the next claim first
 -- passes the turn to the earliest.
@@ -14,5 +17,4 @@ where delivery.id = any($ids::text[]) and delivery.state = 'failed'
         select event.source, event.sequence, event.received_at from hooks_relay.events event
         where event.source = $source and event.sequence = any($sequences::bigint[])
             and event.received_at >= $day_start and event.received_at < $day_end)) is true
-returning delivery.id, delivery.subscription_id, delivery.source, delivery.sequence,
-    delivery.received_at
+returning delivery.source, delivery.sequence, delivery.received_at

@@ -49,20 +49,22 @@ hooks_core::statements! {
              key_hash, from_other_source
          from hooks_relay.deliveries where id = $id";
 
-    pub(crate) RETRY_DELIVERY = include_str!("retry_delivery.sql");
     pub(crate) PLAN_RETRY = include_str!("plan_retry.sql");
     pub(crate) PICK_FAILED = include_str!("pick_failed.sql");
     pub(crate) PICK_WAITING = include_str!("pick_waiting.sql");
 
     /// Makes the pending deliveries among `$ids` due, in this order. Each starts a new cycle.
-    pub(crate) SEND_NOW =
+    /// Its period ends, even if it must still wait for its turn.
+    pub(crate) RETRY_WAITING =
         "update hooks_relay.deliveries delivery
          set next_attempt_at = least(
                  delivery.next_attempt_at,
                  statement_timestamp()
                      - (cardinality($ids) - locked_row.place) * interval '1 microsecond'),
              cycle_attempts = 0, due_reason = 'replay', lost_claims = 0, unsent = 0,
-             unsent_reason = null, retry_after_until = null
+             unsent_reason = null, retry_after_until = null,
+             period_ends_at = case when delivery.period_ends_at > statement_timestamp()
+                 then statement_timestamp() else delivery.period_ends_at end
          from (
              select id, place from unnest($ids::text[]) with ordinality as requested (id, place)
              join hooks_relay.deliveries using (id)
@@ -71,8 +73,7 @@ hooks_core::statements! {
              for no key update of deliveries
          ) locked_row
          where delivery.id = locked_row.id
-         returning delivery.id, delivery.subscription_id, delivery.source, delivery.sequence,
-             delivery.received_at";
+         returning delivery.source, delivery.sequence, delivery.received_at";
 
     pub(crate) RETRY_PICKED = include_str!("retry_picked.sql");
     pub(crate) NEWEST_OF_KEYS = include_str!("newest_of_keys.sql");
@@ -166,11 +167,6 @@ hooks_core::statements! {
 
     pub(crate) INSERT_REPLAY_REQUEST =
         "insert into hooks_relay.replay_requests (
-             number, source, sequence, received_at, requested_by)
-         values ($number, $source, $sequence, $received_at, $requested_by)";
-
-    pub(crate) INSERT_FORWARD_REQUEST =
-        "insert into hooks_relay.forward_requests (
              number, source, sequence, received_at, listener_id, token_id, target)
          values ($number, $source, $sequence, $received_at, $listener_id, $token_id, $target)";
 

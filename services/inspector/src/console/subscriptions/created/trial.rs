@@ -3,19 +3,21 @@
 use crate::console::deliveries::delivery::trial_path;
 use crate::console::parts::outcome::{self, Card, has_failed};
 use crate::console::parts::problem_view;
-use crate::events::replay::replay;
+use crate::events::bulk_replay::replay_one;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
 use crate::problems::Problems;
 use crate::push::api::deliveries::details;
 use crate::push::api::subscriptions::find;
+use crate::push::store::deliveries::{by_ids, ids_by_event};
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::csrf;
 use crate::ui::phrases::status_text;
 use crate::ui::task::{TaskPage, heading, section};
 use crate::ui::words::{Tone, took};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
-use hooks_inspector_api::events::{PushTargets, ReplayTargets};
+use hooks_inspector_api::bulk_replay::BulkReplay;
+use hooks_inspector_api::events::PushTargets;
 use hooks_inspector_api::problems::Severity;
 use hooks_inspector_api::push::{DeliveryDetail, Subscription};
 use hooks_push_api::Outcome;
@@ -35,15 +37,32 @@ pub(crate) async fn start(context: RequestContext) -> Result<Response, Error> {
     let sequence = context.form()?.number("sequence", 1, i64::MAX)?;
     let sequence = sequence.ok_or(Error::invalid("choose an event to deliver"))?;
 
-    let targets = ReplayTargets {
+    let request = BulkReplay {
+        source: subscription.source.clone(),
         push: PushTargets::Only(vec![subscription.id.clone()]),
-        ..ReplayTargets::default()
+        ..BulkReplay::default()
     };
-    let result = replay(&context, &subscription.source, sequence, &targets).await?;
-    let delivery = result.deliveries.first().ok_or(Error::invalid(
-        "the subscription's filter excludes this event, so it was not sent",
-    ))?;
-    Ok(Response::see_other(trial_path(&subscription.id, delivery)))
+    let results = replay_one(&context, sequence, request).await?;
+    if results.iter().any(|result| !result.filtered_out.is_empty()) {
+        return Err(Error::invalid(
+            "the subscription's filter excludes this event, so it was not sent",
+        ));
+    }
+
+    // If the replay has left an unfinished delivery alone, its result is just as good a test.
+    let db = context.connection().await?;
+    let ids = ids_by_event(&db, &subscription.source, sequence).await?;
+    let deliveries = by_ids(&db, &ids).await?;
+    let delivery = deliveries
+        .iter()
+        .find(|delivery| delivery.subscription_id == subscription.id)
+        .ok_or(Error::invalid(
+            "the subscription has not reached this event yet, and sends it when it has",
+        ))?;
+    Ok(Response::see_other(trial_path(
+        &subscription.id,
+        &delivery.id,
+    )))
 }
 
 pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {

@@ -45,7 +45,7 @@ pub fn show(entered: &Entered<'_>, mut changes: Map<String, Value>) -> Markup {
             && value.is_object()
             && ["headers", "tls"].contains(&name.as_str())
         {
-            parts.push(format!("--no-{name}"));
+            parts.push(option("unset", name));
         }
         parts.extend(options(name, value));
     }
@@ -102,7 +102,7 @@ fn options(name: &str, value: &Value) -> Vec<String> {
     let flag = name.replace('_', "-");
 
     match (name, value) {
-        (_, Value::Null) => vec![format!("--no-{flag}")],
+        (_, Value::Null) => vec![option("unset", name)],
         ("headers", Value::Object(headers)) => headers
             .keys()
             .filter(|header| destination::can_repeat_name(header))
@@ -127,7 +127,7 @@ fn options(name: &str, value: &Value) -> Vec<String> {
             .iter()
             .map(|field| option(&flag, &text(field)))
             .collect(),
-        (_, Value::Array(items)) if items.is_empty() => vec![format!("--no-{flag}")],
+        (_, Value::Array(items)) if items.is_empty() => vec![option("unset", name)],
         (_, Value::Array(items)) => {
             let texts: Vec<String> = items.iter().map(text).collect();
             vec![option(&flag, &texts.join(","))]

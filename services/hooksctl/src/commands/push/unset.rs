@@ -1,0 +1,92 @@
+//! `push update --unset`: removes settings, or restores their defaults.
+
+use crate::error::CommandError;
+use clap::ValueEnum;
+use hooks_inspector_api::push::SettingsChange;
+use hooks_push_api::encrypted::{EncryptedSettings, Headers, Tls};
+
+/// The settings that no option can set back, by their keys in hooks.yaml.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[value(rename_all = "snake_case")]
+pub enum Key {
+    Where,
+    Rate,
+    Timeout,
+    OrderingKey,
+    LatestOnly,
+    Retry,
+    SuccessStatuses,
+    PreservePath,
+    Headers,
+    BasicAuth,
+    Oauth2,
+    Tls,
+    Transform,
+}
+
+/// Adds the removal of a setting to a change, which expresses it as `Some(None)`.
+///
+/// # Errors
+/// If another option sets the same setting.
+pub fn apply(key: Key, change: &mut SettingsChange) -> Result<(), CommandError> {
+    let was_set = match key {
+        Key::Where => change.r#where.replace(None).is_some(),
+        Key::Rate => change.rate.replace(None).is_some(),
+        Key::Timeout => change.timeout.replace(None).is_some(),
+        Key::OrderingKey => change.ordering_key.replace(None).is_some(),
+        Key::LatestOnly => change.latest_only.replace(None).is_some(),
+        Key::Retry => change.retry.replace(None).is_some(),
+        Key::SuccessStatuses => change.success_statuses.replace(Vec::new()).is_some(),
+        Key::PreservePath => change.preserve_path.replace(false).is_some(),
+        Key::BasicAuth => change.basic_auth.replace(None).is_some(),
+        Key::Oauth2 => change.oauth2.replace(None).is_some(),
+        Key::Transform => change.transform.replace(None).is_some(),
+        // The headers and certificates that other options give then replace the stored ones.
+        Key::Headers => {
+            change.headers.get_or_insert(None);
+            false
+        }
+        Key::Tls => {
+            change.tls.get_or_insert(None);
+            false
+        }
+    };
+
+    if was_set && let Some(value) = key.to_possible_value() {
+        let name = value.get_name();
+        return Err(CommandError::usage(format!(
+            "`{name}` is given twice: either set it, or use --unset {name} once"
+        )));
+    }
+    Ok(())
+}
+
+/// Adds the stored headers and certificates that the options do not name to a change.
+///
+/// The API replaces `headers` and `tls` as a whole. Stored secrets are `***` here, which tells
+/// the inspector to keep them.
+pub fn keep_others(unset: &[Key], change: &mut SettingsChange, stored: EncryptedSettings) {
+    if !unset.contains(&Key::Headers)
+        && let Some(Some(given)) = &mut change.headers
+        && let Some(stored) = stored.headers
+    {
+        let is_given = |name: &str| given.keys().any(|known| known.eq_ignore_ascii_case(name));
+        let others: Headers = stored
+            .into_iter()
+            .filter(|(name, _)| !is_given(name))
+            .collect();
+        given.extend(others);
+    }
+
+    if !unset.contains(&Key::Tls)
+        && let Some(Some(given)) = &mut change.tls
+        && let Some(stored) = stored.tls
+    {
+        let Tls { ca, cert, key } = std::mem::take(given);
+        *given = Tls {
+            ca: ca.or(stored.ca),
+            cert: cert.or(stored.cert),
+            key: key.or(stored.key),
+        };
+    }
+}

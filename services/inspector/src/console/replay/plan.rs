@@ -1,0 +1,258 @@
+//! Counts what each subscription would get, and asks who receives the events.
+
+use super::PATH;
+use super::selection::{chosen_events, filter_facts, ranges_of, search_request};
+use super::targets::{Forecasts, TargetChoices, consequence, target_fields};
+use crate::console::list::filter::parse_filter;
+use crate::events::bulk_replay::next_batch;
+use crate::events::listeners::may_replay;
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response};
+use crate::push::api::subscriptions::visible;
+use crate::sources::api::sources::visible_listeners;
+use crate::ui::confirm::{self, Confirmation};
+use crate::ui::links::{event_path, with_query};
+use crate::ui::list_address::{ListAddress, Param};
+use crate::ui::phrases::counted;
+use hooks_core::Timestamp;
+use hooks_inspector_api::bulk_replay::{BulkReplay, EventRange};
+use hooks_inspector_api::push::Subscription;
+use maud::html;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+/// How long a plan may count: a third of the time limit of a request.
+const COUNT_TIME: Duration = Duration::from_secs(10);
+
+/// What each subscription of a source would get.
+#[derive(Default)]
+struct Plan {
+    subscriptions: Vec<Subscription>,
+    forecasts: Forecasts,
+    /// The numbers that the replay covers, so that it sends no event that arrives later.
+    range: Option<EventRange>,
+}
+
+impl Plan {
+    /// Counts the events of a request with dry runs, for at most [`COUNT_TIME`].
+    async fn make(context: &RequestContext, mut request: BulkReplay) -> Result<Self, Error> {
+        let mut plan = Self {
+            subscriptions: visible(context, Some(&request.source)).await?,
+            ..Self::default()
+        };
+        if plan.subscriptions.is_empty() || !context.caller.is_operator() {
+            return Ok(plan);
+        }
+
+        request.dry_run = true;
+        let started_at = Instant::now();
+        loop {
+            let batch = next_batch(context, &request).await?;
+            plan.range.get_or_insert(batch.range);
+            for result in batch.subscriptions {
+                let totals = plan.forecasts.totals.entry(result.id.clone());
+                totals.or_default().add(&[result]);
+            }
+
+            if batch.cursor.is_none() {
+                return Ok(plan);
+            }
+            if started_at.elapsed() > COUNT_TIME {
+                plan.forecasts.uncounted_from = Some(batch.next_sequence);
+                return Ok(plan);
+            }
+            request.cursor = batch.cursor;
+        }
+    }
+
+    /// The choices of the form. Unless a subscription is `preferred`, the first whose filter leaves
+    /// out nothing is selected.
+    fn choices(&self, preferred: Option<&str>, listener_count: Option<usize>) -> TargetChoices<'_> {
+        let preselected = self.subscriptions.iter().find(|subscription| {
+            if let Some(id) = preferred {
+                return subscription.id.as_str() == id;
+            }
+            let forecast = self.forecasts.totals.get(&subscription.id);
+            forecast.is_some_and(|forecast| forecast.filtered_out == 0)
+        });
+
+        TargetChoices {
+            subscriptions: &self.subscriptions,
+            preselected,
+            forecasts: &self.forecasts,
+            listener_count,
+        }
+    }
+}
+
+/// Asks who receives one event, which listeners can get too. The form leads to the event's page.
+pub(crate) async fn for_event(
+    context: &RequestContext,
+    source: &str,
+    sequence: i64,
+    preferred: Option<&str>,
+) -> Result<Response, Error> {
+    let request = BulkReplay {
+        source: source.to_owned(),
+        ranges: Some(ranges_of(vec![sequence])),
+        ..BulkReplay::default()
+    };
+    let plan = Plan::make(context, request).await?;
+    let listeners = visible_listeners(context, Some(source)).await?;
+
+    let list = ListAddress::of(&context.query);
+    let event = event_path(source, sequence, "");
+    let confirmation = Confirmation {
+        question: format!("Replay {source}/{sequence}?"),
+        consequence: consequence(None, true),
+        fields: target_fields(context, plan.choices(preferred, Some(listeners.len()))),
+        action: list.at(&format!("{event}/replay")),
+        back: list.at(&event),
+        button: may_replay(context).then(|| "Replay event".to_owned()),
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(context))
+}
+
+/// Asks who receives the ticked events of the list, or else all that match its filters.
+pub(super) async fn for_list(context: &RequestContext) -> Result<Response, Error> {
+    let address = ListAddress::of(&context.query);
+    let mut ticked = Vec::new();
+    if context.query.has("id") || !address.is_filtered() {
+        ticked = chosen_events(&context.query)?;
+    }
+
+    let visible_sources = context.caller.visible_sources();
+    if !ticked
+        .iter()
+        .all(|(source, _)| visible_sources.covers(source))
+    {
+        return Err(Error::NotFound("event"));
+    }
+    if let Some(chosen) = address.get(Param::Source) {
+        ticked.retain(|(source, _)| source == chosen);
+    }
+
+    // A list that is filtered by a subscription names it, also for ticked rows.
+    let preferred = address
+        .get(Param::Subscription)
+        .or(address.get(Param::Recipient));
+    if let [(source, sequence)] = &ticked[..] {
+        return for_event(context, source, *sequence, preferred).await;
+    }
+    if !context.caller.is_operator() {
+        return Err(Error::Forbidden(
+            "listeners get single events only, and replaying to subscriptions requires an operator \
+             or an administrator",
+        ));
+    }
+
+    let sources = if context.query.has("id") {
+        ticked.iter().map(|(source, _)| source.clone()).collect()
+    } else {
+        sources_with_subscriptions(context, &address).await?
+    };
+    match &Vec::from_iter(sources)[..] {
+        [] => Err(no_subscription()),
+        [source] => {
+            let sequences = ticked.iter().map(|(_, sequence)| *sequence).collect();
+            for_source(context, source, sequences, preferred).await
+        }
+        sources => Ok(choose_source(context, sources)),
+    }
+}
+
+fn no_subscription() -> Error {
+    Error::invalid("no subscription can get these events, and listeners get single events only")
+}
+
+/// The sources of the list whose events a subscription could get.
+async fn sources_with_subscriptions(
+    context: &RequestContext,
+    address: &ListAddress,
+) -> Result<BTreeSet<String>, Error> {
+    let filter = parse_filter(context, address, 0)?;
+    let chosen_id = filter.subscription.as_ref();
+
+    let mut subscriptions = visible(context, filter.source.as_deref()).await?;
+    subscriptions.retain(|one| chosen_id.is_none_or(|id| *id == one.id));
+    subscriptions.retain(|one| filter.covers(&one.source));
+    Ok(subscriptions.into_iter().map(|one| one.source).collect())
+}
+
+fn choose_source(context: &RequestContext, sources: &[String]) -> Response {
+    let path_for = |source: &str| {
+        let query = context.query.with(Param::Source.name(), Some(source));
+        with_query(PATH, query)
+    };
+
+    let confirmation = Confirmation {
+        question: "Replay the events of which source?".to_owned(),
+        consequence: html! { "A replay covers one source at a time." },
+        fields: html! { @for source in sources {
+            (confirm::link(&path_for(source), source, "button large"))
+        } },
+        action: PATH.to_owned(),
+        back: ListAddress::of(&context.query).path(),
+        ..Confirmation::default()
+    };
+    confirmation.respond(context)
+}
+
+/// Asks who receives the `ticked` events of a source or, without any, all that match the filters.
+async fn for_source(
+    context: &RequestContext,
+    source: &str,
+    ticked: Vec<i64>,
+    preferred: Option<&str>,
+) -> Result<Response, Error> {
+    let list = ListAddress::filters_of(&context.query);
+    let address = list.with(Param::Source, source);
+
+    let mut request = search_request(&address)?;
+    request.from = address.period_start()?.map(Timestamp);
+    request.until = address.period_end()?.map(Timestamp);
+    let mut question = format!("Replay these events of {source}?");
+    if !ticked.is_empty() {
+        request.ranges = Some(ranges_of(ticked.clone()));
+        question = format!(
+            "Replay {} of {source}?",
+            counted(ticked.len() as i64, "event")
+        );
+    }
+
+    let plan = Plan::make(context, request).await?;
+    let range = plan.range.ok_or_else(no_subscription)?;
+    if plan.forecasts.has_no_events() {
+        return Err(Error::invalid("no events match this search"));
+    }
+
+    let mut facts = filter_facts(&address)?;
+    let names: Vec<String> = ticked
+        .iter()
+        .map(|number| format!("{source}/{number}"))
+        .collect();
+    if !names.is_empty() {
+        facts.push(("Events", html! { (names.join(", ")) }));
+    }
+
+    let confirmation = Confirmation {
+        question,
+        consequence: consequence(address.get(Param::Search), false),
+        facts,
+        fields: html! {
+            input type="hidden" name="first" value=(range.first);
+            input type="hidden" name="last" value=(range.last);
+            @for name in &names { input type="hidden" name="id" value=(name); }
+            (target_fields(context, plan.choices(preferred, None)))
+            @if let Some(sequence) = plan.forecasts.uncounted_from {
+                p { "Counting stopped at event " (sequence) ". The replay also covers the rest." }
+            }
+        },
+        action: address.at(PATH),
+        back: list.path(),
+        button: Some("Replay events".to_owned()),
+        ..Confirmation::default()
+    };
+    Ok(confirmation.respond(context))
+}
