@@ -3,14 +3,7 @@ import { existsSync } from "node:fs";
 import { lines, path, read } from "../kit/relay.mjs";
 import { step } from "../kit/step.mjs";
 import { until } from "../kit/until.mjs";
-import {
-  database,
-  hooksctl,
-  install,
-  killPrograms,
-  pgbouncer,
-  startServices,
-} from "./machine.mjs";
+import { database, hooksctl, install, killPrograms, pgbouncer, startServices } from "./machine.mjs";
 import * as all from "./scenarios.mjs";
 
 const LOGS = ["postgres", "pgbouncer", "ingest", "inspector", "push-worker", "forward"];

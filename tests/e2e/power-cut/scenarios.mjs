@@ -7,20 +7,8 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { receiver } from "../kit/servers.mjs";
 import { until } from "../kit/until.mjs";
-import {
-  assertStored,
-  missing,
-  publish,
-  readLog,
-  sendWebhook,
-} from "./events.mjs";
-import {
-  cutPower,
-  database,
-  hooksctl,
-  startForward,
-  startServices,
-} from "./machine.mjs";
+import { assertStored, missing, publish, readLog, sendWebhook } from "./events.mjs";
+import { cutPower, database, hooksctl, startForward, startServices } from "./machine.mjs";
 
 /** How many events each sender has accepted in each phase. */
 const EVENTS = 20;
@@ -83,10 +71,7 @@ export async function trafficIsStoredOnceAndDelivered({ server, weaken, token })
   const destination = await receiver();
 
   await withSubscriptions(["github", "shop"], destination.url, async () => {
-    const traffic = startTraffic([
-      sendWebhook,
-      () => publish(token),
-    ]);
+    const traffic = startTraffic([sendWebhook, () => publish(token)]);
     let accepted;
     try {
       await traffic.untilMoreAreAccepted();

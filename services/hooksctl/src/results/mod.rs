@@ -143,6 +143,7 @@ async fn advise(inspector: &Inspector, results: &BatchResults, failed: Option<&R
     let counts = &results.counts;
     let name = printable(&results.name);
     let argument = quoted(&name);
+    let show = hooksctl!("push show {argument}");
 
     if counts.retrying > 0 || counts.failed > 0 {
         let state = if counts.failed > 0 {
@@ -157,11 +158,10 @@ async fn advise(inspector: &Inspector, results: &BatchResults, failed: Option<&R
             text = format!("{example}\n{text}");
         }
 
-        let list = hooksctl!("deliveries list --subscription {argument} --state {state}");
         let retry = hooksctl!("deliveries retry --subscription {argument}");
         note(&with_commands(
             &text,
-            &[("see why", &list), ("after the repair", &retry)],
+            &[("see why", &show), ("after the repair", &retry)],
         ));
     } else if is_stopped(results.state) {
         if let Ok(subscription) = inspector.subscription(&results.id).await {
@@ -170,7 +170,7 @@ async fn advise(inspector: &Inspector, results: &BatchResults, failed: Option<&R
     } else if counts.queued > results.untried {
         note(&with_commands(
             &format!("{name} keeps the order, and an earlier delivery is failing."),
-            &[("see why", &hooksctl!("push show {argument}"))],
+            &[("see why", &show)],
         ));
     }
 }

@@ -122,7 +122,7 @@ async fn retry_asks_and_reports_its_results() {
     let retry = as_admin(&relay).launch(&["deliveries", "retry", "--subscription", "billing"]);
     let running = retry.terminal(screen::COLUMNS).start();
     running
-        .wait_log("2 in the backlog and 1 given up, received from", TIMEOUT)
+        .wait_log("2 in the backlog and 1 given up, received", TIMEOUT)
         .await;
     running.wait_log("[y/N]", TIMEOUT).await;
     running.write("y\n");

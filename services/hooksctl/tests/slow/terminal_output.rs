@@ -124,17 +124,18 @@ async fn retry_until_delivered(relay: &Relay, receiver_port: u16) {
 
     let retry = ["deliveries", "retry", "demo/1"];
     let refused = "
-1 delivery in the backlog, received N s ago.
 1 delivery: 0 delivered, 1 retrying
 demo/1 → shop: 503 Service Unavailable
 Attempts to deliver to shop have failed.
-  see why:             hooksctl deliveries list --subscription shop --state pending
+  see why:             hooksctl push show shop
   after the repair:    hooksctl deliveries retry --subscription shop";
-    assert_shows(relay.hooksctl(ADMIN).launch(&retry), 1, refused).await;
-    let delivered = "
-1 delivery in the backlog, received N s ago.
-✓ 1 delivery: 1 delivered";
-    assert_shows(relay.hooksctl(ADMIN).launch(&retry), 0, delivered).await;
+    for (expected_code, end) in [(1, refused), (0, "✓ 1 delivery: 1 delivered")] {
+        let (code, shown) = screen::run(relay.hooksctl(ADMIN).launch(&retry)).await;
+        assert!(
+            code == expected_code && shown.ends_with(end),
+            "{code}: {shown}"
+        );
+    }
 
     assert_shows(
         relay

@@ -1,8 +1,7 @@
 //! `--where`: commands that use only the events that match a filter.
 
 use crate::support::relay::{
-    add_subscription, age_everything, as_admin, as_listener, cursor_is, store_demo, stream_relay,
-    whole_relay,
+    age_everything, as_admin, as_listener, cursor_is, store_demo, stream_relay, whole_relay,
 };
 use crate::support::where_option::{amounts, store};
 use hooks_testkit::process::Signal;
@@ -105,7 +104,7 @@ async fn relay_replays_matching_events() {
     store(&relay, &[1, 10, 2]).await;
     let large = format!("{{\"text\":\"{}\",\"amount\":11}}", "x".repeat(1_100_000));
     store_demo(&relay, "large", large.as_bytes()).await;
-    add_subscription(&relay, "a", &relay.receiver.url("/"), &[]).await;
+    relay.push_add("demo", "a", &[]).await;
 
     let replay = [
         "replay",

@@ -20,13 +20,13 @@ async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
     let outage = "update subscription_cursors set failing_since = now() - interval '1 hour'";
     app.db.execute(outage, &[]).await;
 
-    let path = format!("/deliveries/retry?subscription={id}");
+    let path = format!("/deliveries/retry?subscription={id}&push=failed");
     let page = app
         .get(As::Browser(&ada), &format!("/push/{id}"))
         .await
         .text();
     assert!(
-        page.contains(&format!("{path}\" data-dialog")) && page.contains("Retry 4 failures…"),
+        page.contains(&path.replace('&', "&amp;")) && page.contains("Retry 4 failures…"),
         "{page}"
     );
 
@@ -44,7 +44,7 @@ async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
         &plan,
         &[
             "Retry 3 deliveries to warehouse?",
-            "2 in the backlog, 1 given up",
+            "2 retrying, 1 given up",
             "current filter excludes 1 of them",
         ],
     );

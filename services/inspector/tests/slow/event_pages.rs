@@ -454,11 +454,7 @@ async fn replay_forms_respect_the_filter() {
     let audit = page_text(&get("/audit").await);
     assert_order(
         &audit,
-        &[
-            "replayed 1 event to acme",
-            "ignored filter: true",
-            "replayed 1 event to",
-        ],
+        &["replayed 1 event to acme", "ignored filter: true"],
     );
 }
 

@@ -177,7 +177,7 @@ async fn failed_deliveries_return_with_the_current_key() {
             ]
         };
 
-        replay_both().await;
+        let paths = replay_both().await;
         app.call(
             As::Token(&admin),
             "PATCH",
@@ -187,7 +187,6 @@ async fn failed_deliveries_return_with_the_current_key() {
         .await;
 
         // They are still open, so they keep their old hashes.
-        let paths = replay_both().await;
         let fail =
             "update deliveries set state = 'failed', failure = 'exhausted', completed_at = now()
             where subscription_id = $1";

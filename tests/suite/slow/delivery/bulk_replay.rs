@@ -325,7 +325,7 @@ async fn replay_into_a_failing_handler_stops_and_its_advice_delivers_everything(
 
     let untried = "select count(*) from deliveries where attempts = 0";
     relay.db.wait_for(untried, "0").await;
-    let list = follow_advice(&relay, &messages, "deliveries list", &[]).await;
+    let list = follow_advice(&relay, &messages, "push show", &[]).await;
     assert!(list.contains("500 Internal Server Error"), "{list}");
 
     relay.receiver.respond("/ledger", Script::status(200));
@@ -357,7 +357,7 @@ async fn retry_and_replay_report_a_failed_attempt_in_the_same_way_for_one_as_for
             assert!(output.stderr.contains(&part), "{output:?}");
         }
 
-        let list = follow_advice(&relay, &output.stderr, "deliveries list", &[]).await;
+        let list = follow_advice(&relay, &output.stderr, "push show", &[]).await;
         assert!(list.contains("500 Internal Server Error"), "{list}");
     }
 

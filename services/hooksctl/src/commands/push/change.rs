@@ -3,7 +3,7 @@
 use super::masks::unmasked_url;
 use super::settings::SubscriptionOptions;
 use super::show;
-use super::unset::{self, Key};
+use super::unset::{self, Setting};
 use crate::args::{Global, NewSecret, value};
 use crate::client::Inspector;
 use crate::client::receiver::spelled_out;
@@ -272,7 +272,7 @@ pub struct UpdateArgs {
     /// KEY is the setting's key in a file, such as `where`, `rate` or `ordering_key`. With `headers`
     /// or `tls`, only those that other options give remain.
     #[arg(long, value_name = "KEY", hide_possible_values = true)]
-    unset: Vec<Key>,
+    unset: Vec<Setting>,
     /// Do not ask
     #[arg(long, short = 'y', hide_short_help = true)]
     yes: bool,

@@ -8,7 +8,7 @@ use hooks_push_api::encrypted::{EncryptedSettings, Headers, Tls};
 /// The settings that no option can set back, by their keys in hooks.yaml.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "snake_case")]
-pub enum Key {
+pub enum Setting {
     Where,
     Rate,
     Timeout,
@@ -28,25 +28,25 @@ pub enum Key {
 ///
 /// # Errors
 /// If another option sets the same setting.
-pub fn apply(key: Key, change: &mut SettingsChange) -> Result<(), CommandError> {
+pub fn apply(key: Setting, change: &mut SettingsChange) -> Result<(), CommandError> {
     let was_set = match key {
-        Key::Where => change.r#where.replace(None).is_some(),
-        Key::Rate => change.rate.replace(None).is_some(),
-        Key::Timeout => change.timeout.replace(None).is_some(),
-        Key::OrderingKey => change.ordering_key.replace(None).is_some(),
-        Key::LatestOnly => change.latest_only.replace(None).is_some(),
-        Key::Retry => change.retry.replace(None).is_some(),
-        Key::SuccessStatuses => change.success_statuses.replace(Vec::new()).is_some(),
-        Key::PreservePath => change.preserve_path.replace(false).is_some(),
-        Key::BasicAuth => change.basic_auth.replace(None).is_some(),
-        Key::Oauth2 => change.oauth2.replace(None).is_some(),
-        Key::Transform => change.transform.replace(None).is_some(),
+        Setting::Where => change.r#where.replace(None).is_some(),
+        Setting::Rate => change.rate.replace(None).is_some(),
+        Setting::Timeout => change.timeout.replace(None).is_some(),
+        Setting::OrderingKey => change.ordering_key.replace(None).is_some(),
+        Setting::LatestOnly => change.latest_only.replace(None).is_some(),
+        Setting::Retry => change.retry.replace(None).is_some(),
+        Setting::SuccessStatuses => change.success_statuses.replace(Vec::new()).is_some(),
+        Setting::PreservePath => change.preserve_path.replace(false).is_some(),
+        Setting::BasicAuth => change.basic_auth.replace(None).is_some(),
+        Setting::Oauth2 => change.oauth2.replace(None).is_some(),
+        Setting::Transform => change.transform.replace(None).is_some(),
         // The headers and certificates that other options give then replace the stored ones.
-        Key::Headers => {
+        Setting::Headers => {
             change.headers.get_or_insert(None);
             false
         }
-        Key::Tls => {
+        Setting::Tls => {
             change.tls.get_or_insert(None);
             false
         }
@@ -65,8 +65,8 @@ pub fn apply(key: Key, change: &mut SettingsChange) -> Result<(), CommandError> 
 ///
 /// The API replaces `headers` and `tls` as a whole. Stored secrets are `***` here, which tells
 /// the inspector to keep them.
-pub fn keep_others(unset: &[Key], change: &mut SettingsChange, stored: EncryptedSettings) {
-    if !unset.contains(&Key::Headers)
+pub fn keep_others(unset: &[Setting], change: &mut SettingsChange, stored: EncryptedSettings) {
+    if !unset.contains(&Setting::Headers)
         && let Some(Some(given)) = &mut change.headers
         && let Some(stored) = stored.headers
     {
@@ -78,7 +78,7 @@ pub fn keep_others(unset: &[Key], change: &mut SettingsChange, stored: Encrypted
         given.extend(others);
     }
 
-    if !unset.contains(&Key::Tls)
+    if !unset.contains(&Setting::Tls)
         && let Some(Some(given)) = &mut change.tls
         && let Some(stored) = stored.tls
     {
