@@ -41,7 +41,7 @@ impl From<Exit> for ExitCode {
 #[derive(Debug, thiserror::Error)]
 #[error("{}", message.as_deref().unwrap_or("the command has ended"))]
 pub struct CommandError {
-    exit: Exit,
+    pub exit: Exit,
     /// `None` if there is nothing more to print.
     message: Option<String>,
     is_erased: bool,

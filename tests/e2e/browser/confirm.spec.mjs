@@ -70,7 +70,7 @@ test("Enter in the field for the last response only previews", async ({ page }) 
   await page.getByLabel("Last response").fill("404");
   await checkView(page, "confirm-retry");
   await page.keyboard.press("Enter");
-  await see(page, "No deliveries match");
+  await see(page, "None of these deliveries can be retried");
   await expect(page).toHaveURL("/deliveries/retry?push=failed&status=404");
 
   // Both the page and the dialog now have a question.

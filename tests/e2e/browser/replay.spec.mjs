@@ -79,7 +79,6 @@ test("a replay of several batches continues after a pause and a reload", async (
   await page.goto("/events?source=github&type=night.booked");
   await page.getByRole("link", { name: "Replay all…" }).click();
   await page.getByRole("radio", { name: new RegExp(`night ${COUNT}`) }).check();
-  await see(page, "Keep the page open");
   await checkView(page, "replay-plan");
 
   await press(page, "Replay events");

@@ -77,11 +77,11 @@ export async function resultsHaveNoCredentials() {
     assert.match((await call("replay_event", { event })).untrusted.response, /^received .*\*\*\*/);
     assert.equal(handler.requests.at(-1).headers[header], `credential-of-${source}`);
     // A search must not confirm a guess.
-    for (const where of [
+    for (const search of [
       `headers.${header}=cred*`,
       JSON.stringify({ headers: { [header]: `credential-of-${source}` } }),
     ]) {
-      assert.deepEqual((await call("list_events", { source, where })).events, []);
+      assert.deepEqual((await call("list_events", { source, search })).events, []);
     }
   }
   const { stdout, stderr } = await server.close();

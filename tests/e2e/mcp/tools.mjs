@@ -55,7 +55,7 @@ export async function everyClientCallsEveryTool() {
     ],
     [
       "list_events",
-      { source: "orders", where: "evt-2" },
+      { source: "orders", search: "evt-2" },
       (result) => result.events.map(({ event }) => event),
       ["orders/2"],
     ],
@@ -157,7 +157,7 @@ export async function agentDebugsAHandler() {
   const waiting = call("wait_for_event", {
     source: "stripe",
     after,
-    where: "type=invoice.paid",
+    search: "type=invoice.paid",
     timeout_seconds: 50,
   });
   assert((await trigger("whsec_of_the_provider")) < 300);

@@ -13,6 +13,7 @@ use anyhow::Result;
 use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
 use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, BatchResults, ReplayedEvents, ResultCounts};
 use hooks_inspector_api::push::DeliveryQuery;
+use hooks_push_api::DueReason;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -158,6 +159,10 @@ async fn advise(inspector: &Inspector, results: &BatchResults, failed: Option<&R
             text = format!("{example}\n{text}");
         }
 
+        if counts.queued > 0 {
+            text += " The relay still sends those that are waiting.";
+        }
+
         let retry = hooksctl!("deliveries retry --subscription {argument}");
         note(&with_commands(
             &text,
@@ -194,5 +199,9 @@ async fn example_of_failure(
     newest
         .iter()
         .filter(|delivery| batch.events.contains(&delivery.sequence))
+        // These have not been tried yet, so their error is an older one.
+        .filter(|delivery| {
+            state == DeliveryState::Failed || delivery.due_reason != DueReason::Replay
+        })
         .find_map(|delivery| Some(format!("{}: {}", route(delivery), last_problem(delivery)?)))
 }

@@ -31,7 +31,7 @@ async fn listener_token_searches_and_waits_but_cannot_explain() {
     let page = agent
         .call(
             "list_events",
-            json!({"source": "demo", "where": "n>1", "limit": 1}),
+            json!({"source": "demo", "search": "n>1", "limit": 1}),
         )
         .await;
     assert_eq!(page["events"][0]["event"], json!("demo/3"));
@@ -40,14 +40,14 @@ async fn listener_token_searches_and_waits_but_cannot_explain() {
     let page = agent
         .call(
             "list_events",
-            json!({"source": "demo", "where": "n>1", "before": 3}),
+            json!({"source": "demo", "search": "n>1", "before": 3}),
         )
         .await;
     assert_eq!(page["events"][0]["event"], json!("demo/2"));
     assert_eq!(page["next_before"], Value::Null);
 
     let page = agent
-        .call("list_events", json!({"source": "demo", "where": "n:2"}))
+        .call("list_events", json!({"source": "demo", "search": "n:2"}))
         .await;
     let hint = page["untrusted"]["hint"].to_string();
     assert!(hint.contains("`n=2`"), "{page}");
@@ -55,7 +55,7 @@ async fn listener_token_searches_and_waits_but_cannot_explain() {
     let found = agent
         .call(
             "wait_for_event",
-            json!({"source": "demo", "where": "cus_2", "after": 0}),
+            json!({"source": "demo", "search": "cus_2", "after": 0}),
         )
         .await;
     assert_eq!(found["event"]["event"], json!("demo/2"));

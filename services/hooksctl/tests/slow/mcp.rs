@@ -55,8 +55,8 @@ async fn bad_arguments_name_the_argument_and_the_server_continues() {
         ),
         (
             "list_events",
-            json!({"source": "demo", "where": "{"}),
-            "where: ",
+            json!({"source": "demo", "search": "{"}),
+            "search: ",
         ),
         (
             "get_event",
@@ -105,7 +105,7 @@ async fn placeholders_count_as_omitted_and_numbers_can_be_strings() {
     for (tool, with_placeholders, plain) in [
         (
             "list_events",
-            json!({"source": "demo", "where": "", "before": 0, "limit": "0"}),
+            json!({"source": "demo", "search": "", "before": 0, "limit": "0"}),
             &demo,
         ),
         (
@@ -141,7 +141,7 @@ async fn placeholders_count_as_omitted_and_numbers_can_be_strings() {
         );
     }
 
-    let wait = json!({"source": "demo", "where": "", "after": "0", "timeout_seconds": "0"});
+    let wait = json!({"source": "demo", "search": "", "after": "0", "timeout_seconds": "0"});
     assert_eq!(
         agent.call("wait_for_event", wait).await["event"]["event"],
         "demo/1"
@@ -176,7 +176,7 @@ async fn types_and_names_of_fields_appear_only_under_untrusted() {
     let mut agent = Agent::start(as_listener(&relay).env(), &[]).await;
     for (tool, arguments) in [
         ("list_events", json!({"source": "demo"})),
-        ("list_events", json!({"source": "demo", "where": "n=1"})),
+        ("list_events", json!({"source": "demo", "search": "n=1"})),
         ("get_event", json!({"event": "demo/1"})),
         ("wait_for_event", json!({"source": "demo", "after": 0})),
     ] {

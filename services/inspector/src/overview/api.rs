@@ -133,7 +133,7 @@ pub(crate) async fn problems(
         let visible = context.caller.visible_sources();
         let found = found.filter(|subscription| visible.covers(&subscription.source));
         let Some(subscription) = found else {
-            return Err(Error::NotFound("subscription"));
+            return Err(Error::invalid("subscription: no subscription has this id"));
         };
 
         if let Some(source) = &query.source

@@ -36,8 +36,7 @@ async fn member_sees_outages_and_no_incident_without_a_problem() {
         "subscription=sub_alpha1&source=alhpa",
     ] {
         let path = format!("/api/problems?{query}");
-        let status = app.get(As::Browser(&member), &path).await.status;
-        assert!(matches!(status, 400 | 404), "{query}: {status}");
+        assert_eq!(app.get(As::Browser(&member), &path).await.status, 400);
     }
 
     app.db

@@ -69,8 +69,14 @@ impl Failures {
         if count == 0 {
             return Ok(());
         }
-        if count == self.name_count {
-            return Err(self.errors.remove(0));
+        let first = self.errors.remove(0);
+        if self.name_count == 1 {
+            return Err(first);
+        }
+        if count == self.name_count
+            && let Some(error) = first.downcast_ref::<CommandError>()
+        {
+            return Err(CommandError::silent(error.exit).into());
         }
 
         let verb = self.action.past_tense();

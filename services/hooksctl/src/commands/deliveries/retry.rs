@@ -7,7 +7,7 @@ use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::interrupt::unless_interrupted;
 use crate::output::confirm::confirm;
-use crate::output::delivery::{event_name, is_stopped, resume, resume_advice};
+use crate::output::delivery::{event_name, is_stopped, resume_advice};
 use crate::output::fields::{json_line, time};
 use crate::output::{
     Screen, age, counted, grouped, hooksctl, line, note, printable, quoted, role,
@@ -150,7 +150,7 @@ async fn retry(
         return line(&summary(&plan));
     }
     if plan.count == 0 {
-        return Err(CommandError::not_found(explain_empty(inspector, request).await?).into());
+        return Err(explain_empty(inspector, request).await?.into());
     }
 
     if !global.json {
@@ -201,26 +201,26 @@ fn subject(args: &Args, count: i64) -> String {
 /// Says why there is nothing to retry.
 ///
 /// If the subscription is not active, its pending deliveries need it to be resumed instead.
-async fn explain_empty(inspector: &Inspector, request: &BulkRetry) -> Result<String> {
+async fn explain_empty(inspector: &Inspector, request: &BulkRetry) -> Result<CommandError> {
+    let mut message = "no matching delivery can be retried".to_owned();
+
     if let Some(id) = &request.subscription {
         let subscription = inspector.subscription(id).await?;
-        let name = printable(&subscription.settings.name);
-        let state = subscription.state;
-        if is_stopped(state) {
-            let resume = resume(&subscription);
-            return Ok(with_commands(
-                &format!("{name} is {state}"),
-                &[("send its backlog", &resume)],
-            ));
+        if is_stopped(subscription.state) {
+            return Ok(CommandError::rejected(resume_advice(&subscription)));
+        }
+        if subscription.settings.latest_only.is_some() {
+            message += ". One that only waits for `latest_only` is retried only if you name it";
         }
     }
 
     if request.ids.is_some() && !role::may_be_admin() {
-        let message = "no named delivery can be retried. An administrator has to retry one that \
-            the subscription's filter now excludes, or whose event is of another source";
-        return Ok(message.to_owned());
+        return Ok(CommandError::rejected(
+            "no named delivery can be retried. An administrator has to retry one that the \
+             subscription's filter now excludes, or whose event is of another source",
+        ));
     }
-    Ok("no matching delivery can be retried".to_owned())
+    Ok(CommandError::not_found(message))
 }
 
 async fn request(inspector: &Inspector, args: &Args) -> Result<BulkRetry> {

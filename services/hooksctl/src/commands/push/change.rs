@@ -269,8 +269,10 @@ pub struct UpdateArgs {
     settings: SubscriptionOptions,
     /// Remove a setting, or restore its default
     ///
-    /// KEY is the setting's key in a file, such as `where`, `rate` or `ordering_key`. With `headers`
-    /// or `tls`, only those that other options give remain.
+    /// KEY is `where`, `rate`, `timeout`, `ordering_key`, `latest_only`, `retry`,
+    /// `success_statuses`, `preserve_path`, `headers`, `basic_auth`, `oauth2`, `tls` or `transform`.
+    /// Other settings have a value for each choice. With `headers` or `tls`, only those that other
+    /// options give remain.
     #[arg(long, value_name = "KEY", hide_possible_values = true)]
     unset: Vec<Setting>,
     /// Do not ask

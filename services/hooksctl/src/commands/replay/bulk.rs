@@ -7,7 +7,7 @@ use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::interrupt::GracefulStop;
 use crate::output::delivery::{is_stopped, resume};
-use crate::output::{Screen, hooksctl, note, printable, quoted, with_commands};
+use crate::output::{Screen, note, printable, with_commands};
 use crate::ranges::Ranges;
 use crate::results::{Results, Wait};
 use anyhow::Result;
@@ -83,6 +83,10 @@ impl<'a> Replay<'a> {
             plan.totals.add(&batch.subscriptions);
             for result in &batch.subscriptions {
                 plan.deliveries += result.queued.len() as u64;
+                for &number in &result.open {
+                    let unfinished = plan.unfinished.entry(result.id.clone()).or_default();
+                    unfinished.push(number..=number);
+                }
             }
             for number in batch.events(|result| &result.queued) {
                 plan.events.push(number..=number);
@@ -155,10 +159,8 @@ impl<'a> Replay<'a> {
             let excluded = plan::events(totals.filtered_out.into());
             note(&format!("A subscription's filter left out {excluded}."));
         }
-        match totals.left_alone() {
-            Some(text) if totals.open > 0 => note(&with_retries(&text, self.args)),
-            Some(text) => note(&text),
-            None => {}
+        if let Some(text) = totals.left_alone() {
+            note(&text);
         }
         Ok(())
     }
@@ -233,24 +235,4 @@ fn request(args: &Args, scope: &ReplayScope, push: &PushTargets) -> BulkReplay {
         request.subscription = ids.first().cloned();
     }
     request
-}
-
-/// Adds the commands that send the deliveries which the replay has left alone.
-fn with_retries(text: &str, args: &Args) -> String {
-    let source = &args.selection.source;
-    let sequence = args.selection.events.as_ref().and_then(Ranges::only_number);
-
-    let retry = |name: &String| {
-        let name = quoted(&printable(name));
-        match sequence {
-            _ if name == "all" => hooksctl!("deliveries retry --source {source} --state pending"),
-            Some(sequence) => {
-                hooksctl!("deliveries retry {source}/{sequence} --subscription {name}")
-            }
-            None => hooksctl!("deliveries retry --subscription {name} --state pending"),
-        }
-    };
-    let retries: Vec<_> = args.subscription.iter().map(retry).collect();
-    let commands: Vec<_> = retries.iter().map(|retry| ("retry now", retry)).collect();
-    with_commands(text, &commands)
 }

@@ -3,11 +3,17 @@
 use super::{Args, ReplayScope};
 use crate::args::Global;
 use crate::output::confirm::confirm;
-use crate::output::{counted, line, note};
+use crate::output::{counted, hooksctl, line, note, printable, quoted, step};
 use crate::ranges::Ranges;
 use anyhow::Result;
+use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::ReplayTotals;
+use hooks_inspector_api::push::Subscription;
 use serde_json::json;
+use std::collections::HashMap;
+
+/// A suggested retry names at most this many events.
+const MAX_NAMED: u64 = 10;
 
 /// The events that a replay sends. Those that arrive while the user decides are not among them.
 #[derive(Default)]
@@ -16,6 +22,8 @@ pub struct ReplayPlan {
     pub totals: ReplayTotals,
     /// How many deliveries it queues, for all subscriptions together.
     pub deliveries: u64,
+    /// The events that it leaves alone because their delivery is unfinished, for each subscription.
+    pub unfinished: HashMap<SubscriptionId, Ranges>,
 }
 
 impl ReplayPlan {
@@ -35,6 +43,27 @@ impl ReplayPlan {
             "dry_run": true,
         });
         line(&plan.to_string())
+    }
+
+    /// Suggests the commands that send the unfinished deliveries now.
+    pub fn suggest_retries(&self, source: &str, recipients: &[Subscription]) {
+        for recipient in recipients {
+            let Some(unfinished) = self.unfinished.get(&recipient.id) else {
+                continue;
+            };
+
+            let name = quoted(&printable(&recipient.settings.name));
+            let retry = if unfinished.count() <= MAX_NAMED {
+                let events = unfinished
+                    .numbers()
+                    .map(|number| format!("{source}/{number}"));
+                let events = Vec::from_iter(events).join(" ");
+                hooksctl!("deliveries retry {events} --subscription {name}")
+            } else {
+                hooksctl!("deliveries retry --subscription {name} --state pending")
+            };
+            note(&step("Retry now", &retry));
+        }
     }
 
     /// Shows the plan and asks, unless the user has named a single event. Fails if they decline.

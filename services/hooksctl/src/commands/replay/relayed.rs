@@ -31,12 +31,21 @@ pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Res
     if !plan.events.is_empty() {
         warn_about_recipients(&inspector, &args.selection.source, &recipients).await;
     }
+    let suggest_retries = || {
+        if !global.json {
+            plan.suggest_retries(&args.selection.source, &recipients);
+        }
+    };
+
     if args.dry_run {
-        return plan.print(global, args);
+        plan.print(global, args)?;
+        suggest_retries();
+        return Ok(());
     }
 
     if plan.events.is_empty() && plan.totals.left_alone().is_some() {
         replay.report_unneeded(global, &plan)?;
+        suggest_retries();
         return check_recipients(&recipients);
     }
     if plan.events.is_empty() {
@@ -44,7 +53,9 @@ pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Res
     }
 
     plan.confirm(global, args, &scope)?;
-    replay.run(global, &plan).await
+    let result = replay.run(global, &plan).await;
+    suggest_retries();
+    result
 }
 
 /// The numbers among which a replay selects its events.

@@ -148,13 +148,12 @@ pub(crate) async fn plan_retry(context: RequestContext) -> Result<Response, Erro
     let cause = named_cause(&context, &filter).await?;
 
     let mut facts = cause.map(|cause| cause.facts()).unwrap_or_default();
-    let has_all_ticked = filter
-        .ids
-        .as_ref()
-        .is_some_and(|ids| ids.len() as i64 == plan.count);
-    if !inactive.is_empty() && !has_all_ticked {
-        let text = html! { "Deliveries that wait until you resume " (inactive.join(", ")) };
-        facts.push(("Left out", text));
+    if !inactive.is_empty() {
+        let text = html! {
+            "Nothing is sent until you resume " (inactive.join(", "))
+            ". Its given-up deliveries return to its backlog, and its others are left out."
+        };
+        facts.push(("Not active", html! { strong { (text) } }));
     }
     if let Some(warning) = plan.filter_warning() {
         facts.push(("Filter", html! { strong { (warning) } }));
@@ -227,13 +226,21 @@ async fn named_cause(
     Ok(Some(NamedGroup::read(context, &db, group, &rows).await?))
 }
 
-/// The names of the chosen subscriptions whose open deliveries a retry cannot send.
+/// The names of the chosen subscriptions that have deliveries, but send nothing now.
 async fn inactive_subscriptions(
     context: &RequestContext,
     filter: &BulkFilter,
 ) -> Result<Vec<String>, Error> {
     let mut all = visible(context, filter.source.as_deref()).await?;
-    all.retain(|one| one.state != SubscriptionState::Active && one.open > 0);
+    all.retain(|one| one.state != SubscriptionState::Active && one.open + one.failed > 0);
+    if let Some(ids) = &filter.ids {
+        let ticked = store::deliveries::by_ids(&*context.connection().await?, ids).await?;
+        all.retain(|one| {
+            ticked
+                .iter()
+                .any(|delivery| delivery.subscription_id == one.id)
+        });
+    }
     all.retain(|one| filter.subscription.as_ref().is_none_or(|id| *id == one.id));
     Ok(all.into_iter().map(|one| one.settings.name).collect())
 }
@@ -497,10 +504,10 @@ impl BulkAction {
             (Self::Retry, 0) => "None of these deliveries can be retried now.",
             (Self::Cancel, 0) => "No deliveries match this filter.",
             (Self::Retry, 1) => {
-                "It is sent now. If it fails again, it starts its retry schedule from the beginning."
+                "It is queued now. If it fails again, it starts its retry schedule from the beginning."
             }
             (Self::Retry, _) => {
-                "They are sent now. Those that fail again start their retry schedule from the \
+                "They are queued now. Those that fail again start their retry schedule from the \
                  beginning."
             }
             (Self::Cancel, 1) => "Your receiver will never get this event, unless you replay it.",

@@ -80,7 +80,7 @@ async fn narrow_to_numbers(
         query.from = query.from.max(received_at(after).await?);
     }
 
-    let Some(before) = args.before else {
+    let Some(before) = args.before.map(|before| before.max(1)) else {
         return Ok(());
     };
     if let Some(at) = received_at(before).await? {

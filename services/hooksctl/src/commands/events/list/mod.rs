@@ -158,7 +158,10 @@ pub(crate) async fn run(global: &Global, args: ListArgs) -> Result<()> {
         }
         Remainder::Nothing if row_count == 0 && !global.json => note("No events match."),
         Remainder::More if selection.source.is_some() => {
-            note("There are more. Show them with --limit or --before.")
+            let option = if args.asc { "--after" } else { "--before" };
+            note(&format!(
+                "There are more. Show them with --limit or {option}."
+            ))
         }
         Remainder::More => note("There are more. Show them with --limit."),
         Remainder::Nothing | Remainder::NotSearched => {}

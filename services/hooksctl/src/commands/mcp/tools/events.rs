@@ -68,7 +68,7 @@ async fn describe_source(endpoint: &Endpoint, name: String) -> Result<Value> {
 #[serde(deny_unknown_fields)]
 pub struct ListEvents {
     source: Source,
-    r#where: Option<Search>,
+    search: Option<Search>,
     /// Only events with a lower sequence. Omit it, or give 0, to start with the newest event.
     before: Option<Sequence>,
     limit: Option<Limit>,
@@ -82,7 +82,7 @@ impl Tool for ListEvents {
         let deadline = Instant::now() + SEARCH_TIME;
         let Limit(limit) = self.limit.unwrap_or_default();
         let mut query = ListQuery {
-            q: self.r#where.map(String::from),
+            q: self.search.map(String::from),
             before: self.before.map(|before| before.0),
             ..ListQuery::default()
         };
@@ -221,7 +221,7 @@ async fn fetch(
 #[serde(deny_unknown_fields)]
 pub struct WaitForEvent {
     source: Source,
-    r#where: Option<Search>,
+    search: Option<Search>,
     /// Only events with a higher sequence. Default: the newest event.
     after: Option<Sequence>,
     /// How long to wait, 0 to 50. Default: 30.
@@ -247,7 +247,7 @@ impl Tool for WaitForEvent {
         let reader = EventReader {
             endpoint: &endpoint,
             source: &self.source,
-            search: self.r#where.map(String::from),
+            search: self.search.map(String::from),
         };
         let deadline = Instant::now() + Duration::from_secs(seconds);
         let after = match self.after {

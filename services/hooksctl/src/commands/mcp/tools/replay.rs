@@ -7,6 +7,7 @@ use crate::commands::mcp::arguments::EventArgument;
 use crate::commands::mcp::summary::short;
 use crate::forwarding::suggestion::expiry_warning;
 use crate::forwarding::{AttemptResult, masked_headers};
+use crate::output::delivery::is_stopped;
 use crate::output::{hooksctl, quoted};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use hooks_inspector_api::bulk_replay::{BulkReplay, EventRange};
@@ -98,6 +99,11 @@ async fn queue(context: &Context, event: &EventArgument, name: &str) -> Result<V
     }
     if !result.not_reached.is_empty() {
         queued["advice"] = "the subscription sends it when it has reached it".into();
+    }
+    if is_stopped(subscription.state) {
+        let state = subscription.state;
+        queued["advice"] =
+            format!("{name} is {state}, so it sends nothing until it is resumed").into();
     }
     if subscription.settings.latest_only.is_some() {
         queued["resend_warning"] = LatestOnly::RESEND_WARNING.into();
