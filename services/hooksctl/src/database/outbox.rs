@@ -28,8 +28,7 @@ const DROP_OUTBOX: &str = "
 /// If it holds events, or if 1.2.0 also reads an outbox in another database, which may hold some.
 /// Nothing is dropped then.
 pub(crate) async fn remove(connection: &Connection) -> Result<()> {
-    // The outbox belongs to the user who has installed it, and not to the relay's role `owner`.
-    let begin = "begin isolation level read committed; set local role none";
+    let begin = "begin isolation level read committed";
     connection.batch_execute(begin).await.map_err(failed)?;
     let result = check_and_drop(connection).await;
 

@@ -163,12 +163,17 @@ async fn outbox_is_dropped_without_stranding_events_or_dropping_the_applications
     change_files(&db).await;
     let outbox_of_1_2 = "
         create table hooks_relay.outboxes as select unnest('{local,remote}'::text[]) as name;
-        create schema hooks;
         create table hooks.outbox as select 'waiting' as body;
         create table hooks.outbox_mover ();
         create table hooks.publish_sources as select 'shop' as source;
         create table hooks.of_the_application ();";
-    execute(&db, outbox_of_1_2).await;
+    let owner = text(
+        &db,
+        "select nspowner::regrole from pg_namespace where nspname = 'hooks_relay'",
+    )
+    .await;
+    let create = format!("create schema hooks authorization {owner}; set role {owner}");
+    execute(&db, &format!("{create}; {outbox_of_1_2}")).await;
     let tables = "select string_agg(tablename, ' ') from pg_tables where schemaname = 'hooks'";
 
     assert_says(&migrate(&db).await, 4, &["still holds events (1)"]);

@@ -86,7 +86,10 @@ async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
         .await;
     let ticked = format!("/deliveries/retry?id={}", rows[0]);
     let plan = page_text(&app.get(As::Browser(&ada), &ticked).await);
-    assert_order(&plan, &["Nothing to retry", "until you resume warehouse"]);
+    assert_order(
+        &plan,
+        &["Nothing to retry", "warehouse until you resume it"],
+    );
 }
 
 #[tokio::test]

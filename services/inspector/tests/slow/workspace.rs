@@ -338,7 +338,10 @@ async fn retry_says_that_it_leaves_out_a_paused_subscription() {
         .await;
     assert_order(
         &page_text(&plan),
-        &["Retry 2 deliveries", "wait until you resume shop"],
+        &[
+            "Retry 2 deliveries",
+            "Nothing is sent to shop until you resume it",
+        ],
     );
 }
 

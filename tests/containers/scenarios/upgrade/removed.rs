@@ -150,6 +150,6 @@ async fn assert_converted(stack: &Stack) {
         "event.replay event.replay event.replay_to_listeners delivery.retry \
          event.replay_to_listeners"
     );
-    stack.hooksctl(&["audit"]).await;
+    stack.hooksctl(&["audit", "list"]).await;
     stack.hooksctl(&["status"]).await;
 }

@@ -150,8 +150,8 @@ pub(crate) async fn plan_retry(context: RequestContext) -> Result<Response, Erro
     let mut facts = cause.map(|cause| cause.facts()).unwrap_or_default();
     if !inactive.is_empty() {
         let text = html! {
-            "Nothing is sent until you resume " (inactive.join(", "))
-            ". Its given-up deliveries return to its backlog, and its others are left out."
+            "Nothing is sent to " (inactive.join(", ")) " until you resume it. Given-up deliveries \
+             return to its backlog, and the others are left out."
         };
         facts.push(("Not active", html! { strong { (text) } }));
     }
