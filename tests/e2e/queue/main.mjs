@@ -222,6 +222,11 @@ async function largeEventWaitsForAHigherLimit() {
   write("nats.conf", read("nats.conf").replace("max_payload: 2MB", "max_payload: 4MB"));
   await killBroker();
   broker = await guide.startBroker();
+
+  // The receiver learns the new limit when it connects again.
+  await sendEvent("{}");
+  await until("the receiver to connect", async () => (await countDelivered()) >= accepted.size - 1);
+
   await guide.follow("hooksctl deliveries retry");
 
   await assertEachEventIsInTheStreamOnce();
