@@ -143,7 +143,7 @@ grant execute
 
 -- Push. The worker updates cursors and deliveries; only operators change subscriptions.
 grant select
-    on hooks_relay.claim_protocol, hooks_relay.push_subscriptions, hooks_relay.subscription_capacity
+    on hooks_relay.claim_protocol, hooks_relay.subscriptions, hooks_relay.subscription_capacity
     to PREFIX_push_worker, PREFIX_inspector;
 grant select
     on hooks_relay.next_due_deliveries, hooks_relay.incidents
@@ -184,11 +184,11 @@ grant execute
     to PREFIX_push_worker;
 
 grant select, insert, update
-    on hooks_relay.push_subscriptions, hooks_relay.subscription_cursors
+    on hooks_relay.subscriptions, hooks_relay.subscription_cursors
     to PREFIX_inspector;
 grant select on hooks_relay.attempts, hooks_relay.deliveries_with_cause to PREFIX_inspector;
 grant select on hooks_relay.deliveries to PREFIX_subscribe;
-grant select (id, name, source) on hooks_relay.push_subscriptions to PREFIX_subscribe;
+grant select (id, name, source) on hooks_relay.subscriptions to PREFIX_subscribe;
 grant select, insert on hooks_relay.audit to PREFIX_inspector;
 
 -- Accounts and pages. The inspector can only add audit rows; maintenance deletes old ones as the
@@ -219,9 +219,9 @@ grant select (source, at, verdict, status, body_bytes)
     on hooks_relay.rejected_requests
     to PREFIX_reports;
 grant select (
-    id, name, source, signing, max_in_flight, rate, ordered, latest_only, on_failure, created_at,
+    id, name, source, signing, max_in_flight, rate, ordered, debounce, on_failure, created_at,
     deleted_at
-) on hooks_relay.push_subscriptions
+) on hooks_relay.subscriptions
     to PREFIX_reports;
 grant select (
     subscription_id, source, cursor, state, state_reason, state_by, state_at, last_claimed_at,

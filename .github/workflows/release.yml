@@ -209,7 +209,7 @@ jobs:
               --label "org.opencontainers.image.source=$REPOSITORY" \
               --label "org.opencontainers.image.version=$VERSION" \
               --label "org.opencontainers.image.revision=$GITHUB_SHA" \
-              --output "type=image,push=$PUSH" .
+              --output "type=image,state=$PUSH" .
           done
         env:
           PUSH: ${{ github.event_name == 'push' }}

@@ -238,7 +238,7 @@ tests:
           - exp_labels: {severity: page, subscription: shop}
             exp_annotations:
               summary: Every request of the subscription shop has failed for 6m 0s
-              action: Run hooksctl push show 'shop' to see why.
+              action: Run hooksctl subscriptions show 'shop' to see why.
       - eval_time: 22m
         alertname: HooksSubscriptionFailing
         exp_alerts: []
@@ -261,7 +261,7 @@ tests:
           - exp_labels: {severity: page, subscription: shop}
             exp_annotations:
               summary: The subscription shop is 15m 0s behind
-              action: "Run hooksctl push show 'shop' to see what limits it."
+              action: "Run hooksctl subscriptions show 'shop' to see what limits it."
       - eval_time: 15m
         alertname: HooksDeliveriesUnclaimed
         exp_alerts:
@@ -275,7 +275,7 @@ tests:
           - exp_labels: {severity: ticket}
             exp_annotations:
               summary: 15000 events are in the backlog, and the number is growing
-              action: "Run hooksctl push list to see which subscriptions they wait for."
+              action: "Run hooksctl subscriptions list to see which subscriptions they wait for."
       - eval_time: 45m
         alertname: HooksClaimsSuperseded
         exp_alerts:
@@ -289,7 +289,7 @@ tests:
           - exp_labels: {severity: page}
             exp_annotations:
               summary: A delivery was given up because every worker that claimed it died
-              action: Run hooksctl deliveries list --state failed. The event is still stored.
+              action: Run hooksctl deliveries list --state given-up. The event is still stored.
 
   - name: the database's standby, queue and disk
     interval: 1m

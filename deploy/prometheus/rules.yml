@@ -74,7 +74,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Every request of the subscription {{ $labels.subscription }} has failed for {{ $value | humanizeDuration }}"
-          action: "Run hooksctl push show '{{ $labels.subscription }}' to see why."
+          action: "Run hooksctl subscriptions show '{{ $labels.subscription }}' to see why."
 
       - alert: HooksSubscriptionLagging
         # An event has waited 15 minutes for its first try. This ends when the wait is below five minutes.
@@ -82,7 +82,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The subscription {{ $labels.subscription }} is {{ $value | humanizeDuration }} behind"
-          action: "Run hooksctl push show '{{ $labels.subscription }}' to see what limits it."
+          action: "Run hooksctl subscriptions show '{{ $labels.subscription }}' to see what limits it."
 
       - alert: HooksDeliveriesUnclaimed
         # This also covers retries, which do not make a subscription lag.
@@ -108,7 +108,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} events are in the backlog, and the number is growing"
-          action: "Run hooksctl push list to see which subscriptions they wait for."
+          action: "Run hooksctl subscriptions list to see which subscriptions they wait for."
 
       - alert: HooksClaimsSuperseded
         # Each one is a webhook that was sent twice: the lease is too short for slow receivers, or workers stall.
@@ -124,7 +124,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "A delivery was given up because every worker that claimed it died"
-          action: "Run hooksctl deliveries list --state failed. The event is still stored."
+          action: "Run hooksctl deliveries list --state given-up. The event is still stored."
 
       - alert: HooksMaintenanceLate
         # The workers read both times from the database. They are 0 until a run has completed, so that fires too.

@@ -250,13 +250,13 @@ create or replace function hooks_relay.system_event_text(
                 end
             )
             when 'subscription.caught_up' then format('Subscription %s has caught up.', name)
-            -- With `latest_only`, no events wait, so those texts omit the last two arguments.
+            -- With `debounce`, no events wait, so those texts omit the last two arguments.
             when 'subscription.blocked' then format(
                 case
-                    when data ? 'latest_only' and data->'blocked_keys' = '1' then
+                    when data ? 'debounce' and data->'blocked_keys' = '1' then
                         'Subscription %s has %s: requests for the key of %s/%s have been failing '
                         'for %s, although newer events have arrived.'
-                    when data ? 'latest_only' then
+                    when data ? 'debounce' then
                         'Subscription %s has %s. Requests for the key of %s/%s have been failing '
                         'longest, for %s. This alert stays open while any key remains stuck.'
                     when data->'blocked_keys' = '1' then
@@ -292,7 +292,7 @@ create or replace function hooks_relay.system_event_text(
             )
             when 'subscription.disabled' then format(
                 'Subscription %s was disabled, because %s. Its events wait until you run '
-                '`hooksctl push resume %4$s`, so fix the receiver first.%3$s',
+                '`hooksctl subscriptions resume %4$s`, so fix the receiver first.%3$s',
                 name,
                 case data->>'reason'
                     when 'gone' then 'the receiver responded with 410 Gone to five events in a row'
@@ -429,7 +429,7 @@ create or replace function hooks_relay.store_system_event(
 ) returns bigint
     language plpgsql as $$
 declare
-    subscription hooks_relay.push_subscriptions;
+    subscription hooks_relay.subscriptions;
     head hooks_relay.source_heads;
     stored_at timestamptz;
     content bytea;
@@ -444,7 +444,7 @@ begin
 
     select *
     into subscription
-    from hooks_relay.push_subscriptions
+    from hooks_relay.subscriptions
     where id = subject and type !~ '^(source|recovery)\.';
 
     select *
@@ -487,7 +487,7 @@ begin
     into content
     from (
         select public_url || coalesce(
-            '/push/' || subscription.id, '/sources/' || (data->>'source'), '/'
+            '/subscriptions/' || subscription.id, '/sources/' || (data->>'source'), '/'
         ) as link
     ) page;
 

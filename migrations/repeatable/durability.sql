@@ -48,7 +48,7 @@ before insert or update on hooks_relay.source_secrets
 execute function hooks_relay.commit_durably();
 
 create or replace trigger commit_durably
-before update on hooks_relay.push_subscriptions
+before update on hooks_relay.subscriptions
 execute function hooks_relay.commit_durably();
 
 -- All other actions of operators. An entry that follows its action is enough, because a commit also

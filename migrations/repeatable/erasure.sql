@@ -79,7 +79,7 @@ begin
     -- subscriptions. It is taken after the cursor locks, as in an operator's edit, and the second
     -- call finds subscriptions that were created in between.
     perform hooks_relay.lock_subscriptions_of(sources);
-    lock table hooks_relay.push_subscriptions in share mode;
+    lock table hooks_relay.subscriptions in share mode;
     subscription_ids := hooks_relay.lock_subscriptions_of(sources);
 
     delivery_ids := array(

@@ -98,10 +98,3 @@ exception when lock_not_available then
 end
 $$;
 revoke execute on function hooks_relay.lock_for_migration from public;
-
--- Whether the deliveries of a subscription with these settings have keys. With `latest_only`
--- alone, they all have the same one.
-create or replace function hooks_relay.has_keys(ordering_key text[], latest_only interval)
-    returns bool
-    language sql immutable
-    return ordering_key is not null or latest_only is not null;

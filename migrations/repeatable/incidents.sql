@@ -15,7 +15,7 @@ select
     cursor_row.subscription_id, subscription.name, cursor_row.source, cursor_row.failing_since,
     cursor_row.last_failure_at, cursor_row.last_status, cursor_row.last_error
 from hooks_relay.subscription_cursors cursor_row
-join hooks_relay.push_subscriptions subscription on subscription.id = cursor_row.subscription_id
+join hooks_relay.subscriptions subscription on subscription.id = cursor_row.subscription_id
 where cursor_row.state = 'active'
     and cursor_row.failing_since is not null
     -- Operators may have cancelled the only delivery that failed.
@@ -24,7 +24,7 @@ where cursor_row.state = 'active'
             > greatest(now(), cursor_row.failing_since + interval '10 minutes')
             - interval '5 minutes'
         or case
-            when subscription.latest_only is null then
+            when subscription.debounce is null then
                 exists (select from hooks_relay.oldest_open_delivery(cursor_row.subscription_id))
             else exists (select from hooks_relay.overdue_deliveries(cursor_row.subscription_id))
         end
@@ -126,8 +126,8 @@ begin
             select jsonb_strip_nulls(jsonb_build_object(
                 'delivery_id', delivery_id, 'source', source, 'sequence', sequence,
                 'pending', waiting, 'blocked_keys', count(*) over (),
-                'latest_only',
-                    nullif(subject in (select hooks_relay.latest_only_subscriptions()), false)
+                'debounce',
+                    nullif(subject in (select hooks_relay.debounced_subscriptions()), false)
             ))
             from hooks_relay.blocked_keys(subject)
             order by since, sequence

@@ -65,7 +65,7 @@ $$;
 -- - `open`: the unfinished deliveries. 10,001 means more than 10,000.
 -- - `events`: the sum of `behind` and `open`.
 -- - `is_upper_bound`: a filter has yet to be applied, or `open` is incomplete.
--- - `oldest_at`: when the oldest of these events arrived. With `latest_only`, when its period ended
+-- - `oldest_at`: when the oldest of these events arrived. With `debounce`, when its period ended
 --   or its key began to fail. It is null if all only wait for their period, which is no lag.
 -- - `untried_since`: the same for those that wait for their first try; for a replay, when it was
 --   requested. Waiting behind a failing delivery of the same key does not count.
@@ -103,7 +103,7 @@ create or replace function hooks_relay.subscription_lag(
             case
                 when cursor_row.filter_id is not null
                     and cursor_row.subscription_id in (
-                        select hooks_relay.latest_only_subscriptions()
+                        select hooks_relay.debounced_subscriptions()
                     )
                     then (
                         -- A delivery can be sent before the end of its period.
@@ -152,7 +152,7 @@ create or replace function hooks_relay.subscription_lag(
                         -- Deliveries wait behind their ordering keys, and workers claim all others
                         -- at once.
                         when hooks_relay.has_keys(
-                                subscription.ordering_key, subscription.latest_only
+                                subscription.ordering_key, subscription.debounce
                             )
                             and (
                                 select delivery.next_attempt_at is null
@@ -168,14 +168,14 @@ create or replace function hooks_relay.subscription_lag(
                             and backlog.due < limits.window_size
                             -- They may only wait for their period.
                             and (
-                                subscription.latest_only is null
+                                subscription.debounce is null
                                 or hooks_relay.waiting_for_turn_since(subscription.id) <= now()
                             )
                             then 'order'
                         when 'transform' = any(subscription.encrypted_names) then 'script'
                         else 'workers'
                     end
-                from hooks_relay.push_subscriptions subscription,
+                from hooks_relay.subscriptions subscription,
                     hooks_relay.subscription_capacity limits,
                     (
                         -- How long the receiver took for ten recent events.

@@ -57,7 +57,7 @@ end
 $$;
 revoke execute on function hooks_relay.must_raise_heads from public;
 
--- Whether the database is a restored dump for which nobody has run `doctor --after-restore`. Returns
+-- Whether the database is a restored dump for which nobody has run `admin after-restore`. Returns
 -- null if that is unknown, because the database's id cannot be read.
 create or replace function hooks_relay.is_unreviewed_restore()
     returns bool

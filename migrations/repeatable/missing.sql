@@ -60,7 +60,7 @@ begin
     into change
     from hooks_relay.log_state;
 
-    -- `hooksctl doctor --after-restore` often follows a change that the services have just noticed.
+    -- `hooksctl admin after-restore` often follows a change that the services have just noticed.
     -- The view of listed periods would lack one that was recorded since this transaction began.
     if change = 'declared' and exists (
         select from hooks_relay.missing_periods

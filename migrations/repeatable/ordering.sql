@@ -135,10 +135,10 @@ create or replace function hooks_relay.key_backoff(of_id text, failures int, wai
 begin
     return (
         select interval '1 second' * least(
-            extract(epoch from latest_only)::float8,
+            extract(epoch from debounce)::float8,
             greatest(wait_ms / 1000, 1) * 2 ^ least(failures, 12))
-        from hooks_relay.push_subscriptions
-        where id = of_id and latest_only is not null
+        from hooks_relay.subscriptions
+        where id = of_id and debounce is not null
     );
 end
 $$;
@@ -233,11 +233,11 @@ $$;
 revoke execute on function hooks_relay.end_periods from public;
 
 create or replace trigger end_periods
-after update of latest_only, ordering_key on hooks_relay.push_subscriptions
+after update of debounce, ordering_key on hooks_relay.subscriptions
 for each row
 when (
-    old.latest_only is not null
-    and (new.latest_only is null or new.ordering_key is distinct from old.ordering_key)
+    old.debounce is not null
+    and (new.debounce is null or new.ordering_key is distinct from old.ordering_key)
 ) execute function hooks_relay.end_periods();
 
 -- Turns -------------------------------------------------------------------------------------------
@@ -256,8 +256,8 @@ begin
         perform from hooks_relay.erased_events
         where source = new.source and sequence = new.sequence;
     elsif old.completed_at is not null then
-        perform from hooks_relay.push_subscriptions
-        where id = new.subscription_id and not hooks_relay.has_keys(ordering_key, latest_only);
+        perform from hooks_relay.subscriptions
+        where id = new.subscription_id and not hooks_relay.has_keys(ordering_key, debounce);
     end if;
 
     -- The delivery loses its key if its event was erased, or if the subscription no longer has an
@@ -382,11 +382,11 @@ $$;
 revoke execute on function hooks_relay.remove_keys from public;
 
 create or replace trigger remove_keys
-after update of ordering_key, latest_only, deleted_at on hooks_relay.push_subscriptions
+after update of ordering_key, debounce, deleted_at on hooks_relay.subscriptions
 for each row
 when (
-    hooks_relay.has_keys(old.ordering_key, old.latest_only)
-    and (not hooks_relay.has_keys(new.ordering_key, new.latest_only) or new.deleted_at is not null)
+    hooks_relay.has_keys(old.ordering_key, old.debounce)
+    and (not hooks_relay.has_keys(new.ordering_key, new.debounce) or new.deleted_at is not null)
 ) execute function hooks_relay.remove_keys();
 
 -- Who waits for whom ------------------------------------------------------------------------------
@@ -467,19 +467,19 @@ create or replace function hooks_relay.turns(of_id text)
     where delivery.key_hash is not null
 $$;
 
--- The ids of the subscriptions with `latest_only`. A statement reads them once, so that the others
+-- The ids of the subscriptions with `debounce`. A statement reads them once, so that the others
 -- cost no look-up.
-create or replace function hooks_relay.latest_only_subscriptions()
+create or replace function hooks_relay.debounced_subscriptions()
     returns setof text
     language plpgsql stable rows 10 set enable_seqscan = off set enable_bitmapscan = off as $$
 begin
     return query
-    select id from hooks_relay.push_subscriptions
-    where latest_only is not null and deleted_at is null;
+    select id from hooks_relay.subscriptions
+    where debounce is not null and deleted_at is null;
 end
 $$;
 
--- The open deliveries of a subscription with `latest_only`, except those that only wait for their
+-- The open deliveries of a subscription with `debounce`, except those that only wait for their
 -- period. No index has them, so this reads where they gather. A replacement of a late or failing
 -- delivery is among the 10,000 that are due first. A delivery that keeps failing without being
 -- replaced ends up among the 3,000 that are due last, or the oldest.
@@ -518,9 +518,9 @@ begin
 end
 $$;
 
--- The blocked keys of a subscription with `latest_only`: a failing delivery was replaced, or others
+-- The blocked keys of a subscription with `debounce`: a failing delivery was replaced, or others
 -- wait for it. The replacement also counts while a replay has the turn.
-create or replace function hooks_relay.blocked_latest_keys(of_id text)
+create or replace function hooks_relay.blocked_debounced_keys(of_id text)
     returns table (
         delivery_id text, source text, sequence bigint, received_at timestamptz, key_hash uuid,
         tries int, failing_since timestamptz
@@ -545,7 +545,7 @@ create or replace function hooks_relay.blocked_latest_keys(of_id text)
 $$;
 
 -- Up to 20 failing deliveries for which others wait, oldest failure first. `waiting` counts those
--- up to 1,000. With `latest_only`, `since` is the key's first failure, and `tries` and `waiting`
+-- up to 1,000. With `debounce`, `since` is the key's first failure, and `tries` and `waiting`
 -- can be 0.
 create or replace function hooks_relay.blocked_keys(of_id text)
     returns table (
@@ -555,12 +555,12 @@ create or replace function hooks_relay.blocked_keys(of_id text)
     language plpgsql stable rows 20 set enable_seqscan = off set enable_bitmapscan = off
     set jit = off as $$
 declare
-    is_latest_only bool;
+    is_debounced bool;
 begin
-    select latest_only is not null
-    into is_latest_only
-    from hooks_relay.push_subscriptions
-    where id = of_id and hooks_relay.has_keys(ordering_key, latest_only);
+    select debounce is not null
+    into is_debounced
+    from hooks_relay.subscriptions
+    where id = of_id and hooks_relay.has_keys(ordering_key, debounce);
     if not found then
         return;
     end if;
@@ -573,9 +573,9 @@ begin
     from (
         select turn.*
         from hooks_relay.turns(of_id) turn, hooks_relay.waiting_for_turn(turn.key_hash, 1)
-        where not is_latest_only and turn.tries > 0
+        where not is_debounced and turn.tries > 0
         union all
-        select * from hooks_relay.blocked_latest_keys(of_id) where is_latest_only
+        select * from hooks_relay.blocked_debounced_keys(of_id) where is_debounced
         order by failing_since, sequence
         limit 20
     ) blocker
@@ -586,7 +586,7 @@ $$;
 
 -- When the oldest untried event arrived that waits for its turn, for the lag. Leaves out waits that
 -- are too short to matter, and keys that have been failing for five minutes: a brief failure must
--- not end `subscription.lagging`. With `latest_only`, the wait counts from the end of the period.
+-- not end `subscription.lagging`. With `debounce`, the wait counts from the end of the period.
 create or replace function hooks_relay.waiting_for_turn_since(of_id text)
     returns timestamptz
     language plpgsql stable set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$

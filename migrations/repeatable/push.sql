@@ -9,13 +9,20 @@ create or replace function hooks_relay.duration_text(duration interval)
     language sql stable
     return (extract(epoch from duration) * 1000)::bigint::text || 'ms';
 
+-- Whether the deliveries of a subscription with these settings have keys. With `debounce`
+-- alone, they all have the same one.
+create or replace function hooks_relay.has_keys(ordering_key text[], debounce interval)
+    returns bool
+    language sql immutable
+    return ordering_key is not null or debounce is not null;
+
 -- What a worker needs to send a request. `version` changes with everything else, so that workers
 -- can cache what they have read and decrypted.
 create or replace view hooks_relay.subscription_settings as
 select
     subscription.id, subscription.source,
     to_jsonb(subscription) - '{secret, previous_secret, encrypted_settings, filter}'::text[]
-        || jsonb_build_object('latest_only', hooks_relay.duration_text(subscription.latest_only))
+        || jsonb_build_object('debounce', hooks_relay.duration_text(subscription.debounce))
         || jsonb_build_object('timeout', hooks_relay.duration_text(subscription.timeout))
         as settings,
     subscription.secret,
@@ -45,9 +52,9 @@ select
     -- A rotation with an overlap always leaves a second secret, which stays in the list after it
     -- has expired.
     coalesce(cardinality(secrets.signing) = 1, false) as has_first_secret,
-    hooks_relay.has_keys(subscription.ordering_key, subscription.latest_only) as has_key,
-    subscription.latest_only is not null as is_latest_only
-from hooks_relay.push_subscriptions subscription
+    hooks_relay.has_keys(subscription.ordering_key, subscription.debounce) as has_key,
+    subscription.debounce is not null as is_debounced
+from hooks_relay.subscriptions subscription
 left join hooks_relay.sources source_row on source_row.name = subscription.source
 left join hooks_relay.source_secrets secrets on secrets.source = subscription.source
 -- Until ingest has handed over a new secret, workers get none and wait. If no ingest runs, the old
@@ -63,11 +70,12 @@ cross join lateral (
 -- The subscriptions that renew signatures, and whether ingest has stored the secrets for that.
 create or replace view hooks_relay.renewing_subscriptions as
 select subscription.id, subscription.source, secrets.for_renewal is not null as has_secrets
-from hooks_relay.push_subscriptions subscription
+from hooks_relay.subscriptions subscription
 join hooks_relay.sources source_row
     on source_row.name = subscription.source and source_row.renew_after <> '{}'
 left join hooks_relay.source_secrets secrets on secrets.source = subscription.source
-where subscription.resign and subscription.signing = 'hooks' and subscription.deleted_at is null;
+where subscription.renew_signatures and subscription.signing = 'hooks'
+    and subscription.deleted_at is null;
 
 -- Whether a pending delivery with these times waits only for the end of its period. Such a
 -- wait does not count as a retry.
@@ -246,7 +254,7 @@ select
     cursor_row.last_new_at >= cursor_row.last_claimed_at and cursor_row.backoff_seconds = 0
         as is_retry_next
 from hooks_relay.subscription_cursors cursor_row
-join hooks_relay.push_subscriptions subscription on subscription.id = cursor_row.subscription_id
+join hooks_relay.subscriptions subscription on subscription.id = cursor_row.subscription_id
 cross join lateral (
     select
         case
@@ -275,7 +283,7 @@ begin
     update hooks_relay.subscription_cursors
     set
         filter_id = case
-            when new.filter is not null or hooks_relay.has_keys(new.ordering_key, new.latest_only)
+            when new.filter is not null or hooks_relay.has_keys(new.ordering_key, new.debounce)
                 then gen_random_uuid()
         end,
         caught_up_at = null,
@@ -287,12 +295,12 @@ $$;
 revoke execute on function hooks_relay.change_filter from public;
 
 create or replace trigger change_filter
-after update of filter, ordering_key, latest_only on hooks_relay.push_subscriptions
+after update of filter, ordering_key, debounce on hooks_relay.subscriptions
 for each row
 when (
     old.filter is distinct from new.filter
     or old.ordering_key is distinct from new.ordering_key
-    or (old.latest_only is null) <> (new.latest_only is null)
+    or (old.debounce is null) <> (new.debounce is null)
 ) execute function hooks_relay.change_filter();
 
 -- Deletes the credentials of a deleted subscription, and keeps them from following a new URL
@@ -314,7 +322,7 @@ end
 $$;
 
 create or replace trigger guard_encrypted_settings
-before update of url, deleted_at on hooks_relay.push_subscriptions
+before update of url, deleted_at on hooks_relay.subscriptions
 for each row when (old.encrypted_settings is not null)
 execute function hooks_relay.guard_encrypted_settings();
 
@@ -364,11 +372,11 @@ create or replace function hooks_relay.stop_ordered_subscription(id text)
     select hooks_relay.disable_subscription(
         subscription.id, 'a delivery failed and order must be kept'
     )
-    from hooks_relay.push_subscriptions subscription
+    from hooks_relay.subscriptions subscription
     where subscription.id = $1
         and (
             subscription.ordered
-            or hooks_relay.has_keys(subscription.ordering_key, subscription.latest_only)
+            or hooks_relay.has_keys(subscription.ordering_key, subscription.debounce)
         )
         and subscription.on_failure = 'stop'
 $$;
@@ -604,7 +612,7 @@ begin
                         earlier_delivery.matched_filter_id = cursor_row.filter_id
                         or (
                             select subscription.filter is null
-                            from hooks_relay.push_subscriptions subscription
+                            from hooks_relay.subscriptions subscription
                             where subscription.id = cursor_row.subscription_id
                         )
                     )

@@ -32,7 +32,7 @@ const ONE_KEY: Kind<'static> = Kind::new("one key", &["--ordering-key", "data.id
 #[derive(Debug, Clone, Copy)]
 struct Kind<'a> {
     name: &'a str,
-    /// The options of `push add`.
+    /// The options of `subscriptions add`.
     settings: &'a [&'a str],
     /// Events to store per second of the run: somewhat more than two cores deliver.
     events_per_second: u32,

@@ -116,7 +116,7 @@ pub async fn arrivals(address: SocketAddr) -> UnboundedReceiver<(String, Instant
                 let json: serde_json::Value =
                     serde_json::from_slice(&buffer[begin..begin + length]).expect("JSON");
                 // Other servers send the body as it is.
-                let id = json["delivery_id"]
+                let id = json["provider_id"]
                     .as_str()
                     .or(json["data"]["id"].as_str())
                     .expect("an id");

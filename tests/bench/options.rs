@@ -18,7 +18,7 @@ pub enum Scenario {
     Ingest,
     Ordering,
     Push,
-    PushFilter,
+    EventState,
     Search,
     SearchIndex,
     /// Runs the whole relay through failures, and fails if it loses events or grows
@@ -37,7 +37,7 @@ impl Scenario {
             self,
             Self::Forward
                 | Self::Ordering
-                | Self::PushFilter
+                | Self::EventState
                 | Self::Search
                 | Self::SearchIndex
                 | Self::Soak
@@ -101,6 +101,9 @@ pub struct Options {
     /// Number of events, deliveries or messages
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub events: Option<usize>,
+    /// In sustained, how many subscriptions get every event
+    #[arg(long, default_value_t = 1, value_name = "N", value_parser = at_least_one)]
+    pub subscriptions: usize,
     /// Measure only the cases whose name ends with this text; can be repeated
     #[arg(long, value_name = "TEXT")]
     pub only: Vec<String>,
@@ -149,7 +152,7 @@ impl Options {
             scenario if options.console && !scenario.takes_console() => "--console",
             Scenario::Backlog
             | Scenario::Ordering
-            | Scenario::PushFilter
+            | Scenario::EventState
             | Scenario::Search
             | Scenario::Soak
             | Scenario::Quick

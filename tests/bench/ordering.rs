@@ -14,8 +14,8 @@ const HANDLER_TIME: Duration = Duration::from_millis(100);
 const WARM_UP: Duration = Duration::from_secs(4);
 /// Events per second of the run. `max_in_flight` allows 2,000, so the backlog lasts to the end.
 const BACKLOG: f64 = 2_500.0;
-/// The options of `push add`. The ratio compares keys with a filter, which creates deliveries in
-/// the same way.
+/// The options of `subscriptions add`. The ratio compares keys with a filter, which creates
+/// deliveries in the same way.
 const SIDES: [(&str, &[&str]); 5] = [
     ("1,000 keys", &["--ordering-key", "customer"]),
     ("1 key", &["--ordering-key", "data.id"]),

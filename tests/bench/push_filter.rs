@@ -35,7 +35,7 @@ pub async fn run(options: &Options) {
     relay.store("s0", 0, b"").await;
     relay
         .operate(&[
-            "push",
+            "subscriptions",
             "apply",
             "--yes",
             file.path().to_str().expect("a path"),
@@ -58,7 +58,7 @@ pub async fn run(options: &Options) {
     let measure = async |filters: &usize| {
         let sql = "update subscription_cursors c set cursor = h.last_sequence,
                 state = case when substr(s.name, 2)::bigint < $1 then 'active' else 'paused' end
-            from source_heads h, push_subscriptions s
+            from source_heads h, subscriptions s
             where h.source = c.source and s.id = c.subscription_id";
         relay.database.execute(sql, &[&(*filters as i64)]).await;
         let first = count(

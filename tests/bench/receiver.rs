@@ -1,4 +1,4 @@
-//! A receiver of push deliveries.
+//! A receiver of deliveries.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -177,8 +177,14 @@ impl Testbed {
         self.store(source, 0, b"").await;
 
         let to = format!("http://{receiver}/");
-        self.operate(&[&["push", "add", source, &to, "--name", name], options].concat())
-            .await;
+        self.operate(
+            &[
+                &["subscriptions", "add", source, &to, "--name", name],
+                options,
+            ]
+            .concat(),
+        )
+        .await;
     }
 
     /// Runs a command of hooksctl that needs an inspector.

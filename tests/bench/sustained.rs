@@ -1,4 +1,4 @@
-//! `sustained`: ingest runs at 16 connections for minutes, and one subscription sends every event.
+//! `sustained`: ingest runs at 16 connections for minutes, and subscriptions send every event.
 //! Unlike in a short round, checkpoints and the search indexer take their share of the machine.
 
 use crate::ingest::{self, SIXTEEN_CONNECTIONS};
@@ -29,23 +29,30 @@ pub async fn run(options: &Options) {
         let relay = Testbed::on(&cluster, build).await;
         let inspector = [relay.start("hooks-inspector").await];
 
-        let measurement = store_and_deliver(&relay, &inspector, options.seconds);
+        let measurement = store_and_deliver(&relay, &inspector, options);
         let values = console::open_during(&relay, &inspector[0], options, measurement).await;
         stop(&inspector[0]).await;
         values
     };
 
+    let title = match options.subscriptions {
+        1 => "one subscription".to_owned(),
+        count => format!("{count} subscriptions"),
+    };
     let mut report = ScenarioResults::new(options);
-    report
-        .compare("one subscription", &options.builds(), measure)
-        .await;
+    report.compare(&title, &options.builds(), measure).await;
     report.finish();
 }
 
 /// The costs are per delivery, and include storing and indexing the events.
-async fn store_and_deliver(relay: &Testbed, inspector: &[Service], time: Duration) -> Values {
+async fn store_and_deliver(relay: &Testbed, inspector: &[Service], options: &Options) -> Values {
+    let time = options.seconds;
     let (sink, received) = receiver::counting(Duration::ZERO).await;
-    relay.subscribe("sink", "s0", sink, &[]).await;
+    for number in 0..options.subscriptions {
+        relay
+            .subscribe(&format!("sink-{number}"), "s0", sink, &[])
+            .await;
+    }
 
     let ingest = [relay.start("hooks-ingest").await];
     let worker = [relay.start("hooks-push-worker").await];
@@ -84,7 +91,10 @@ async fn store_and_deliver(relay: &Testbed, inspector: &[Service], time: Duratio
         ("accepted per second".to_owned(), accepted / seconds),
         ("delivered per second".to_owned(), delivered / seconds),
         ("the same in the slowest period".to_owned(), slowest_rate),
-        ("waiting at the end".to_owned(), accepted - delivered),
+        (
+            "waiting at the end".to_owned(),
+            accepted * options.subscriptions as f64 - delivered,
+        ),
     ];
     values.extend(meter.end_without_rate(delivered).await);
 

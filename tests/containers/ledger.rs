@@ -52,7 +52,7 @@ pub async fn push_to_receiver(stack: &Stack, max_in_flight: u32) {
     let limit = max_in_flight.to_string();
     stack
         .operate(&[
-            "push",
+            "subscriptions",
             "add",
             "demo",
             "http://receiver:8090/hook",
@@ -104,7 +104,7 @@ pub async fn control_receiver(stack: &Stack, query: &str) {
 }
 
 /// Waits until `count` deliveries are delivered and none are left in another state. Those that
-/// `latest_only` has replaced do not count.
+/// `debounce` has replaced do not count.
 pub async fn until_delivered(stack: &Stack, count: usize, deadline: Duration) {
     let sql = "select count(*) filter (where state = 'delivered') || ' ' \
         || count(*) filter (where state <> 'delivered') from deliveries where replaced_by is null";

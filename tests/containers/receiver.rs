@@ -92,7 +92,7 @@ fn line(request: &Request) -> String {
         "path": request.path(),
         "event": header("x-hooks-event-id"),
         "sequence": header("x-hooks-sequence"),
-        "push": header("x-hooks-push-id"),
+        "delivery": header("x-hooks-delivery"),
         "attempt": header("x-hooks-attempt"),
         "traceparent": header("traceparent"),
         "tracestate": header("tracestate"),

@@ -162,7 +162,7 @@ fn check_json(random: &mut Random) {
         _ => None,
     };
     assert_eq!(
-        verified.delivery_id.as_deref(),
+        verified.provider_id.as_deref(),
         expected.as_deref(),
         "{pointer} of {}",
         parts.body.escape_ascii()

@@ -105,7 +105,7 @@ pub fn verify_and_check(verifier: &Verifier, parts: &OwnedRequest, now: OffsetDa
                 .dedupe
                 .as_ref()
                 .map(|dedupe| dedupe.key(verified.duplicate_policy, &[0; 32]));
-            let texts = verified.delivery_id.iter().chain(&verified.event_type);
+            let texts = verified.provider_id.iter().chain(&verified.event_type);
             for text in texts {
                 assert!(
                     !text.chars().any(char::is_control),

@@ -59,8 +59,8 @@ enum Command {
     Events(commands::events::Command),
     #[command(subcommand)]
     Filters(commands::filters::Command),
-    #[command(subcommand, alias = "subscriptions")]
-    Push(commands::push::Command),
+    #[command(subcommand)]
+    Subscriptions(commands::subscriptions::Command),
     #[command(subcommand)]
     Deliveries(commands::deliveries::Command),
     #[command(subcommand)]
@@ -159,7 +159,10 @@ fn other_word_advice(error: &clap::Error) -> Option<String> {
     };
 
     let (purpose, command) = match word.as_str() {
-        "subscription" => ("list subscriptions", output::hooksctl!("push list")),
+        "subscription" => (
+            "list subscriptions",
+            output::hooksctl!("subscriptions list"),
+        ),
         "listen" => (
             "send events to your receiver",
             output::hooksctl!("forward SOURCE --to localhost:3000"),
@@ -195,7 +198,7 @@ async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::Mcp(args) => commands::mcp::run(global, args).await,
         Command::Events(command) => commands::events::run(global, command).await,
         Command::Filters(command) => commands::filters::run(global, command).await,
-        Command::Push(command) => commands::push::run(global, command).await,
+        Command::Subscriptions(command) => commands::subscriptions::run(global, command).await,
         Command::Deliveries(command) => commands::deliveries::run(global, command).await,
         Command::Users(command) => commands::users::run(global, command).await,
         Command::Audit(command) => commands::audit::run(global, command).await,

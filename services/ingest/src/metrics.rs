@@ -30,6 +30,7 @@ hooks_core::metrics! {
     Metrics in "hooks_ingest" {
         "Requests by source and outcome"
         requests: Family<RequestLabels, Counter>;
+        #[unstable]
         "Bytes of stored bodies"
         body_bytes: Counter;
         "Events stored with headers as the HTTP library parsed them, because the raw head was \
@@ -40,14 +41,17 @@ hooks_core::metrics! {
         "Seconds for which this process has been unable to store events, or some of them; 0 if it \
          can"
         outage_seconds: Gauge;
+        #[unstable]
         "Webhooks that got 503 and are held in memory"
         held_events: Gauge;
+        #[unstable]
         "Bytes of held webhooks; at most half of `ingest.byte_budget`"
         held_bytes: Gauge;
         "Webhooks that got 503 in an outage, by what became of them. `stored` and `duplicate` are \
          in the log. `not_held`, `expired`, `no_capacity`, `withdrawn`, `not_storable` and \
          `stopped` are lost unless the provider retries"
         outage_webhooks: Family<OutcomeLabel, Counter>;
+        #[unstable]
         "Batches of events committed"
         batches: Counter;
         "Batches sent again because their result was unknown or they failed temporarily"
@@ -56,6 +60,7 @@ hooks_core::metrics! {
         batch_rows: Histogram = Histogram::new(exponential_buckets(1.0, 2.0, 10));
         "Seconds from sending a batch until its commit is confirmed"
         commit_seconds: Histogram = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
+        #[unstable]
         "Events that a provider could not deliver and that were requested again"
         recovered: Family<SourceLabel, Counter>;
         "Times the sequence numbers were raised after a promotion or a restore of the database"

@@ -69,7 +69,7 @@ fn events_api() -> Vec<Route> {
         route!(Get "/api/events/live" Reader api::live::live)
             .about(
                 "streamEvents",
-                "Stream matching events: `received`, `changed` (push status, erasure) and `missed` \
+                "Stream matching events: `received`, `changed` (deliveries, erasure) and `missed` \
                  messages",
             )
             .media(&["text/event-stream"]),
@@ -139,66 +139,65 @@ fn subscriptions_api() -> Vec<Route> {
             "previewFilter",
             "Apply a filter to the newest events of a source",
         ),
-        route!(Get "/api/push-subscriptions" Reader api::subscriptions::list)
-            .about("listPushSubscriptions", "List subscriptions"),
-        route!(Post "/api/push-subscriptions" Admin api::subscriptions::create)
+        route!(Get "/api/subscriptions" Reader api::subscriptions::list)
+            .about("listSubscriptions", "List subscriptions"),
+        route!(Post "/api/subscriptions" Admin api::subscriptions::create)
             .large_body()
             .about(
-                "createPushSubscription",
+                "createSubscription",
                 "Create a subscription; its signing secret is shown only once",
             )
             .requires(&["source", "url"])
             .idempotent(),
-        route!(Get "/api/push-subscriptions/{id}" Reader api::subscriptions::show)
-            .about("getPushSubscription", "Show a subscription"),
-        route!(Get "/api/push-subscriptions/{id}/status" Reader api::status::show).about(
-            "getPushStatus",
+        route!(Get "/api/subscriptions/{id}" Reader api::subscriptions::show)
+            .about("getSubscription", "Show a subscription"),
+        route!(Get "/api/subscriptions/{id}/status" Reader api::status::show).about(
+            "getSubscriptionStatus",
             "Show the status of a subscription and what holds it up",
         ),
-        route!(Get "/api/push-subscriptions/{id}/findings" Reader findings::list).about(
-            "listPushFindings",
+        route!(Get "/api/subscriptions/{id}/findings" Reader findings::list).about(
+            "listSubscriptionFindings",
             "Say what the failing events of a subscription have in common",
         ),
-        route!(Patch "/api/push-subscriptions/{id}" Admin api::subscriptions::update)
+        route!(Patch "/api/subscriptions/{id}" Admin api::subscriptions::update)
             .large_body()
             .about(
-                "updatePushSubscription",
+                "updateSubscription",
                 "Update the settings of a subscription; `dry_run` only checks them",
             ),
-        route!(Delete "/api/push-subscriptions/{id}" Admin api::subscriptions::remove).about(
-            "deletePushSubscription",
+        route!(Delete "/api/subscriptions/{id}" Admin api::subscriptions::remove).about(
+            "deleteSubscription",
             "Delete a subscription and cancel its backlog",
         ),
-        route!(Post "/api/push-subscriptions/{id}/pause" Operator api::subscriptions::pause).about(
-            "pausePushSubscription",
+        route!(Post "/api/subscriptions/{id}/pause" Operator api::subscriptions::pause).about(
+            "pauseSubscription",
             "Pause a subscription; its backlog is kept",
         ),
-        route!(Post "/api/push-subscriptions/{id}/resume" Operator api::subscriptions::resume)
-            .about(
-                "resumePushSubscription",
-                "Resume a paused or disabled subscription",
-            ),
+        route!(Post "/api/subscriptions/{id}/resume" Operator api::subscriptions::resume).about(
+            "resumeSubscription",
+            "Resume a paused or disabled subscription",
+        ),
         route!(
-            Post "/api/push-subscriptions/{id}/rotate-secret"
+            Post "/api/subscriptions/{id}/rotate-secret"
             Admin api::subscriptions::rotate_secret
         )
         .about(
-            "rotatePushSecret",
+            "rotateSubscriptionSecret",
             "Rotate the signing secret; the new one is shown only once",
         ),
-        route!(Post "/api/push-subscriptions/{id}/test" Operator api::subscriptions::test).about(
-            "testPushSubscription",
+        route!(Post "/api/subscriptions/{id}/test" Operator api::subscriptions::test).about(
+            "testSubscription",
             "Send one test request; the `Location` header links to its result",
         ),
         route!(
-            Get "/api/push-subscriptions/{id}/tests/{test}"
+            Get "/api/subscriptions/{id}/tests/{test}"
             Operator api::subscriptions::show_test
         )
-        .about("getPushTest", "Show the result of a test"),
-        route!(Post "/api/push-subscriptions/{id}/preview" Admin api::preview::script)
+        .about("getSubscriptionTest", "Show the result of a test"),
+        route!(Post "/api/subscriptions/{id}/preview" Admin api::preview::script)
             .large_body()
             .about(
-                "previewPushScript",
+                "previewSubscriptionScript",
                 "Run a script on the newest events; nothing is sent or saved",
             ),
     ]
@@ -238,26 +237,32 @@ fn push_pages() -> Vec<Route> {
         route!(Post "/deliveries/{id}/retry" Operator deliveries::delivery::retry),
         route!(Get "/deliveries/{id}/cancel" Operator deliveries::delivery::confirm_cancel),
         route!(Post "/deliveries/{id}/cancel" Operator deliveries::delivery::cancel),
-        route!(Get "/push" Reader subscriptions::list::list),
-        route!(Post "/push" Admin subscriptions::created::create).large_body(),
-        route!(Get "/push/new" Admin subscriptions::new_subscription::show),
-        route!(Post "/push/new" Admin subscriptions::new_subscription::preview).large_body(),
-        route!(Get "/push/{id}" Reader subscriptions::subscription::show),
-        route!(Get "/push/{id}/settings" Admin subscriptions::settings::show),
-        route!(Post "/push/{id}/change" Admin subscriptions::settings::change).large_body(),
-        route!(Post "/push/{id}/try" Admin subscriptions::settings::preview).large_body(),
-        route!(Post "/push/{id}/preview" Admin subscriptions::script_preview::show).large_body(),
-        route!(Post "/push/{id}/pause" Operator subscriptions::list::pause),
-        route!(Post "/push/{id}/resume" Operator subscriptions::list::resume),
-        route!(Post "/push/{id}/test" Operator subscriptions::list::test),
-        route!(Get "/push/{id}/tests/{test}" Operator subscriptions::list::show_test),
-        route!(Get "/push/{id}/findings" Reader subscriptions::findings::show),
-        route!(Post "/push/{id}/trial" Admin subscriptions::created::trial::start),
-        route!(Get "/push/{id}/trial" Admin subscriptions::created::trial::show),
-        route!(Get "/push/{id}/rotate-secret" Admin subscriptions::settings::confirm_rotation),
-        route!(Post "/push/{id}/rotate-secret" Admin subscriptions::list::rotate),
-        route!(Get "/push/{id}/delete" Admin subscriptions::settings::confirm_deletion),
-        route!(Post "/push/{id}/delete" Admin subscriptions::list::delete),
+        route!(Get "/subscriptions" Reader subscriptions::list::list),
+        route!(Post "/subscriptions" Admin subscriptions::created::create).large_body(),
+        route!(Get "/subscriptions/new" Admin subscriptions::new_subscription::show),
+        route!(Post "/subscriptions/new" Admin subscriptions::new_subscription::preview)
+            .large_body(),
+        route!(Get "/subscriptions/{id}" Reader subscriptions::subscription::show),
+        route!(Get "/subscriptions/{id}/settings" Admin subscriptions::settings::show),
+        route!(Post "/subscriptions/{id}/change" Admin subscriptions::settings::change)
+            .large_body(),
+        route!(Post "/subscriptions/{id}/try" Admin subscriptions::settings::preview).large_body(),
+        route!(Post "/subscriptions/{id}/preview" Admin subscriptions::script_preview::show)
+            .large_body(),
+        route!(Post "/subscriptions/{id}/pause" Operator subscriptions::list::pause),
+        route!(Post "/subscriptions/{id}/resume" Operator subscriptions::list::resume),
+        route!(Post "/subscriptions/{id}/test" Operator subscriptions::list::test),
+        route!(Get "/subscriptions/{id}/tests/{test}" Operator subscriptions::list::show_test),
+        route!(Get "/subscriptions/{id}/findings" Reader subscriptions::findings::show),
+        route!(Post "/subscriptions/{id}/trial" Admin subscriptions::created::trial::start),
+        route!(Get "/subscriptions/{id}/trial" Admin subscriptions::created::trial::show),
+        route!(
+            Get "/subscriptions/{id}/rotate-secret"
+            Admin subscriptions::settings::confirm_rotation
+        ),
+        route!(Post "/subscriptions/{id}/rotate-secret" Admin subscriptions::list::rotate),
+        route!(Get "/subscriptions/{id}/delete" Admin subscriptions::settings::confirm_deletion),
+        route!(Post "/subscriptions/{id}/delete" Admin subscriptions::list::delete),
     ]
 }
 
@@ -292,8 +297,8 @@ fn sources_api() -> Vec<Route> {
             "recoverEvents",
             "Ask the provider for missed events; the source shows the result",
         ),
-        route!(Post "/api/sources/{source}/renew-secret" Admin api::sources::renew_secret).about(
-            "renewSourceSecret",
+        route!(Post "/api/sources/{source}/accept-secret" Admin api::sources::accept_secret).about(
+            "acceptSourceSecret",
             "Let the provider set or replace its secret within the next ten minutes",
         ),
         route!(Get "/api/sources/{source}/rejected" Admin api::rejected::list).about(
@@ -329,8 +334,8 @@ fn sources_pages() -> Vec<Route> {
         route!(Get "/sources/{name}/delete" Admin sources::removal::confirm),
         route!(Post "/sources/{name}/delete" Admin sources::removal::delete),
         route!(Post "/sources/{name}/restore" Admin sources::removal::restore),
-        route!(Get "/sources/{source}/renew-secret" Admin sources::connection::confirm_renewal),
-        route!(Post "/sources/{source}/renew-secret" Admin sources::connection::renew_secret),
+        route!(Get "/sources/{source}/accept-secret" Admin sources::connection::confirm_accepting),
+        route!(Post "/sources/{source}/accept-secret" Admin sources::connection::accept_secret),
         route!(Get "/sources/{source}/rejected/{id}" Admin sources::rejected::show),
         route!(Get "/rejected" Admin list::rejected::list),
     ]

@@ -160,6 +160,7 @@ hooks_core::metrics! {
         pending_events: OptionalGauge;
         "Deliveries that could start now and wait only for a worker. Scale the workers by this"
         claimable_deliveries: OptionalGauge;
+        #[unstable]
         "Events that an active subscription still has to get, at most; the 100 with the worst lag"
         lag_events: Family<SubscriptionLabel, Gauge>;
         "The age of the oldest of these events"
@@ -184,31 +185,40 @@ hooks_core::metrics! {
         "Late attempts: another worker had taken over, because the lease is too short or this \
          worker stalled"
         superseded: Counter;
+        #[unstable]
         "Claims returned without a request"
         given_back: Counter;
+        #[unstable]
         "Results that were not recorded because the delivery no longer exists"
         dropped_results: Counter;
         "Deliveries given up after too many lost claims"
         lost_to_ceiling: Counter;
-        "Results by outcome; blocked and unsendable deliveries had no request"
+        "Results by outcome; `not_allowed` and `unsendable` had no request"
         attempts: Family<OutcomeLabel, Counter> = every_outcome();
 
+        #[unstable]
         "Events that the filter of a subscription excluded"
         filtered_out: SubscriptionCounter;
         "Events that are sent in no order, because they have no value or several for the \
          `ordering_key`"
         without_key: SubscriptionCounter;
-        "Deliveries that a newer event replaced, with `latest_only`"
+        #[unstable]
+        "Deliveries that a newer event replaced, with `debounce`"
         replaced: SubscriptionCounter;
+        #[unstable]
         "Bodies that a filter needed and could not parse"
         broken_bodies: Counter;
 
+        #[unstable]
         "Claimed deliveries that wait for their script or are running it"
         script_queue: Gauge;
+        #[unstable]
         "Scripts that failed: an exception, an exceeded limit or an invalid result"
         script_failures: Counter;
+        #[unstable]
         "Deliveries that a script cancelled"
         script_cancellations: Counter;
+        #[unstable]
         "Duration of scripts in seconds, without the wait for a turn"
         script_seconds: Histogram = Histogram::new(exponential_buckets(0.000_25, 2.0, 14));
 

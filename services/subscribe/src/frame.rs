@@ -39,7 +39,7 @@ pub enum StreamUpdate {
     /// The first drain skipped these events as stale.
     Skipped(MissedEvents),
     /// Retention removed these events before the client reconnected.
-    Gone(MissedEvents),
+    Expired(MissedEvents),
     /// The client's filter left out these events since the last message.
     Filtered(MissedEvents),
     /// The client's cursor is beyond the newest event.
@@ -52,7 +52,7 @@ impl StreamUpdate {
         match self {
             Self::Start | Self::Filtered(_) => None,
             Self::Skipped(missed) => Some(comment(Comment::Skipped(missed))),
-            Self::Gone(missed) => Some(comment(Comment::Gone(missed))),
+            Self::Expired(missed) => Some(comment(Comment::Expired(missed))),
             Self::AheadOfLog => Some(comment(Comment::AheadOfLog)),
         }
     }
@@ -64,7 +64,7 @@ impl StreamUpdate {
         let notice = match self {
             Self::Start => Notice::new(NoticeReason::Start, None, source),
             Self::Skipped(missed) => Notice::new(NoticeReason::Skipped, Some(missed), source),
-            Self::Gone(missed) => Notice::new(NoticeReason::Gone, Some(missed), source),
+            Self::Expired(missed) => Notice::new(NoticeReason::Expired, Some(missed), source),
             Self::Filtered(missed) => Notice::new(NoticeReason::Filtered, Some(missed), source),
             Self::AheadOfLog => Notice::new(NoticeReason::AheadOfLog, None, source),
         };
@@ -155,7 +155,7 @@ fn with_body_reference(stored: &StoredEvent, kind: MessageKind) -> StreamEvent<'
 fn with_inline_body(stored: &StoredEvent, kind: MessageKind) -> StreamEvent<'_> {
     let event = &stored.event;
     StreamEvent {
-        delivery_id: event.delivery_id().into(),
+        provider_id: event.provider_or_event_id().into(),
         provider_timestamp: event.provider_timestamp.map(Timestamp),
         received_at: event.received_at.into(),
         headers: JoinedHeaders(Cow::Borrowed(&event.headers)),
@@ -225,7 +225,7 @@ pub(crate) mod tests {
         assert_eq!(
             text,
             concat!(
-                "id:42\nevent:render\ndata:{\"delivery_id\":\"evt-0001\",",
+                "id:42\nevent:render\ndata:{\"provider_id\":\"evt-0001\",",
                 "\"provider_timestamp\":\"2026-05-09T14:00:00Z\",",
                 "\"received_at\":\"2026-05-09T14:00:01.123456Z\",",
                 "\"headers\":{\"Webhook-Id\":\"evt-0001\",\"X-Twice\":\"a, b\",",
@@ -298,6 +298,6 @@ pub(crate) mod tests {
             serde_json::from_str(&data(&stored, MessageKind::InOrder)).expect("JSON");
 
         assert!(json["provider_timestamp"].is_null() && json["event_type"].is_null());
-        assert_eq!(json["delivery_id"], "evt_1");
+        assert_eq!(json["provider_id"], "evt_1");
     }
 }

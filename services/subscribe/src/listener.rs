@@ -413,8 +413,8 @@ impl Listener {
     /// Continues with a page from the log, and reports the events that retention removed before it.
     fn use_page(&mut self, ReservedPage { page, memory }: ReservedPage) {
         self.resumes = false;
-        if let Some(gone) = page.gone {
-            self.queue_update(StreamUpdate::Gone(gone), gone.last);
+        if let Some(expired) = page.expired {
+            self.queue_update(StreamUpdate::Expired(expired), expired.last);
         }
 
         self.page_end = page.through;
@@ -618,7 +618,8 @@ impl Listener {
             target: hooks_core::telemetry::logging::target::STALE_EVENT,
             source:% = self.feed.source,
             seq = entry.sequence,
-            delivery_id = &*entry.delivery_id,
+            // The original design gives the provider's id this name.
+            delivery_id = &*entry.provider_id,
             age:? = age,
             skew_window:? = skew_window;
             "skipping a stale event in a first drain"

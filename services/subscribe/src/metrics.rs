@@ -20,36 +20,47 @@ hooks_core::metrics! {
     SubscribeMetrics in "hooks_subscribe" {
         "Open event streams"
         listeners: Family<SourceLabel, Gauge>;
+        #[unstable]
         "Bytes of serialised events in memory"
         ring_bytes: Family<SourceLabel, Gauge>;
         "Messages sent, replays included"
         messages: Family<SourceLabel, Counter>;
+        #[unstable]
         "Bytes of messages sent"
         message_bytes: Family<SourceLabel, Counter>;
         "Stale events skipped while a new stream caught up"
         skipped: Family<SourceLabel, Counter>;
+        #[unstable]
         "Events that filters left out of streams"
         filtered: Family<SourceLabel, Counter>;
+        #[unstable]
         "Checks of events against filters; listeners with equal filters share them"
         filter_checks: Family<SourceLabel, Counter>;
+        #[unstable]
         "Bodies that the filter of a stream needed and could not parse"
         broken_bodies: Family<SourceLabel, Counter>;
+        #[unstable]
         "New streams that have caught up"
         initial_drains: Family<SourceLabel, Counter>;
+        #[unstable]
         "Replayed events"
         replays: Family<SourceLabel, Counter>;
+        #[unstable]
         "Replays dropped before a listener read them"
         replays_missed: Family<SourceLabel, Counter>;
         "Streams that the service closed"
         cuts: Family<ReasonLabel, Counter>;
         "Pages read from the database for listeners that catch up"
         catch_up_reads: Counter;
+        #[unstable]
         "Failed catch-up reads, which are retried"
         catch_up_failures: Counter;
         "Catch-up reads waiting for a free slot"
         catch_up_waiting: Gauge;
+        #[unstable]
         "New streams waiting for the database"
         held_streams: Gauge;
+        #[unstable]
         "Reads of the newest sequence number of each source"
         head_reads: Counter;
         "1 while LISTEN works, else 0"

@@ -64,7 +64,7 @@ impl Conditions {
         let document = masked_document(event, locations);
         let fields = locations.credential_fields();
         self.search.matches(&SearchableEvent {
-            ids: &[&event.event_id, event.delivery_id()],
+            ids: &[&event.event_id, event.provider_or_event_id()],
             document: &document,
             is_credential: &|name| fields.contains(name),
         })

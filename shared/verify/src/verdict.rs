@@ -34,7 +34,7 @@ pub struct VerifiedEvent {
     /// When the provider signed it. `None` if the signature does not cover a time.
     pub timestamp: Option<OffsetDateTime>,
     /// The provider's id for this delivery. Printable and at most 255 bytes long.
-    pub delivery_id: Option<String>,
+    pub provider_id: Option<String>,
     /// The event's type, printable and at most 255 bytes long. For a batch, the different types of
     /// its items, separated by `, `.
     pub event_type: Option<String>,

@@ -15,9 +15,9 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 /// is due in an hour.
 const OTHERS: &str = "
     with subscriptions as (
-        insert into push_subscriptions (id, source, name, url, secret, created_by)
+        insert into subscriptions (id, source, name, url, secret, created_by)
         select 'other_' || n, 's1', 'other' || n, url, secret, created_by
-        from push_subscriptions, generate_series(1, $1::bigint) n
+        from subscriptions, generate_series(1, $1::bigint) n
         returning id
     ),
     cursors as (
@@ -122,7 +122,7 @@ pub async fn fan_out(relay: &Testbed, subscriptions: usize, size: RunSize) -> Va
     relay.store("s0", 0, b"").await;
     relay
         .operate(&[
-            "push",
+            "subscriptions",
             "apply",
             "--yes",
             file.path().to_str().expect("a path"),

@@ -133,7 +133,7 @@ impl Listener {
         }
 
         let data: Value = serde_json::from_str(data).ok()?;
-        let event = SoakEvent::from_id(data["delivery_id"].as_str()?)?;
+        let event = SoakEvent::from_id(data["provider_id"].as_str()?)?;
         self.ledger.record(&self.run, event, self.cursor);
 
         let body = STANDARD.decode(data["body"].as_str()?).ok()?;

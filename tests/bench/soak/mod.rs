@@ -180,7 +180,13 @@ impl Soak {
 
         for subscription in &self.subscriptions {
             self.relay
-                .hooksctl(&[&["push", "set-secret", subscription.name()], &options[..]].concat())
+                .hooksctl(
+                    &[
+                        &["subscriptions", "set-secret", subscription.name()],
+                        &options[..],
+                    ]
+                    .concat(),
+                )
                 .await;
         }
     }

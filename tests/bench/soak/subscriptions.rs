@@ -6,6 +6,7 @@ use super::relay::Deployment;
 use crate::receiver::{self, header};
 use hooks_testkit::sign::hmac_sha256;
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -30,7 +31,7 @@ enum SubscriptionKind {
     /// Filters create deliveries in another way, so order is checked for both.
     OrderedWithFilter,
     Keyed,
-    LatestOnly,
+    Debounce,
 }
 
 impl SubscriptionKind {
@@ -43,11 +44,11 @@ impl SubscriptionKind {
             Self::Ordered => "ordered",
             Self::OrderedWithFilter => "ordered-filtered",
             Self::Keyed => "keyed",
-            Self::LatestOnly => "latest-only",
+            Self::Debounce => "debounce",
         }
     }
 
-    /// The source and the options of `push add`.
+    /// The source and the options of `subscriptions add`.
     fn arguments(self, script: &str) -> (&'static str, Vec<&str>) {
         match self {
             Self::All | Self::Slow | Self::Failing => (SHOP, vec![]),
@@ -55,10 +56,7 @@ impl SubscriptionKind {
             Self::Ordered => (BILLING, vec!["--ordered"]),
             Self::OrderedWithFilter => (SHOP, vec!["--where", "type=order.refunded", "--ordered"]),
             Self::Keyed => (SHOP, vec!["--ordering-key", "customer"]),
-            Self::LatestOnly => (
-                SHOP,
-                vec!["--ordering-key", "customer", "--latest-only", "2s"],
-            ),
+            Self::Debounce => (SHOP, vec!["--ordering-key", "customer", "--debounce", "2s"]),
         }
     }
 
@@ -73,7 +71,7 @@ impl SubscriptionKind {
             Self::Ordered => new(Promise::InOrder, |event| event.source() == BILLING),
             Self::OrderedWithFilter => new(Promise::InOrder, SoakEvent::is_refund),
             Self::Keyed => new(Promise::InOrderPerCustomer, shop),
-            Self::LatestOnly => new(Promise::LatestPerCustomer, shop),
+            Self::Debounce => new(Promise::LatestPerCustomer, shop),
         }
     }
 
@@ -82,7 +80,7 @@ impl SubscriptionKind {
         match self {
             Self::Failing => is_outage || request % 20 == 19,
             Self::Ordered | Self::OrderedWithFilter | Self::Keyed => request % 100 == 19,
-            Self::LatestOnly => request % 20 == 19,
+            Self::Debounce => request % 20 == 19,
             Self::All | Self::Slow | Self::Scripted => false,
         }
     }
@@ -122,7 +120,7 @@ pub async fn create(run: &Arc<Run>, relay: &Deployment) -> Vec<Arc<Subscription>
         SubscriptionKind::Ordered,
         SubscriptionKind::OrderedWithFilter,
         SubscriptionKind::Keyed,
-        SubscriptionKind::LatestOnly,
+        SubscriptionKind::Debounce,
     ] {
         let subscription = Arc::new(Subscription {
             ledger: Arc::new(kind.ledger()),
@@ -139,7 +137,7 @@ pub async fn create(run: &Arc<Run>, relay: &Deployment) -> Vec<Arc<Subscription>
         let url = format!("http://{address}/");
         let (source, options) = kind.arguments(&script);
         let add = [
-            "push",
+            "subscriptions",
             "add",
             source,
             &url,
@@ -193,9 +191,9 @@ impl Subscription {
     }
 
     fn accept(&self, run: &Run, head: &str, body: &[u8]) -> Result<(), &'static str> {
-        let event = header(head, "x-hooks-delivery-id")
+        let event = header(head, "x-hooks-provider-id")
             .and_then(SoakEvent::from_id)
-            .ok_or("no delivery id")?;
+            .ok_or("no provider id")?;
         let sequence = header(head, "x-hooks-sequence").and_then(|text| text.parse().ok());
         self.ledger
             .record(run, event, sequence.ok_or("no sequence")?);
@@ -216,10 +214,14 @@ fn signing_secret(run: &Run, head: &str, body: &[u8]) -> Option<usize> {
     let (time, signatures) = header(head, "x-hooks-signature")?
         .strip_prefix("t=")?
         .split_once(',')?;
-    let signed = [time.as_bytes(), b".", body].concat();
+    let event_id = header(head, "x-hooks-event-id")?;
+    let signed = format!("{time}.{event_id}.{}", hex::encode(Sha256::digest(body)));
 
     (0..=run.rotations_begun.load(Ordering::SeqCst)).rfind(|rotations| {
-        let signature = hex::encode(hmac_sha256(secret(*rotations).as_bytes(), &signed));
-        signatures.contains(&format!("v1={signature}"))
+        let signature = hex::encode(hmac_sha256(
+            secret(*rotations).as_bytes(),
+            signed.as_bytes(),
+        ));
+        signatures.contains(&format!("v3={signature}"))
     })
 }

@@ -130,7 +130,7 @@ async fn push_reaches_the_host(stack: &Stack, application: &Receiver) {
     let port = application.address().port();
     let local = format!("http://localhost:{port}/");
     for args in [
-        &["push", "add", "demo", &local][..],
+        &["subscriptions", "add", "demo", &local][..],
         &["forward", "demo", "--to", &local],
     ] {
         let error = stack
@@ -142,7 +142,7 @@ async fn push_reaches_the_host(stack: &Stack, application: &Receiver) {
 
     stack
         .hooksctl(&[
-            "push",
+            "subscriptions",
             "add",
             "demo",
             &format!("http://host.docker.internal:{port}/pushed"),
@@ -290,14 +290,21 @@ async fn script_runs_in_the_image(stack: &Stack, application: &Receiver) {
     let port = application.address().port();
     let url = format!("http://host.docker.internal:{port}/transformed");
     stack
-        .hooksctl(&["push", "add", "demo", &url, "--name", "transformed"])
+        .hooksctl(&[
+            "subscriptions",
+            "add",
+            "demo",
+            &url,
+            "--name",
+            "transformed",
+        ])
         .await;
 
     // The container of hooksctl cannot read this file.
     let script = stack.root().join("shared/docs/transformations/discord.js");
     stack
         .operate(&[
-            "push",
+            "subscriptions",
             "update",
             "transformed",
             "--transform",
@@ -410,7 +417,7 @@ pub async fn production_rejects_development_secrets() {
 
     for (args, expected) in [
         (&["open"][..], "no sign-in links"),
-        (&["push", "list"], "no token"),
+        (&["subscriptions", "list"], "no token"),
     ] {
         let error = stack
             .try_hooksctl(args)

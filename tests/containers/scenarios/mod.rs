@@ -37,6 +37,7 @@ pub fn select(parts: &[String]) -> Vec<(&'static str, Scenario)> {
 
 const UPGRADE: &[(&str, Scenario)] = scenarios![
     upgrade::upgrade_delivers_the_backlog_of_the_previous_release,
+    upgrade::upgrade_converts_renamed_settings_and_keeps_secrets,
     upgrade::upgrade_keeps_the_data_of_removed_features,
     upgrade::upgrade_needs_no_change_of_configuration,
 ];

@@ -38,7 +38,7 @@ async function lookUp({ app, source }, symptom, remedy) {
   const advice = await source.untilAdvice(/(receiver's|its) log/);
   assert.doesNotMatch(advice, /Check the secret/);
 
-  const response = await terminal("push", "test", source.name).catch(printed);
+  const response = await terminal("subscriptions", "test", source.name).catch(printed);
   const words = response + app.log();
   assert(words.includes(symptom), `neither the response nor the log says "${symptom}": ${words}`);
 
@@ -48,9 +48,13 @@ async function lookUp({ app, source }, symptom, remedy) {
 
 /** Runs the two commands with which the subscription's problem says to sign as the provider. */
 async function followSigningAdvice(source) {
-  const update = new RegExp(`hooksctl (push update \\S+ --signing ${source.provider.preset})`);
+  const update = new RegExp(
+    `hooksctl (subscriptions update \\S+ --signing ${source.provider.preset})`,
+  );
   const advice = await source.untilAdvice(update);
-  const [, setSecret] = advice.match(/hooksctl (push set-secret \S+ --now --secret-file) -/);
+  const [, setSecret] = advice.match(
+    /hooksctl (subscriptions set-secret \S+ --now --secret-file) -/,
+  );
 
   await hooksctl(...setSecret.split(" "), SECRET_FILE);
   await hooksctl(...advice.match(update)[1].split(" "));
@@ -139,7 +143,7 @@ export default {
   async "Twilio's middleware accepts events with --signing twilio"(t) {
     const failure = await failedDelivery(t, TWILIO);
     assert.match(failure.added, /--signing twilio/);
-    assert.doesNotMatch(failure.added, /keeps the secret/);
+    assert.doesNotMatch(failure.added, /Not needed to check/);
 
     await followSigningAdvice(failure.source);
     await failure.retryUntilProcessed();
@@ -161,9 +165,9 @@ export default {
     const app = await application(t, TWILIO.framework);
     const source = await addSource(TWILIO.provider);
     const added = await source.subscribe(app.url(TWILIO.route), ...signing("twilio"));
-    assert(!added.includes(SECRET), "push add has printed the secret");
+    assert(!added.includes(SECRET), "subscriptions add has printed the secret");
 
-    const tested = await terminal("push", "test", source.name).catch(printed);
+    const tested = await terminal("subscriptions", "test", source.name).catch(printed);
     assert.match(tested, /let the provider send an event/);
     await app.untilProcessed(await source.receive());
   },
@@ -184,7 +188,7 @@ export default {
     const source = await addSource(paddle);
     const events = await source.receive(1, { age: paddle.expiredAge });
     const replay = ["replay", `${source.name}/1`, "--to", app.url("/paddle")];
-    await hooksctl("sources", "update", source.name, "--set", "resign=false");
+    await hooksctl("sources", "update", source.name, "--set", "renew_signatures=false");
 
     assert.match(await terminal(...replay), /expired.*--sign-with paddle:/);
     assert.deepEqual(app.processed(), []);

@@ -18,7 +18,7 @@ async function retry(row) {
 
 /** Returns a subscription's groups, each with its `text`, its `count` and a function to `retry` it. */
 export async function failureGroups(subscriptionId) {
-  const page = await session.page(`/events?push=failed&subscription=${subscriptionId}`);
+  const page = await session.page(`/events?state=failures&subscription=${subscriptionId}`);
 
   return Array.from(page.matchAll(/<li class="cause".*?<\/li>/gs), ([row]) => ({
     text: row.replace(/<[^>]*>/g, ""),

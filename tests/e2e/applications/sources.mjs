@@ -39,11 +39,11 @@ class Source {
 
   /** Adds the subscription, and returns what the command has printed. */
   subscribe(url, ...flags) {
-    return terminal("push", "add", this.name, url, "--name", this.name, ...flags);
+    return terminal("subscriptions", "add", this.name, url, "--name", this.name, ...flags);
   }
 
   update(...flags) {
-    return terminal("push", "update", this.name, ...flags);
+    return terminal("subscriptions", "update", this.name, ...flags);
   }
 
   /** Retries all deliveries now, unless the relay has already done so. They may fail again. */
@@ -74,11 +74,11 @@ class Source {
     return delivery;
   }
 
-  /** Waits until `push show` prints something that matches `pattern`, and returns its output. */
+  /** Waits until `subscriptions show` prints something that matches `pattern`, and returns its output. */
   async untilAdvice(pattern) {
     let shown;
     const probe = async () => {
-      shown = await terminal("push", "show", this.name);
+      shown = await terminal("subscriptions", "show", this.name);
       return pattern.test(shown);
     };
     await until(pattern, probe, SLOWLY).catch((error) =>

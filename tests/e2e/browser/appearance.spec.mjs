@@ -92,7 +92,7 @@ test.describe("with traffic", () => {
     warehouse.status = 503;
     await relay.subscribe("shop", "orders", shop.url);
     await relay.subscribe("archive", "orders", shop.url);
-    await relay.run("push", "pause", "archive");
+    await relay.run("subscriptions", "pause", "archive");
     await relay.send("orders", "push", { data: { id: "o-1" } });
     await sendOrder(relay);
     await sendMarkup(relay);
@@ -105,19 +105,19 @@ test.describe("with traffic", () => {
 
   test("the lists of events and their actions are accessible", async ({ check, warehouse }) => {
     await check("/events");
-    await check("/events?push=failed");
-    await check("/events?push=pending");
+    await check("/events?state=failures");
+    await check("/events?state=waiting");
     await check("/events?q=arrived_live&last=24h");
-    await check(`/events?subscription=${warehouse.id}&push=failed`);
-    await check(`/events?subscription=${warehouse.id}&push=failed&cause=503`);
+    await check(`/events?subscription=${warehouse.id}&state=failures`);
+    await check(`/events?subscription=${warehouse.id}&state=failures&cause=503`);
     await check("/events/replay?id=orders/1&id=orders/2");
     await check("/events/orders/1/replay");
-    await check("/deliveries/retry?push=failed");
-    await check("/deliveries/cancel?push=pending");
+    await check("/deliveries/retry?state=failures");
+    await check("/deliveries/cancel?state=waiting");
   });
 
   test("the pages of an event are accessible", async ({ page, check }) => {
-    await page.goto("/events?push=failed");
+    await page.goto("/events?state=failures");
     const failed = await rows(page).first().getAttribute("href");
 
     await check(failed);
@@ -177,11 +177,11 @@ test.describe("with traffic", () => {
     await check("/?span=day");
     await check("/jump?q=stripe");
 
-    await check("/push");
-    await check("/push/new");
-    await check("/push?alerts");
-    await check(`/push/${warehouse.id}`);
-    await check(`/push/${warehouse.id}/settings`);
+    await check("/subscriptions");
+    await check("/subscriptions/new");
+    await check("/subscriptions?alerts");
+    await check(`/subscriptions/${warehouse.id}`);
+    await check(`/subscriptions/${warehouse.id}/settings`);
 
     await check("/tokens?include_revoked=1");
     await check("/tokens?new");

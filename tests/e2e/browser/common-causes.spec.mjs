@@ -15,7 +15,7 @@ const test = base.extend({
       return /cus_(13|50)"/.test(body) ? 422 : 200;
     });
     ledger.text = "TypeError: Cannot read properties of undefined (reading 'rate')";
-    const flags = ["--record-response", "1024", "--retry", "1h"];
+    const flags = ["--recorded-response-bytes", "1024", "--retry", "1h"];
     const id = await relay.subscribe("exchange", "billing", ledger.url, ...flags);
 
     const inYen = [];
@@ -40,7 +40,7 @@ test("a finding comes after its page, stands at its cause, and outlasts a refres
   let release;
   const released = new Promise((resolve) => (release = resolve));
   await page.route("**/findings", (route) => released.then(() => route.continue()));
-  await page.goto("/push");
+  await page.goto("/subscriptions");
   await page.locator("a.target", { hasText: "exchange" }).click();
   await expect(cause(page, 500, 12)).toBeVisible();
   release();
@@ -48,7 +48,7 @@ test("a finding comes after its page, stands at its cause, and outlasts a refres
   await expect(page.locator(".finding")).toHaveCount(1);
   await checkView(page, "finding-subscription");
 
-  await page.waitForResponse(`/push/${exchange.id}`);
+  await page.waitForResponse(`/subscriptions/${exchange.id}`);
   await see(page, MESSAGE);
 });
 
@@ -56,7 +56,7 @@ test("a finding marks its field in the payloads that have the value, and lists t
   page,
   exchange,
 }) => {
-  const failed = `/events?subscription=${exchange.id}&push=failed`;
+  const failed = `/events?subscription=${exchange.id}&state=failures`;
   await page.goto(failed);
   await see(page, MESSAGE);
   await rows(page).first().click();
@@ -87,7 +87,7 @@ test("a finding marks its field in the payloads that have the value, and lists t
 
 test("without scripts, a link leads to the findings", async ({ exchange, newPage }) => {
   const plain = await newPage({ javaScriptEnabled: false });
-  await plain.goto(`/push/${exchange.id}`);
+  await plain.goto(`/subscriptions/${exchange.id}`);
   await plain.getByRole("link", { name: "What do the failed events have in common?" }).click();
   await see(plain, MESSAGE);
 });
@@ -100,7 +100,7 @@ test("each bug behind one status has its finding beneath its error", async ({
   const shop = await newReceiver((body) => (/jpy|gift/.test(body) ? 500 : 200));
   shop.text = (body) =>
     `LookupError at /webhooks/: no ${body.includes("jpy") ? "exchange rate" : "price list"}`;
-  const flags = ["--record-response", "1024", "--retry", "none"];
+  const flags = ["--recorded-response-bytes", "1024", "--retry", "none"];
   const id = await relay.subscribe("shop", "orders", shop.url, ...flags);
 
   for (let n = 0; n < 96; n += 1) {
@@ -111,12 +111,12 @@ test("each bug behind one status has its finding beneath its error", async ({
   await relay.untilDeliveries(24, "failed");
   await relay.untilDeliveries(72, "delivered");
 
-  await page.goto(`/push/${id}`);
+  await page.goto(`/subscriptions/${id}`);
   const beneath = (error) => page.locator(`.cause:has-text("${error}") + li`);
   await expect(beneath("no exchange rate")).toContainText("currency = jpy");
   await expect(beneath("no price list")).toContainText("plan = gift");
 
-  await page.goto(`/events?subscription=${id}&push=failed`);
+  await page.goto(`/events?subscription=${id}&state=failures`);
   await expect(page.locator(".finding")).toHaveCount(1);
 
   await switchToPhone(page);

@@ -5,7 +5,7 @@ import { test } from "./support/fixtures.mjs";
 import { button, checkView, link, markPage, statusOf, unfold } from "./support/pages.mjs";
 import { sendCharges } from "./support/samples.mjs";
 
-const FAILURES = "/events?push=failed";
+const FAILURES = "/events?state=failures";
 
 test.beforeEach(async ({ relay, warehouse }) => {
   warehouse.status = 500;
@@ -71,7 +71,7 @@ test("Enter in the field for the last response only previews", async ({ page }) 
   await checkView(page, "confirm-retry");
   await page.keyboard.press("Enter");
   await see(page, "None of these deliveries can be retried");
-  await expect(page).toHaveURL("/deliveries/retry?push=failed&status=404");
+  await expect(page).toHaveURL("/deliveries/retry?state=failures&status=404");
 
   // Both the page and the dialog now have a question.
   await link(page, "Change…").click();

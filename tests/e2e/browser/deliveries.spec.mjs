@@ -24,14 +24,14 @@ test("a live row shows which subscription failed, and what it answered", async (
 }) => {
   warehouse.status = 500;
   await openLive(page, "/events");
-  await relay.run("push", "pause", "warehouse");
+  await relay.run("subscriptions", "pause", "warehouse");
   for (const n of [1, 2, 3])
     await relay.send("orders", `to_be_pushed_${n}`, { data: { id: `o-push-${n}` } });
   await see(page, "to_be_pushed_3");
 
   const row = page.locator(".row", { hasText: "to_be_pushed_1" });
   await row.getByRole("checkbox").check();
-  await relay.run("push", "resume", "warehouse");
+  await relay.run("subscriptions", "resume", "warehouse");
   await expect(row.getByText("Given up: warehouse · 500")).toBeVisible();
   await expect(
     row.locator("input:checked:focus"),
@@ -46,12 +46,12 @@ test("failed deliveries are retried by selection and by filter", async ({
 }) => {
   await relay.sendMany(3, "orders", "to_be_pushed");
   await relay.untilDeliveries(3, "failed");
-  await page.goto("/events?push=failed");
+  await page.goto("/events?state=failures");
   await expect(rows(page).getByText("· given up")).toHaveCount(3);
 
   // A browser would restore a tick by its position, where another delivery may be by then.
   await ticks(page).last().check();
-  await page.goto("/push");
+  await page.goto("/subscriptions");
   await page.goBack();
   await isLive(page);
   await expect(page.locator(".row > input:checked")).toHaveCount(0);
@@ -63,14 +63,14 @@ test("failed deliveries are retried by selection and by filter", async ({
   await press(page, "Retry 1 delivery");
   await see(page, "The event was delivered to warehouse");
   await relay.untilDeliveries(1, "delivered");
-  await page.goto("/events?push=failed");
+  await page.goto("/events?state=failures");
   await expect(rows(page).getByText("· given up")).toHaveCount(2);
 
   await page.getByRole("link", { name: "Retry all 2…" }).click();
   await press(page, "Retry 2 deliveries");
   await see(page, "All 2 were delivered to warehouse");
   await relay.untilDeliveries(3, "delivered");
-  await page.goto("/events?push=delivered");
+  await page.goto("/events?state=delivered");
   await expect(rows(page)).toHaveCount(3);
   await expectAudited(page, "delivery.retry");
 });
@@ -81,26 +81,26 @@ test("a paused subscription explains why events wait, and its page follows once 
   warehouse,
 }) => {
   warehouse.status = 200;
-  await page.goto(`/push/${warehouse.id}`);
+  await page.goto(`/subscriptions/${warehouse.id}`);
   await press(page, "Pause");
   await see(page, "Paused.");
   for (const n of [1, 2]) await relay.send("orders", `held_${n}`, {});
-  await reloadUntil(page, "/push", page.getByText("Paused, 2 waiting"));
+  await reloadUntil(page, "/subscriptions", page.getByText("Paused, 2 waiting"));
 
   await page.goto("/events");
   await expect(
     rows(page).filter({ hasText: "held_2" }).getByText("Waiting: warehouse"),
   ).toBeVisible();
-  await page.goto("/events?push=pending");
+  await page.goto("/events?state=waiting");
   await expect(rows(page).locator(".type")).toHaveText(["held_2", "held_1"]);
   await rows(page).first().click();
   await see(page, "Waiting for warehouse");
   await checkView(page, "event-pending");
 
-  await page.goto(`/push/${warehouse.id}`);
+  await page.goto(`/subscriptions/${warehouse.id}`);
   await press(page, "Resume");
   await see(page, "Up to date");
-  await expectAudited(page, "push.paused", "push.active");
+  await expectAudited(page, "subscription.pause", "subscription.resume");
 });
 
 test("two clicks show why an event did not arrive, and one more sends it again, without scrolling", async ({
@@ -112,7 +112,7 @@ test("two clicks show why an event did not arrive, and one more sends it again, 
   warehouse.text = JSON.stringify({ error: "maintenance" });
   const shop = await newReceiver(200);
   await relay.subscribe("shop", "orders", shop.url);
-  await page.goto(`/push/${warehouse.id}/settings`);
+  await page.goto(`/subscriptions/${warehouse.id}/settings`);
   await unfold(page, "Retries and failures");
   await page.getByLabel("Record responses").check();
   await press(page, "Save");

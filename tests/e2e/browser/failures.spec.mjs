@@ -24,7 +24,7 @@ const test = base.extend({
       "bookkeeping",
       "billing",
       ledger.url,
-      "--record-response",
+      "--recorded-response-bytes",
       "1024",
     );
     await relay.sendMany(3, "billing", "ledger.booked");
@@ -52,7 +52,7 @@ test("failures are grouped by cause, and are retried by a key or by their cause"
   page,
   ledger,
 }) => {
-  const overview = `/push/${ledger.id}`;
+  const overview = `/subscriptions/${ledger.id}`;
 
   await test.step("a cause has its error, and equal attempts share a line", async () => {
     await page.goto(overview);
@@ -111,7 +111,7 @@ test("rows stay in place while they are in use, and the list says that it has ch
 }) => {
   const refresh = link(page, "This list has changed. Refresh it");
   await page.clock.install();
-  await page.goto(`/push/${ledger.id}`);
+  await page.goto(`/subscriptions/${ledger.id}`);
 
   await test.step("an open event holds the rows", async () => {
     await clickOnScreen(cause(page, 422, 2));
@@ -164,15 +164,15 @@ test("an empty list gets its first row although an event is open", async ({
   await sendOrder(relay);
   await relay.untilDeliveries(1, "delivered");
   await page.clock.install();
-  await page.goto(`/events/orders/1?subscription=${warehouse.id}&push=pending`);
+  await page.goto(`/events/orders/1?subscription=${warehouse.id}&state=waiting`);
   await expect(rows(page)).toHaveCount(0);
 
-  await relay.run("push", "pause", "warehouse");
+  await relay.run("subscriptions", "pause", "warehouse");
   await relay.send("orders", "ledger.late");
   await page.clock.fastForward(REFRESH_MS);
   await expect(rows(page)).toBeVisible();
 
-  await relay.run("push", "resume", "warehouse");
+  await relay.run("subscriptions", "resume", "warehouse");
   await expect.poll(() => warehouse.bodies).toHaveLength(2);
 });
 
@@ -185,7 +185,7 @@ test("a search in Failures is not repeated, so it does not claim to be live", as
   await relay.send("orders", "ledger.booked");
   await relay.untilDeliveries(1, "failed");
 
-  await page.goto("/events?push=failed&type=ledger.booked");
+  await page.goto("/events?state=failures&type=ledger.booked");
   await expect(rows(page)).toHaveCount(1);
   await expect(page.locator("#live-state")).toHaveCount(0);
 });

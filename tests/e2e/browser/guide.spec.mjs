@@ -47,11 +47,13 @@ test.describe("without scripts", () => {
     page,
   }) => {
     await page.goto("/help");
-    await page.getByLabel("Search the guide").fill("hooksctl push pause");
+    await page.getByLabel("Search the guide").fill("hooksctl subscriptions pause");
     await press(page, "Search");
-    await clickOnScreen(page.getByRole("link", { name: "Commands › hooksctl push pause" }));
-    await page.waitForURL(/#hooksctl-push-pause$/);
-    await expectOnScreen(page.getByRole("heading", { name: "hooksctl push pause" }));
+    await clickOnScreen(
+      page.getByRole("link", { name: "Commands › hooksctl subscriptions pause" }),
+    );
+    await page.waitForURL(/#hooksctl-subscriptions-pause$/);
+    await expectOnScreen(page.getByRole("heading", { name: "hooksctl subscriptions pause" }));
     await expect(page.locator("article details[open]")).toHaveCount(1);
   });
 });

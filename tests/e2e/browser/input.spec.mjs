@@ -47,14 +47,14 @@ test("Tab and Enter are enough to sign in, retry a failed event, and pause a sub
   await tabAndPress(link(page, "Events"));
   await page.waitForURL("**/events");
   await tabAndPress(tab(page, "Failures"));
-  await page.waitForURL(/push=failed/);
+  await page.waitForURL(/state=failures/);
   await tabAndPress(rows(page));
   await see(page, "Payload");
   await tabAndPress(button(page, "Retry now"));
   await see(page, "Retry started.");
 
   await relay.untilDeliveries(1, "failed");
-  await page.goto("/events?push=failed");
+  await page.goto("/events?state=failures");
   await expect(rows(page)).toContainText("given up");
   await tabAndPress(ticks(page), "Space");
   await tabAndPress(button(page, "Retry selected…"));
@@ -63,9 +63,9 @@ test("Tab and Enter are enough to sign in, retry a failed event, and pause a sub
   await see(page, "1 of 1 delivery to warehouse failed again");
 
   await tabAndPress(link(page, "Subscriptions"));
-  await page.waitForURL("/push");
+  await page.waitForURL("/subscriptions");
   await tabAndPress(link(page, /^warehouse /));
-  await page.waitForURL(`/push/${warehouse.id}`);
+  await page.waitForURL(`/subscriptions/${warehouse.id}`);
   await tabAndPress(button(page, "Pause"));
   await see(page, "Paused.");
   await tabAndPress(button(page, "Resume"));
@@ -115,7 +115,7 @@ test("shortcuts lead through events and pages, and can be turned off", async ({
   await sendCharges(relay);
   await relay.untilDeliveries(2, "failed");
 
-  await page.goto("/events?push=failed");
+  await page.goto("/events?state=failures");
   const [first, second] = await rows(page).evaluateAll((links) =>
     links.map((link) => link.getAttribute("href")),
   );
@@ -125,7 +125,7 @@ test("shortcuts lead through events and pages, and can be turned off", async ({
   await pressKeys(page, "k");
   await page.waitForURL(`**${first}`);
   await pressKeys(page, "g", "d");
-  await page.waitForURL("**/events?push=failed");
+  await page.waitForURL("**/events?state=failures");
 
   await pressKeys(page, "?");
   await expect(page.getByRole("dialog")).toBeVisible();
@@ -133,7 +133,7 @@ test("shortcuts lead through events and pages, and can be turned off", async ({
 
   await press(page, "Turn shortcuts off");
   await pressKeys(page, "Escape", "g", "e");
-  await expect(page).toHaveURL("/events?push=failed");
+  await expect(page).toHaveURL("/events?state=failures");
 
   await page.locator(".avatar").click();
   await press(page, "Keyboard shortcuts");
@@ -152,11 +152,11 @@ test("the key t retries only the delivery of the open row", async ({
   await relay.subscribe("shop", "orders", shop.url);
   await sendOrder(relay);
   await relay.untilDeliveries(2, "failed");
-  await relay.run("push", "pause", "warehouse");
+  await relay.run("subscriptions", "pause", "warehouse");
   shop.status = 200;
 
   const openRow = async (name) => {
-    await page.goto("/events?push=failed");
+    await page.goto("/events?state=failures");
     await rows(page).filter({ hasText: name }).click();
     await page.waitForURL(/recipient=/);
   };

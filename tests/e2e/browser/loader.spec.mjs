@@ -97,7 +97,7 @@ test("a form without a response says so, and keeps its input", async ({
   warehouse,
 }) => {
   await sendOrder(relay);
-  await page.goto(`/push/${warehouse.id}/settings`);
+  await page.goto(`/subscriptions/${warehouse.id}/settings`);
   await unfold(page, "Transformation");
   const script = "function handler(webhook) { return webhook; }";
   const field = page.getByLabel("Script", { exact: true });

@@ -74,7 +74,7 @@ test("a replay of several batches continues after a pause and a reload", async (
   await relay.subscribe("day", "github", day.url);
   const night = await newReceiver(200);
   await relay.subscribe("night", "github", night.url);
-  await relay.run("push", "pause", "night");
+  await relay.run("subscriptions", "pause", "night");
 
   await page.goto("/events?source=github&type=night.booked");
   await page.getByRole("link", { name: "Replay all…" }).click();
@@ -88,7 +88,7 @@ test("a replay of several batches continues after a pause and a reload", async (
   await see(page, "Queued so far");
   await checkView(page, "replay-progress");
 
-  await relay.run("push", "resume", "night");
+  await relay.run("subscriptions", "resume", "night");
   await press(page, "Continue");
   await expect.poll(() => night.bodies.length, { timeout: 300_000 }).toBeGreaterThanOrEqual(EVENTS);
   await see(page, new RegExp(`Queued ${COUNT}`));

@@ -5,7 +5,7 @@ import { press, see } from "../kit/browser.mjs";
 import { test } from "./support/fixtures.mjs";
 import { checkView, link, rows, ticks } from "./support/pages.mjs";
 
-const FAILURES = "/events?push=failed";
+const FAILURES = "/events?state=failures";
 const HANDLER_MS = 2000;
 /** Less than the 15 seconds after which the list is refreshed anyway. */
 const SOON = { timeout: 12_000 };

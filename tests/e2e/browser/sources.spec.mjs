@@ -90,7 +90,7 @@ test.describe("without scripts", () => {
   });
 });
 
-test("a provider is found by search, and its source offers a subscription and shows its route", async ({
+test("a provider is found by search, and its source offers a subscription and shows it", async ({
   page,
   relay,
   newReceiver,

@@ -85,7 +85,7 @@ test("heartbeats keep a list live, and a list whose stream falls silent says so 
 
 test("Failures is not live while its refresh hangs, even after a pause", async ({ page }) => {
   await stopClock(page);
-  await openLive(page, "/events?push=failed");
+  await openLive(page, "/events?state=failures");
 
   await page.route(/counts=1/, neverRespond);
   await page.clock.runFor(2 * REFRESH_MS + 1);
@@ -101,7 +101,7 @@ test("Failures is not live while its refresh hangs, even after a pause", async (
 });
 
 test("Failures says that the session has ended, instead of reconnecting", async ({ page }) => {
-  await openLive(page, "/events?push=failed");
+  await openLive(page, "/events?state=failures");
 
   await page.context().clearCookies();
   await page.clock.fastForward(REFRESH_MS);

@@ -32,7 +32,7 @@ test("a subscription is created, and its secret is shown only once", async ({
 }) => {
   const receiver = await newReceiver(200);
   await sendOrder(relay);
-  await page.goto("/push/new");
+  await page.goto("/subscriptions/new");
   await page.getByLabel("From").selectOption("orders");
   await page.getByLabel("To this URL").fill(receiver.url);
   await unfold(page, "More options");
@@ -42,11 +42,11 @@ test("a subscription is created, and its secret is shown only once", async ({
   expect(secret).toMatch(/^whsec_/);
   await checkView(page, "secret");
 
-  await page.goto("/push");
+  await page.goto("/subscriptions");
   await page.getByRole("link", { name: "warehouse" }).click();
   await expect(page.getByRole("heading", { name: "warehouse" })).toBeVisible();
   expect(await page.content()).not.toContain(secret);
-  await expectAudited(page, "push.create");
+  await expectAudited(page, "subscription.create");
 });
 
 test("cancelling a test asks, and keeps the secret on the page", async ({
@@ -56,7 +56,7 @@ test("cancelling a test asks, and keeps the secret on the page", async ({
 }) => {
   const receiver = await newReceiver(500);
   await sendOrder(relay);
-  await page.goto("/push/new?source=orders");
+  await page.goto("/subscriptions/new?source=orders");
   await page.getByLabel("To this URL").fill(receiver.url);
   await press(page, "Create subscription");
   const secret = await page.locator("#secret").textContent();
@@ -71,24 +71,24 @@ test("cancelling a test asks, and keeps the secret on the page", async ({
 });
 
 test("a new signing secret and deleting both ask first", async ({ page, warehouse }) => {
-  await page.goto(`/push/${warehouse.id}/settings`);
+  await page.goto(`/subscriptions/${warehouse.id}/settings`);
   await pageLink(page, "Rotate…").click();
   await press(page, "Rotate secret");
   await expect(page.locator("#secret")).toContainText("whsec_");
 
-  await page.goto(`/push/${warehouse.id}/settings`);
+  await page.goto(`/subscriptions/${warehouse.id}/settings`);
   await pageLink(page, "Delete…").click();
   await see(page, "Delete the subscription warehouse?");
   await checkView(page, "subscription-delete");
   await press(page, "Delete warehouse");
-  await page.waitForURL((url) => url.pathname === "/push");
-  await expectAudited(page, "push.rotate_secret", "push.delete");
+  await page.waitForURL((url) => url.pathname === "/subscriptions");
+  await expectAudited(page, "subscription.rotate_secret", "subscription.delete");
 });
 
 test("the form tries a filter on recent events", async ({ page, relay, warehouse }) => {
   await relay.send("orders", "push", { data: { id: "o-1" } });
   await sendOrder(relay);
-  await page.goto(`/push/${warehouse.id}/settings`);
+  await page.goto(`/subscriptions/${warehouse.id}/settings`);
 
   await page.getByLabel("Only if").fill("data.id=o-1");
   await see(page, "excluded by");
@@ -101,7 +101,7 @@ test("the retry schedule is changed in five actions without scrolling, and appli
   warehouse,
 }) => {
   const schedule = page.getByLabel("Retry schedule");
-  await page.goto("/push");
+  await page.goto("/subscriptions");
   await link(page, /^warehouse /).click();
   await clickOnScreen(pageLink(page, "Settings"));
   await clickOnScreen(page.getByText("Retries and failures"));
@@ -128,7 +128,7 @@ test("mistakes stand at their fields, the input stays, and the corrected form is
 }) => {
   const schedule = page.getByLabel("Retry schedule");
   const concurrent = page.getByLabel("Concurrent requests");
-  await page.goto(`/push/${warehouse.id}/settings`);
+  await page.goto(`/subscriptions/${warehouse.id}/settings`);
   await unfold(page, "Speed and order");
   await unfold(page, "Retries and failures");
   await concurrent.fill("many");
@@ -146,7 +146,7 @@ test("mistakes stand at their fields, the input stays, and the corrected form is
 
   await concurrent.fill("256");
   await schedule.fill("100ms, 200ms");
-  await page.getByLabel(/^Latest only/).fill("30s");
+  await page.getByLabel(/^Debounce/).fill("30s");
   await press(page, "Save");
   await pageLink(page, "warehouse").click();
   await see(page, "Waits 30 s, then sends the newest event.");
@@ -161,7 +161,7 @@ test("mistakes stand at their fields, the input stays, and the corrected form is
 });
 
 async function enterHeaderAndScript(page, subscription) {
-  await page.goto(`/push/${subscription.id}/settings`);
+  await page.goto(`/subscriptions/${subscription.id}/settings`);
   await unfold(page, "Headers");
   await page.getByLabel("Names and values").fill("X-Api-Key: k3y-of-the-warehouse");
   await unfold(page, "Transformation");
@@ -204,9 +204,9 @@ test("a header and a script are entered, previewed and saved", async ({
   await see(page, "Saved");
   await expect(page.getByLabel("Names and values")).toHaveValue("X-Api-Key: ***\n");
   await expect(page.getByLabel("Script", { exact: true })).toHaveValue(SCRIPT);
-  await page.goto(`/push/${warehouse.id}`);
+  await page.goto(`/subscriptions/${warehouse.id}`);
   await see(page, "Headers, Transformation");
-  await page.goto("/push/new");
+  await page.goto("/subscriptions/new");
   await unfold(page, "More options");
   for (const section of await page.locator(".sections summary").all()) await section.click();
   await checkView(page, "subscription-sections-phone");

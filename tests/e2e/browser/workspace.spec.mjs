@@ -30,11 +30,11 @@ test("a search and two clicks lead from an e-mail address to the retry of its de
     ci: await newReceiver(200),
     accounting: await newReceiver(200),
   });
-  await page.goto("/events?source=github&push=delivered");
+  await page.goto("/events?source=github&state=delivered");
   await expect(rows(page)).toHaveCount(6);
-  await page.goto("/events?source=stripe&push=delivered");
+  await page.goto("/events?source=stripe&state=delivered");
   await expect(rows(page)).toHaveCount(5);
-  await page.goto("/events?source=stripe&push=failed");
+  await page.goto("/events?source=stripe&state=failures");
   await expect(rows(page)).toHaveText([/503 · given up/]);
 
   await openLive(page, "/events/stripe/5");

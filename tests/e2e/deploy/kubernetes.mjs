@@ -89,7 +89,7 @@ async function ingressServesAllServices() {
   const send = await startTraefik();
   const bearer = (token) => ({ authorization: `Bearer ${token}` });
   await until("the inspector behind Traefik", () =>
-    send("/api/push-subscriptions", bearer(process.env.ADMIN_TOKEN)).then(
+    send("/api/subscriptions", bearer(process.env.ADMIN_TOKEN)).then(
       ({ statusCode }) => statusCode === 200,
       () => false,
     ),

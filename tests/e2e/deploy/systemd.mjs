@@ -104,7 +104,7 @@ async function scriptTransformsAnEvent() {
   // With a name, so that the resolver runs under the filter too.
   const named = url.replace("127.0.0.1", "localhost");
   await run(program, [
-    "push",
+    "subscriptions",
     "add",
     "github",
     named,

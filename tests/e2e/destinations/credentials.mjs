@@ -96,7 +96,7 @@ export async function certificatesAndTokensPassTheProxy({ nginx, authorization }
     `${nginx.proxied}/api/proxied`,
     ...identity("b"),
     ...oauth2(nginx.proxied, "proxied"),
-    "--record-response",
+    "--recorded-response-bytes",
     "1024",
   );
   await sendMany("proxied", 10);
@@ -168,5 +168,6 @@ export async function expiryRevocationAndRestartsLoseNoEvent({ authorization }) 
   await until("a new push-worker", async () => ![worker, undefined].includes(await workerPid()));
   await sendMore(1);
   await untilAllAccepted();
-  for (const client of clients) assert.deepEqual(await deliveries(client, "--state", "failed"), []);
+  for (const client of clients)
+    assert.deepEqual(await deliveries(client, "--state", "given-up"), []);
 }

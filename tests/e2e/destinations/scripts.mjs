@@ -51,7 +51,7 @@ export async function incidentBecomesAnAlertAndIsResolved({ alertmanager }) {
   // An incident begins after five minutes of failures.
   await until("the first failure", () =>
     sql(`update subscription_cursors set failing_since = failing_since - interval '10 minutes'
-    where failing_since is not null and subscription_id = (select id from push_subscriptions where name = 'shop') returning 1`),
+    where failing_since is not null and subscription_id = (select id from subscriptions where name = 'shop') returning 1`),
   );
 
   const active = async () => {
@@ -170,7 +170,7 @@ export async function hostileScriptsStopNoOtherSubscription() {
   assert(
     app.requests.every((request) => request.url !== "/tame" || request.body === '{"tame":true}'),
   );
-  for (const name of Object.keys(hostile)) await hooksctl("push", "pause", name);
+  for (const name of Object.keys(hostile)) await hooksctl("subscriptions", "pause", name);
 }
 
 /** Returns false if the process has already ended. */

@@ -23,11 +23,11 @@ export async function noSecretIsStoredOrShown({ authorization }) {
     `${echo.url}/${IN_URL}`,
     "--header",
     `X-Api-Key: ${KEY}`,
-    "--record-response",
+    "--recorded-response-bytes",
     "1024",
   );
   await hooksctl(
-    "push",
+    "subscriptions",
     "update",
     "leaks",
     "--basic-auth",
@@ -44,7 +44,7 @@ export async function noSecretIsStoredOrShown({ authorization }) {
     async () => (await deliveries("leaks", "--state", "delivered"))[0],
   );
 
-  const subscriptions = await hooksctl("push", "list", "--json");
+  const subscriptions = await hooksctl("subscriptions", "list", "--json");
   const ids = lines(subscriptions).map((line) => JSON.parse(line).id);
   const places = {
     pg_dump: await run("pg_dump", [urls.database]),
@@ -52,14 +52,14 @@ export async function noSecretIsStoredOrShown({ authorization }) {
     audit: await hooksctl("audit", "list", "--export", "jsonl"),
     commands:
       subscriptions +
-      (await hooksctl("push", "show", "leaks")) +
+      (await hooksctl("subscriptions", "show", "leaks")) +
       (await hooksctl("deliveries", "show", delivery.id, "--json")),
     pages: await pages([
-      "/push",
+      "/subscriptions",
       "/audit",
-      "/events?push=failed",
+      "/events?state=failures",
       `/events/${delivery.source}/${delivery.sequence}?tab=deliveries`,
-      ...ids.flatMap((id) => [`/push/${id}`, `/push/${id}/settings`]),
+      ...ids.flatMap((id) => [`/subscriptions/${id}`, `/subscriptions/${id}/settings`]),
     ]),
   };
   // The search must be able to find something in each place.

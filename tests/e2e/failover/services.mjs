@@ -58,7 +58,7 @@ export async function startRelay(nodes, destination) {
   await service("push-worker", "hooks-push-worker", ["push_worker", "maintenance"]);
 
   const inspector = await service("inspector", "hooks-inspector", ["inspector"]);
-  await hooksctl(["push", "add", SOURCE, destination], {
+  await hooksctl(["subscriptions", "add", SOURCE, destination], {
     HOOKS_INSPECTOR: inspector.url,
     HOOKS_TOKEN: token,
   });

@@ -178,7 +178,7 @@ async function newEvent(on, address) {
 async function withoutScripts(signedIn) {
   const storageState = await signedIn.context().storageState();
   const on = await browser.newPage({ storageState, javaScriptEnabled: false });
-  await go(on, "/push/new");
+  await go(on, "/subscriptions/new");
   await on.getByLabel("To this URL").fill(handlerUrl);
   await on.getByLabel("Only these types").check();
   await on.getByRole("checkbox", { name: "charge.refunded" }).check();

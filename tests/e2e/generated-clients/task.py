@@ -8,7 +8,7 @@ from threading import Thread
 import inspector
 import subscribe
 from inspector.api.deliveries import get_delivery, list_deliveries
-from inspector.api.push_subscriptions import create_push_subscription, rotate_push_secret
+from inspector.api.subscriptions import create_subscription, rotate_subscription_secret
 from inspector.models import ListDeliveriesState, NewSubscription, RotateSecretRequest
 from subscribe.api.events import get_event, list_events
 
@@ -34,11 +34,11 @@ Thread(target=receiver.serve_forever, daemon=True).start()
 request = NewSubscription(
     name="python", source="orders", url=f"http://127.0.0.1:{receiver.server_port}/", start=0
 )
-created = create_push_subscription.sync(client=operator, body=request, idempotency_key="python-1")
-again = create_push_subscription.sync(client=operator, body=request, idempotency_key="python-1")
+created = create_subscription.sync(client=operator, body=request, idempotency_key="python-1")
+again = create_subscription.sync(client=operator, body=request, idempotency_key="python-1")
 assert created.id == again.id, "a repeated request creates nothing"
 
-rotated = rotate_push_secret.sync(created.id, client=operator, body=RotateSecretRequest(overlap_seconds=60))
+rotated = rotate_subscription_secret.sync(created.id, client=operator, body=RotateSecretRequest(overlap_seconds=60))
 assert rotated.signing_secret != created.signing_secret
 
 events = list_events.sync("orders", client=listener, limit=500).items
@@ -54,7 +54,7 @@ while True:
 assert len(received) >= len(events) > 0
 
 event = get_event.sync("orders", delivered[0].sequence, client=listener)
-assert event.push[0].id in [delivery.id for delivery in delivered]
+assert event.deliveries[0].id in [delivery.id for delivery in delivered]
 missing = get_delivery.sync("dlv_none", client=operator)
 assert missing.error.code == "not_found"
 print(f"{len(delivered)} events delivered")

@@ -8,7 +8,7 @@ import * as subscribe from "./typescript/subscribe";
 async function main([adminToken, subscribeUrl, listenerToken]: string[]) {
   // The API description contains the address of the inspector that served it.
   const operator = new inspector.Configuration({ accessToken: adminToken });
-  const subscriptions = new inspector.PushSubscriptionsApi(operator);
+  const subscriptions = new inspector.SubscriptionsApi(operator);
   const deliveries = new inspector.DeliveriesApi(operator);
   const listener = new subscribe.Configuration({
     basePath: subscribeUrl,
@@ -30,11 +30,11 @@ async function main([adminToken, subscribeUrl, listenerToken]: string[]) {
     idempotencyKey: "typescript-1",
     newSubscription: { name: "typescript", source: "orders", url, start: 0 },
   };
-  const created = await subscriptions.createPushSubscription(request);
-  const again = await subscriptions.createPushSubscription(request);
+  const created = await subscriptions.createSubscription(request);
+  const again = await subscriptions.createSubscription(request);
   assert.equal(created.id, again.id, "a repeated request creates nothing");
 
-  const rotated = await subscriptions.rotatePushSecret({
+  const rotated = await subscriptions.rotateSubscriptionSecret({
     id: created.id,
     rotateSecretRequest: { overlapSeconds: 60 },
   });
@@ -54,7 +54,7 @@ async function main([adminToken, subscribeUrl, listenerToken]: string[]) {
   assert(received >= events.length && events.length > 0);
 
   const event = await log.getEvent({ source: "orders", sequence: delivered[0].sequence });
-  assert(event.push?.some((push) => delivered.some((delivery) => delivery.id === push.id)));
+  assert(event.deliveries?.some(({ id }) => delivered.some((delivery) => delivery.id === id)));
   console.log(`${delivered.length} events delivered`);
   receiver.closeAllConnections();
   receiver.close();

@@ -35,7 +35,7 @@ export const sql = (statement) =>
 
 /** Adds a subscription, and returns its signing secret. */
 export const subscribe = (name, source, url, ...flags) =>
-  hooksctl("push", "add", source, url, "--name", name, ...flags);
+  hooksctl("subscriptions", "add", source, url, "--name", name, ...flags);
 
 export async function deliveries(name, ...flags) {
   return lines(
@@ -48,7 +48,7 @@ export function untilUnsendable(name, count) {
   return until(`${count} unsendable deliveries of ${name}`, async () => {
     const reasons = lines(
       await sql(`select replace(unsent_reason, e'\\n', ' ') from deliveries d
-      join push_subscriptions s on s.id = d.subscription_id where s.name = '${name}' and unsent_reason is not null`),
+      join subscriptions s on s.id = d.subscription_id where s.name = '${name}' and unsent_reason is not null`),
     );
     return reasons.length >= count && reasons;
   });

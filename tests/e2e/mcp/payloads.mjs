@@ -37,7 +37,7 @@ export async function resultsHaveNoCredentials() {
       handler.url,
       "--retry",
       "none",
-      "--record-response",
+      "--recorded-response-bytes",
       "512",
       "--header",
       "X-Api-Key: credential-of-the-subscription",
@@ -52,7 +52,7 @@ export async function resultsHaveNoCredentials() {
     await untilRejected(source);
     await until(
       "a failed delivery",
-      async () => (await deliveries(source, "--state", "failed")).length,
+      async () => (await deliveries(source, "--state", "given-up")).length,
     );
 
     const event = `${source}/1`;

@@ -183,16 +183,24 @@ export async function agentDebugsAHandler() {
 
 export async function explanationNamesFailingExcludingAndPausedSubscriptions() {
   const handler = await receiver(() => [500, "out of stock"]);
-  await subscribe("failing", "github", handler.url, "--retry", "none", "--record-response", "512");
+  await subscribe(
+    "failing",
+    "github",
+    handler.url,
+    "--retry",
+    "none",
+    "--recorded-response-bytes",
+    "512",
+  );
   await subscribe("large", "github", handler.url, "--where", "amount>=1000");
   await subscribe("paused", "github", handler.url);
-  await hooksctl("push", "pause", "paused");
+  await hooksctl("subscriptions", "pause", "paused");
   const { client, call, newest } = await connect();
   // Too large to be part of the inspector's response, so that the filter needs a second read.
   await send("github", JSON.stringify({ padding: "x".repeat(1 << 20), amount: 5 }));
   await until(
     "a failed delivery",
-    async () => (await deliveries("failing", "--state", "failed")).length,
+    async () => (await deliveries("failing", "--state", "given-up")).length,
   );
   const explained = await call("explain_event", { event: `github/${await newest("github")}` });
   assert.deepEqual(explained.excluded, [
@@ -211,7 +219,8 @@ export async function explanationNamesFailingExcludingAndPausedSubscriptions() {
     ["failing", 500, "out of stock"],
   );
   assert.match(untrusted.status_message, /Given up after 1 attempt/);
-  for (const name of ["failing", "large", "paused"]) await hooksctl("push", "rm", name, "--yes");
+  for (const name of ["failing", "large", "paused"])
+    await hooksctl("subscriptions", "rm", name, "--yes");
   await client.close();
 }
 
@@ -238,6 +247,6 @@ export async function replayReachesOnlySubscriptionsThatTheEventIsMeantFor() {
   }
   assert(content(await replay("own-customer")).delivery);
   for (const name of ["other-source", "other-customer", "own-customer"])
-    await hooksctl("push", "rm", name, "--yes");
+    await hooksctl("subscriptions", "rm", name, "--yes");
   await client.close();
 }

@@ -101,7 +101,7 @@ async function browserSeesFirstDelivery() {
   github.secret = await page.locator("#secret").innerText();
   assert.equal(await page.locator("#url").innerText(), `${publicUrl}/ingest/github`);
 
-  await go(page, "/push/new");
+  await go(page, "/subscriptions/new");
   await page.getByLabel("From").selectOption("github");
   await page.getByLabel("To this URL").fill(`${application}/pushed`);
   await press(page, "Create subscription");
@@ -372,7 +372,10 @@ async function inspectorRunsAlone() {
     ["--only-inspector"],
   );
 
-  await untilWorks("the inspector", async () => (await hooksctl("push", "list").exitCode) === 0);
+  await untilWorks(
+    "the inspector",
+    async () => (await hooksctl("subscriptions", "list").exitCode) === 0,
+  );
   const programs = await docker("top", container.name, "-o", "pid,comm");
   assert.deepEqual(programs.match(/hooks-\S+|nginx/g), ["hooks-inspector"]);
 

@@ -23,7 +23,7 @@ const CERTIFICATE_FILE = path("receiver.pem");
 const SUBSCRIPTIONS = [
   { name: "keyed", port: 8001, flags: ["--ordering-key=customer"], expected: [1, 2, 3, 4] },
   { name: "ordered", port: 8002, flags: ["--ordered"], expected: [1, 2, 3, 4] },
-  { name: "latest", port: 8003, flags: ["--latest-only=1s"], expected: [1, 4] },
+  { name: "latest", port: 8003, flags: ["--debounce=1s"], expected: [1, 4] },
   {
     name: "tls",
     port: 8443,

@@ -49,7 +49,7 @@ async function relayStartsOn15() {
   await startOldServer();
   await migrate();
   for (const service of SERVICES) await startService(service);
-  await hooksctl(["push", "add", "github", `${application.url}/push`]);
+  await hooksctl(["subscriptions", "add", "github", `${application.url}/subscriptions`]);
 
   assert.match(await sql("show server_version"), /^15\./);
 }
@@ -62,7 +62,7 @@ async function workIsLeftUnfinished() {
   startForward(`${laptop.url}/running`, "--after", "0");
   const forward = startForward(`${laptop.url}/stopped`, "--after", "0");
   await sendWebhook("delivered");
-  await application.untilAccepted("/push", 1);
+  await application.untilAccepted("/subscriptions", 1);
   await laptop.untilAccepted("/stopped", 1);
   await until("both cursors to be saved", () => savedCursors().join() === "1,1");
   forward.kill("SIGINT");
@@ -99,9 +99,9 @@ async function heldWebhookIsStoredAndNumbersContinue() {
 }
 
 async function pendingDeliveryArrives() {
-  await application.untilAccepted("/push", WEBHOOKS.length);
+  await application.untilAccepted("/subscriptions", WEBHOOKS.length);
 
-  assert.deepEqual(acceptedBy(application, "/push").sort(), NUMBERED);
+  assert.deepEqual(acceptedBy(application, "/subscriptions").sort(), NUMBERED);
 }
 
 async function listenersContinueWithoutGapOrDuplicate() {

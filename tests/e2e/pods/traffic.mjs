@@ -33,7 +33,7 @@ export class Traffic {
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
     await until(
       "the inspector behind Traefik",
-      async () => (await this.#status("/api/push-subscriptions", headers)) === 200,
+      async () => (await this.#status("/api/subscriptions", headers)) === 200,
     );
     await until(
       "ingest behind Traefik",
@@ -41,11 +41,7 @@ export class Traffic {
     );
 
     const subscription = { name: "shop", source: "github", url: `http://${GATEWAY}:3000/` };
-    const response = await this.#send(
-      "/api/push-subscriptions",
-      headers,
-      JSON.stringify(subscription),
-    );
+    const response = await this.#send("/api/subscriptions", headers, JSON.stringify(subscription));
     assert.equal(response.statusCode, 201, await text(response));
   }
 

@@ -52,9 +52,10 @@ function startTraffic(senders) {
 async function withSubscriptions(sources, url, action) {
   const prefix = `to-${new URL(url).port}`;
   for (const source of sources)
-    await hooksctl(["push", "add", source, url, `--name=${prefix}-${source}`]);
+    await hooksctl(["subscriptions", "add", source, url, `--name=${prefix}-${source}`]);
   await action();
-  for (const source of sources) await hooksctl(["push", "rm", `${prefix}-${source}`, "--yes"]);
+  for (const source of sources)
+    await hooksctl(["subscriptions", "rm", `${prefix}-${source}`, "--yes"]);
 }
 
 const receivedBy = (destination) =>

@@ -57,7 +57,7 @@ async function assertEachEventIsInTheStreamOnce() {
   await untilAllAreDelivered();
 
   const events = await storedEvents();
-  const expected = events.map((event) => `${event.event_id} ${accepted.get(event.delivery_id)}`);
+  const expected = events.map((event) => `${event.event_id} ${accepted.get(event.provider_id)}`);
   const { messages } = await readStream();
   const found = messages.map((message) => `${message.headers["Nats-Msg-Id"]} ${message.sha256}`);
 
@@ -110,7 +110,7 @@ async function firstEventIsConfirmed() {
   await guide.follow("hooksctl send");
 
   const [event] = await storedEvents();
-  accepted.set(event.delivery_id, event.body_sha256);
+  accepted.set(event.provider_id, event.body_sha256);
   await assertEachEventIsInTheStreamOnce();
   assert(read("uvicorn.log").includes(`confirmed ${event.event_id} as message 1`));
 }

@@ -95,7 +95,7 @@ def check(name: str) -> None:
 
     def subscribe(subscription: str) -> str:
         url = f"http://127.0.0.1:{port}/webhooks"
-        return hooksctl("push", "add", "orders", url, "--name", subscription, "--signing", "standard_webhooks")
+        return hooksctl("subscriptions", "add", "orders", url, "--name", subscription, "--signing", "standard_webhooks")
 
     secret = subscribe(name)
     command = [part.replace("{port}", str(port)) for part in COMMANDS[name]]
@@ -108,16 +108,16 @@ def check(name: str) -> None:
             event = send(JSON)
             expect(name, event, [204])
             expect(f"{name}-forger", event, [401])
-            hooksctl("push", "rm", f"{name}-forger", "--yes")
+            hooksctl("subscriptions", "rm", f"{name}-forger", "--yes")
 
             hooksctl("replay", event, "--subscription", name)
             expect(name, event, [204, 204])
 
             # The receiver keeps the old secret, whose signature is now the second one.
-            hooksctl("push", "set-secret", name, "--generate-secret")
+            hooksctl("subscriptions", "set-secret", name, "--generate-secret")
             binary = send(BINARY)
             expect(name, binary, [204])
-            hooksctl("push", "rm", name, "--yes")
+            hooksctl("subscriptions", "rm", name, "--yes")
 
             check_forgeries(port, secret)
         finally:

@@ -9,7 +9,7 @@ start_usual_relay
 
 # A subscription with pending deliveries, because nothing listens on that port.
 api() { curl -sSf -H "Authorization: Bearer $token" -H 'Content-Type: application/json' "$@"; }
-api -d '{"source":"orders","url":"http://127.0.0.1:9/","name":"nobody","start":0}' "$inspector/api/push-subscriptions" >/dev/null
+api -d '{"source":"orders","url":"http://127.0.0.1:9/","name":"nobody","start":0}' "$inspector/api/subscriptions" >/dev/null
 
 # An administrator in a browser, who signed up with an invite.
 field() { sed -n "s/.*\"$1\":\"\([^\"]*\)\".*/\1/p"; }

@@ -36,13 +36,13 @@ async function checkout(customer) {
 async function insertsOf(shop, flags) {
   await subscribe(shop, "checkout", `http://127.0.0.1:${port}/${shop}`, ...flags);
   for (let n = 0; n < CUSTOMERS; n++) await checkout(`cus_${shop}${n}`);
-  const delivered = `select count(*) from deliveries d join push_subscriptions s on s.id = d.subscription_id
+  const delivered = `select count(*) from deliveries d join subscriptions s on s.id = d.subscription_id
     where s.name = '${shop}' and d.state = 'delivered'`;
   await until(
     `the deliveries of ${shop}`,
     async () => Number(await sql(delivered)) === 3 * CUSTOMERS,
   );
-  await hooksctl("push", "pause", shop);
+  await hooksctl("subscriptions", "pause", shop);
   const rows = JSON.parse(
     await sql(`select json_agg(c) from shop.customers c where shop = '${shop}'`),
   );

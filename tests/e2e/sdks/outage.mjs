@@ -183,9 +183,9 @@ async function rotate() {
 }
 
 for (const source of sources)
-  await run(hooksctl, ["push", "add", source, `${base}/${source}`, "--name", source]);
-await run(hooksctl, ["push", "add", "hooks.system", `${base}/chat`]);
-assert.match(await run(hooksctl, ["push", "test", "stripe"]), /200 OK/);
+  await run(hooksctl, ["subscriptions", "add", source, `${base}/${source}`, "--name", source]);
+await run(hooksctl, ["subscriptions", "add", "hooks.system", `${base}/chat`]);
+assert.match(await run(hooksctl, ["subscriptions", "test", "stripe"]), /200 OK/);
 await outage("outage", async () => {});
 await outage("rotation", rotate);
 server.close();

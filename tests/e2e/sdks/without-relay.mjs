@@ -51,9 +51,9 @@ const providers = {
   standard_webhooks: {
     source: "standard",
     check: (body, headers) => new Webhook(secret).verify(body, headers),
-    oldHeaders: ({ body, delivery_id }) => ({
+    oldHeaders: ({ body, provider_id }) => ({
       "webhook-timestamp": String(timestamp),
-      "webhook-signature": new Webhook(secret).sign(delivery_id, monthAgo, body),
+      "webhook-signature": new Webhook(secret).sign(provider_id, monthAgo, body),
     }),
   },
 };

@@ -65,10 +65,10 @@ export async function noSecretIsStoredOrShown({ nginx }) {
   await setSecret("leaks", { generate_secret: true });
   await createSource("generated", "standard_webhooks", { generate_secret: true });
   await createSource("challenged", "meta", { secret: newSecret(), verify_token: newSecret() });
-  // A subscription makes ingest store the secrets for re-signing, too.
+  // A subscription makes ingest store the secrets for renewing signatures, too.
   await createSource("renewed", "stripe", { secret: newSecret() });
-  await hooksctl("push", "add", "renewed", "http://127.0.0.1:1/");
-  await until("the secrets for re-signing", () =>
+  await hooksctl("subscriptions", "add", "renewed", "http://127.0.0.1:1/");
+  await until("the secrets for renewing signatures", () =>
     sql("select 1 from source_secrets where source = 'renewed' and for_renewal is not null"),
   );
   assert.equal(await sendSigned(nginx.url, "leaks", secret, inBody), 200);

@@ -84,10 +84,45 @@ pub fn table<const N: usize>(
 }
 
 /// A table of the metrics in an OpenMetrics text. Each metric must have a sample, which shows its
-/// labels.
-pub fn metrics_table(open_metrics: &str) -> String {
-    let rows = open_metrics.split("# HELP ").skip(1).map(metric_row);
-    table(["metric", "type", "labels", "meaning"], rows)
+/// labels. `is_stable` has a value for each metric, and the stable ones come first in the table.
+///
+/// # Panics
+/// If a dashboard, an alert rule or a guide names an unstable metric.
+pub fn metrics_table(open_metrics: &str, is_stable: &[bool]) -> String {
+    let users_of_metrics = read_users_of_metrics();
+    let mut stable_rows = Vec::new();
+    let mut unstable_rows = Vec::new();
+
+    for (family, &is_stable) in open_metrics.split("# HELP ").skip(1).zip(is_stable) {
+        let [name, kind, labels, meaning] = metric_row(family);
+        if is_stable {
+            stable_rows.push([name, kind, labels, meaning, "yes".to_owned()]);
+            continue;
+        }
+
+        let is_used = users_of_metrics.contains(name.trim_matches('`'));
+        assert!(!is_used, "{name} is in use, so remove its `#[unstable]`");
+        unstable_rows.push([name, kind, labels, meaning, "no".to_owned()]);
+    }
+
+    let rows = stable_rows.into_iter().chain(unstable_rows);
+    table(["metric", "type", "labels", "meaning", "stable"], rows)
+}
+
+/// The text of all dashboards, alert rules and guides.
+fn read_users_of_metrics() -> String {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+
+    let mut text = String::new();
+    for folder in ["deploy/grafana", "deploy/prometheus", "shared/docs/guides"] {
+        for entry in std::fs::read_dir(repository.join(folder)).expect(folder) {
+            let path = entry.expect(folder).path();
+            if path.is_file() {
+                text += &std::fs::read_to_string(path).expect("a text file");
+            }
+        }
+    }
+    text
 }
 
 /// Describes one metric. `family` is its part of the text, after `# HELP `.

@@ -2,12 +2,13 @@
 //! cannot hide by being in both. Each function returns the headers that the provider would send.
 //! `at` is a Unix time in seconds.
 
+use crate::receiver::Request;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
-use sha2::Sha256;
+use sha2::{Digest as _, Sha256};
 
 /// Header names and values.
 pub type Headers = Vec<(String, String)>;
@@ -63,7 +64,26 @@ fn with_prefix(prefix: &str, secret: &str, id: &str, at: i64, body: &[u8]) -> He
     ]
 }
 
-/// Signs as GitHub does: only the body. The delivery id and the event name are unsigned headers.
+/// Checks `X-Hooks-Signature` as the reference tells receivers to. `secrets` are newest first.
+///
+/// # Panics
+/// Unless the header has exactly one valid signature for each secret.
+pub fn assert_signed_by_relay(request: &Request, secrets: &[&str]) {
+    let header = request.header("X-Hooks-Signature").expect("a signature");
+    let (time, _) = header.split_once(',').expect("a time and a signature");
+    let event_id = request.header("X-Hooks-Event-Id").expect("an event id");
+    let digest = hex::encode(Sha256::digest(&request.body));
+    let signed = format!("{}.{event_id}.{digest}", time.trim_start_matches("t="));
+
+    let mut expected = time.to_owned();
+    for secret in secrets {
+        let signature = hmac_sha256(secret.as_bytes(), signed.as_bytes());
+        expected += &format!(",v3={}", hex::encode(signature));
+    }
+    assert_eq!(header, expected, "{}", request.path());
+}
+
+/// Signs as GitHub does: only the body. The provider id and the event name are unsigned headers.
 pub fn github(secret: &str, delivery: &str, event: &str, body: &[u8]) -> Headers {
     let signature = hex::encode(hmac_sha256(secret.as_bytes(), body));
     vec![

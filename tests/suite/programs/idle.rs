@@ -18,9 +18,9 @@ const ALWAYS_PLANNED: &str = "select query from public.pg_stat_statements
 async fn polls_keep_their_plans() {
     let db = database_with_statistics().await;
     let relay = shop_relay().database(db).start(&Program::ALL).await;
-    relay.push_add("shop", "plain", &[]).await;
+    relay.add_subscription("shop", "plain", &[]).await;
     relay
-        .push_add("shop", "filtered", &["--where", "type=paid"])
+        .add_subscription("shop", "filtered", &["--where", "type=paid"])
         .await;
 
     // New connections and slow runs also cause planning, so one good period is enough.

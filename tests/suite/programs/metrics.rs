@@ -14,7 +14,7 @@ const OPEN_METRICS_FIRST: &str =
 #[tokio::test]
 async fn promtool_accepts_the_metrics_of_every_service() {
     let relay = github_relay("").start(&Program::ALL).await;
-    relay.push_add("one", "hook", &[]).await;
+    relay.add_subscription("one", "hook", &[]).await;
     make_token(&relay.db).await;
 
     // Metrics with labels appear only after they have counted something, so send an event first.

@@ -60,7 +60,7 @@ async fn restored_dump_is_noticed_without_a_command() {
         assert!(doctor(&relay).await.contains("restored from a dump"));
     }
 
-    let suggested = ["doctor", "--after-restore"];
+    let suggested = ["admin", "after-restore"];
     relay.try_ctl_on_database(&suggested).await.expect_success();
     assert!(!doctor(&relay).await.contains("restored"));
 }
@@ -78,8 +78,8 @@ async fn changes_that_are_repeated_before_the_other_services_start_hold() {
             .status,
         201
     );
-    lost.push_add("door", "kept", &["--ordered"]).await;
-    lost.push_add("door", "deleted", &[]).await;
+    lost.add_subscription("door", "kept", &["--ordered"]).await;
+    lost.add_subscription("door", "deleted", &[]).await;
     store_event(&lost, "door", &[], b"erased").await;
     lost.stop().await;
 
@@ -90,7 +90,7 @@ async fn changes_that_are_repeated_before_the_other_services_start_hold() {
         .call(ADMIN, "POST", "/api/sources/door/secret", secret)
         .await;
     assert!(change.status < 300, "{}", change.text());
-    relay.ctl(&["push", "rm", "-y", "deleted"]).await;
+    relay.ctl(&["subscriptions", "rm", "-y", "deleted"]).await;
     relay.ctl(&["events", "erase", "-y", "door/1"]).await;
 
     relay.start(&[Program::Ingest]).await;

@@ -67,7 +67,7 @@ async fn curl_options(relay: &Relay, headers: &[(&str, &str)], body: &str) -> Ve
 async fn command_of_link(relay: &Relay, url: &str, name: &str) -> Option<String> {
     let url: String = byte_serialize(url.as_bytes()).collect();
     let name: String = byte_serialize(name.as_bytes()).collect();
-    let path = format!("/push/new?source=shop&url={url}&name={name}");
+    let path = format!("/subscriptions/new?source=shop&url={url}&name={name}");
     command_on_page(relay, &path, "command").await
 }
 
@@ -101,7 +101,7 @@ async fn link_to_the_form_cannot_add_a_command() {
     let arguments = paste(&command.expect("a command")).await;
     assert_eq!(
         arguments,
-        ["push", "add", "shop", HOSTILE, "--name", HOSTILE]
+        ["subscriptions", "add", "shop", HOSTILE, "--name", HOSTILE]
     );
 
     assert_eq!(command_of_link(&relay, "--help", "app").await, None);
@@ -120,18 +120,20 @@ async fn hooksctl_quotes_a_name_and_alerts_use_the_id() {
     relay.receiver.respond("/gone", Script::status(410));
 
     let url = relay.receiver.url("/gone");
-    let add = ["push", "add", "shop", &url, "--name", HOSTILE];
+    let add = ["subscriptions", "add", "shop", &url, "--name", HOSTILE];
     let advice = relay.ctl(&add).await.stderr;
-    let start = advice.find("hooksctl push test").expect("a command");
+    let start = advice
+        .find("hooksctl subscriptions test")
+        .expect("a command");
     let command = advice[start..].lines().next().expect("a line");
-    assert_eq!(paste(command).await, ["push", "test", HOSTILE]);
+    assert_eq!(paste(command).await, ["subscriptions", "test", HOSTILE]);
 
     for _ in 0..5 {
         store_event(&relay, "shop", &[], b"paid").await;
     }
-    for command in ["push resume", "deliveries retry --subscription"] {
+    for command in ["subscriptions resume", "deliveries retry --subscription"] {
         let is_suggested = format!(
-            "select (count(*) > 0)::text from events, push_subscriptions subscription
+            "select (count(*) > 0)::text from events, subscriptions subscription
              where strpos(encode(body, 'escape'), '`hooksctl {command} ' || subscription.id) > 0"
         );
         relay.db.wait_for(&is_suggested, "true").await;

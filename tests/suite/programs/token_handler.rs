@@ -100,11 +100,11 @@ fn assert_names_the_remedy(text: &str) {
     assert!(!text.contains(KEY), "{text}");
 }
 
-/// Runs the `push update` that a message suggests.
+/// Runs the `subscriptions update` that a message suggests.
 async fn follow(relay: &Relay, message: &str) -> String {
     assert_names_the_remedy(message);
     let mut code = message.split('`');
-    let command = code.find(|part| part.starts_with("hooksctl push update "));
+    let command = code.find(|part| part.starts_with("hooksctl subscriptions update "));
 
     let args: Vec<&str> = command.expect("a command").split(' ').skip(1).collect();
     relay.ctl(&args).await.stdout
@@ -113,7 +113,9 @@ async fn follow(relay: &Relay, message: &str) -> String {
 #[tokio::test]
 async fn hook_runs_after_the_command_that_push_add_suggests() {
     let (relay, handler) = tokio::join!(gitlab_relay(), Handler::start(0));
-    let added = relay.ctl(&["push", "add", "gitlab", &handler.url]).await;
+    let added = relay
+        .ctl(&["subscriptions", "add", "gitlab", &handler.url])
+        .await;
 
     send(&relay, "first").await;
     wait_for_delivery(&relay, "delivered").await;
@@ -131,7 +133,14 @@ async fn hook_runs_after_the_command_that_push_add_suggests() {
 #[tokio::test]
 async fn rejection_names_the_removed_token_in_commands_and_on_pages() {
     let (relay, handler) = tokio::join!(gitlab_relay(), Handler::start(400));
-    let add = ["push", "add", "gitlab", &handler.url, "--name", "ci"];
+    let add = [
+        "subscriptions",
+        "add",
+        "gitlab",
+        &handler.url,
+        "--name",
+        "ci",
+    ];
     let added = relay
         .ctl(&[&add[..], &["--retry", "1h", "--json"]].concat())
         .await;
@@ -142,14 +151,23 @@ async fn rejection_names_the_removed_token_in_commands_and_on_pages() {
     let failing = "select count(*) from hooks_relay.subscription_cursors where last_status = 400";
     relay.db.wait_for(failing, "1").await;
 
-    let test = relay.try_ctl_with(&["push", "test", "ci"], &[]).await;
+    let test = relay
+        .try_ctl_with(&["subscriptions", "test", "ci"], &[])
+        .await;
     assert_eq!(test.code(), 1);
     assert_names_the_remedy(&test.stdout);
 
-    for path in ["/api/problems", "/events/gitlab/1", &format!("/push/{id}")] {
+    for path in [
+        "/api/problems",
+        "/events/gitlab/1",
+        &format!("/subscriptions/{id}"),
+    ] {
         assert_names_the_remedy(&relay.get(ADMIN, path).await.text());
     }
-    for path in ["/push/new", &format!("/push/{id}/settings")] {
+    for path in [
+        "/subscriptions/new",
+        &format!("/subscriptions/{id}/settings"),
+    ] {
         let form = relay.get(ADMIN, path).await;
         for part in [HEADER, r#"name="forward_credentials""#, RISK] {
             assert!(form.text().contains(part), "no `{part}` on {path}");
@@ -162,7 +180,9 @@ async fn rejection_names_the_removed_token_in_commands_and_on_pages() {
     handler.wait_for_run("second").await;
 
     // A test has no token even now, and says so.
-    let test = relay.try_ctl_with(&["push", "test", "ci"], &[]).await;
+    let test = relay
+        .try_ctl_with(&["subscriptions", "test", "ci"], &[])
+        .await;
     assert!(test.stdout.contains("A test never has"), "{}", test.stdout);
     assert!(!test.stdout.contains(RISK), "{}", test.stdout);
 }
@@ -178,7 +198,9 @@ async fn applied_subscription_names_the_setting_that_makes_the_hook_run() {
         ));
         let path = file.path().display().to_string();
         let env = [("HOOKS_CONFIG", path.as_str())];
-        let output = relay.try_ctl_with(&["push", "apply", "--yes"], &env).await;
+        let output = relay
+            .try_ctl_with(&["subscriptions", "apply", "--yes"], &env)
+            .await;
         output.expect_success().stderr
     };
 

@@ -19,7 +19,7 @@ pub async fn start(db: TestDb, events: usize, options: &[&str]) -> Relay {
     let body = |number| json!({"n": number, "key": number % 5}).to_string();
     let bodies: Vec<_> = (1..=events).map(body).collect();
     relay.db.append_bodies(&NewEvent::of("shop"), &bodies).await;
-    relay.push_add("shop", "ledger", options).await;
+    relay.add_subscription("shop", "ledger", options).await;
     relay
 }
 
@@ -54,7 +54,7 @@ pub async fn start_with_repeated_id(count: usize, options: &[&str]) -> Relay {
     let relay = shop_relay().start(&[Program::Inspector]).await;
 
     let event = NewEvent {
-        delivery_id: Some("again"),
+        provider_id: Some("again"),
         ..NewEvent::of("shop")
     };
     let body = |number| json!({"n": number}).to_string();
@@ -63,6 +63,6 @@ pub async fn start_with_repeated_id(count: usize, options: &[&str]) -> Relay {
     let others = "update events set provider_id = null where source = 'shop' and sequence % 2 = 0";
     relay.db.execute(others, &[]).await;
 
-    relay.push_add("shop", "ledger", options).await;
+    relay.add_subscription("shop", "ledger", options).await;
     relay
 }

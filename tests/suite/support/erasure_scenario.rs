@@ -59,15 +59,15 @@ impl Scenario {
             .receiver
             .respond("/crm", rejection.after(gate.clone()));
 
-        let options = ["--record-response", "1024", "--retry", "1h"];
+        let options = ["--recorded-response-bytes", "1024", "--retry", "1h"];
         relay
-            .push_add(
+            .add_subscription(
                 "shop",
                 "shop",
                 &[&options[..], &["--ordered", "--on-failure", "stop"]].concat(),
             )
             .await;
-        relay.push_add("crm", "crm", &options).await;
+        relay.add_subscription("crm", "crm", &options).await;
         let mut listener = relay.listen(ADMIN, "shop?since=0").await;
 
         store_event(

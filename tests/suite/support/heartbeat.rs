@@ -6,7 +6,8 @@ use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, until};
 
 pub const PATH: &str = "/ping/PRIVATE";
-pub const SET_UP_ALERTS: Step = Run("push add hooks.system URL/chat --name chat --retry 1h");
+pub const SET_UP_ALERTS: Step =
+    Run("subscriptions add hooks.system URL/chat --name chat --retry 1h");
 
 /// Only the inspector has the variable with the URL.
 pub async fn start() -> Relay {

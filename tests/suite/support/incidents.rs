@@ -31,7 +31,9 @@ pub async fn broken_shop() -> Relay {
         .respond("/shop/PRIVATE", Script::status(400).body("PRIVATE"));
     run(
         &mut relay,
-        &[Run("push add NAME URL/PRIVATE --name NAME --retry 1h")],
+        &[Run(
+            "subscriptions add NAME URL/PRIVATE --name NAME --retry 1h",
+        )],
     )
     .await;
     relay.db.evaluate_alerts(1).await;

@@ -85,7 +85,7 @@ pub async fn start_installation(db: TestDb, prefix: &str, password: &str) -> Rel
 /// database.
 pub async fn expect_working_and_stop(relay: Relay) -> TestDb {
     relay
-        .ctl(&["push", "add", "one", &relay.receiver.url("/")])
+        .ctl(&["subscriptions", "add", "one", &relay.receiver.url("/")])
         .await;
 
     let id = time::OffsetDateTime::now_utc()

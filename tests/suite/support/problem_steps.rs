@@ -79,7 +79,7 @@ impl Step {
 
         match self {
             Self::Subscribe(options) => {
-                let command = format!("push add {name} {url} --name {name} {options}");
+                let command = format!("subscriptions add {name} {url} --name {name} {options}");
                 hooksctl(relay, &command).await.expect_success();
             }
             Self::Run(command) => {

@@ -54,7 +54,7 @@ pub async fn arrivals(relay: &Relay, path: &str, count: usize) -> Vec<Request> {
 pub async fn fail(relay: &Relay, count: usize, options: &[&str]) {
     relay.receiver.respond("/shop", Script::status(500));
     relay
-        .push_add(
+        .add_subscription(
             "door",
             "shop",
             &[&["--retry", "1h,1h,1h"], options].concat(),

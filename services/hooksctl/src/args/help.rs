@@ -5,21 +5,21 @@
 pub const COMMANDS: &str = "\
 Receive, forward and replay webhooks.
 
-Start        dev         Run the relay on this machine
-             open        Sign in to its console
-             send        Send a signed test event
-             forward     Send events to your receiver
-             receive     Print requests and respond to them
-             tail        Print events as they arrive
-             publish     Publish an event of your own
-Look         events      Find, show, export and erase events
-             replay      Send stored events again
-             deliveries  See what was delivered, retry what was not
-             filters     Check filters for events
-             mcp         Let coding agents read and replay events
-Set up       sources     Add and check sources, explain rejected requests
-             push        Send events to a URL, with retries (or: subscriptions)
-             login       Sign in to a relay (logout, whoami, profiles)
+Start        dev            Run the relay on this machine
+             open           Sign in to its console
+             send           Send a signed test event
+             forward        Send events to your receiver
+             receive        Print requests and respond to them
+             tail           Print events as they arrive
+             publish        Publish an event of your own
+Look         events         Find, show, export and erase events
+             replay         Send stored events again
+             deliveries     See what was delivered, retry what was not
+             filters        Check filters for events
+             mcp            Let coding agents read and replay events
+Set up       sources        Add and check sources, explain rejected requests
+             subscriptions  Send events to a URL, with retries
+             login          Sign in to a relay (logout, whoami, profiles)
 Manage       users  tokens  audit
 Operate      status  doctor  migrate  admin  completions
 

@@ -12,6 +12,7 @@ mod reference;
 pub mod search;
 mod sending;
 mod sign_with;
+pub mod state;
 #[cfg(test)]
 mod suggestions;
 pub mod value;

@@ -14,8 +14,8 @@ fn every_resource_has_list_and_show() {
         "deliveries",
         "events",
         "profiles",
-        "push",
         "sources",
+        "subscriptions",
         "tokens",
         "users",
         "users invites",
@@ -33,7 +33,9 @@ fn every_suggested_command_parses() {
         "README.md",
         "deploy",
         "docker-compose.yml",
-        "migrations",
+        // Numbered migrations can't be edited.
+        "migrations/README.md",
+        "migrations/repeatable",
         "services",
         "shared",
         "tests",
@@ -52,9 +54,9 @@ fn every_suggested_command_parses() {
 fn wrong_suggestions_are_found() {
     for (file, text) in [
         ("a.md", "Run `hooksctl psuh list`."),
-        ("a.md", "Run `hooksctl push\nlsit`."),
-        ("a.rs", r#"hooksctl!("push show {name} --wrong")"#),
-        ("a.md", "Use `push add --wrong`."),
+        ("a.md", "Run `hooksctl subscriptions\nlsit`."),
+        ("a.rs", r#"hooksctl!("subscriptions show {name} --wrong")"#),
+        ("a.md", "Use `subscriptions add --wrong`."),
         ("a.md", "```sh\nhooksctl psuh\n```"),
         (
             "a.md",
@@ -156,7 +158,7 @@ fn normalize(text: &str) -> String {
     text.into_owned()
 }
 
-/// Finds what follows `hooksctl`, and code with an option, such as `push add --ordered`.
+/// Finds what follows `hooksctl`, and code with an option, such as `subscriptions add --ordered`.
 fn suggestions(path: &Path, text: &str) -> Vec<Suggestion> {
     let is_rust = path.extension().is_some_and(|extension| extension == "rs");
     let text = normalize(text);

@@ -182,7 +182,7 @@ fn in_words(value: &Value) -> String {
     }
 }
 
-/// Turns an action such as `push.rotate_secret` into plain words: `push rotate secret`.
+/// Turns an action such as `token.create` into plain words: `token create`.
 fn action(name: &str) -> String {
     name.replace(['.', '_'], " ")
 }

@@ -232,7 +232,7 @@ impl Tail {
                 );
                 self.screen.note(&with_commands(&text, &[("", &list)]));
             }
-            StreamItem::Comment(Comment::Gone(MissedEvents { count, first, last })) => {
+            StreamItem::Comment(Comment::Expired(MissedEvents { count, first, last })) => {
                 self.move_to(source, *last);
                 let events = counted(*count as i64, "event");
                 let range = Ranges::from(*first..=*last);

@@ -411,7 +411,7 @@ impl Roles {
 /// receivers, with the original's credentials.
 async fn silence_copy(connection: &Connection) -> Result<Vec<String>> {
     let reason = "the database got other roles, so it may be a copy";
-    let action = AuditAction::PushPause.as_str();
+    let action = AuditAction::SubscriptionPause.as_str();
     let query = query!(store::PAUSE_SUBSCRIPTIONS { reason, action });
     let paused: i64 = connection.one_row(query).await?.get("subscriptions");
 
@@ -421,7 +421,7 @@ async fn silence_copy(connection: &Connection) -> Result<Vec<String>> {
             "paused {}, because a copy would deliver to the receivers of the original. Change the \
              URL and the credentials of each that you need, and then run `{}`",
             counted(paused, "subscription"),
-            hooksctl!("push resume NAME")
+            hooksctl!("subscriptions resume NAME")
         ));
     }
     warnings.push(format!(

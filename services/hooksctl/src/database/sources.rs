@@ -34,7 +34,7 @@ pub struct SourceSummary {
     pub last_sequence: i64,
     pub last_received_at: Option<Timestamp>,
     pub listeners: i64,
-    pub push_subscriptions: i64,
+    pub subscriptions: i64,
 }
 
 impl From<&sources::Source> for SourceSummary {
@@ -51,7 +51,7 @@ impl From<&sources::Source> for SourceSummary {
             last_sequence: source.last_sequence,
             last_received_at: source.last_received_at,
             listeners: source.listeners,
-            push_subscriptions: source.push_subscriptions,
+            subscriptions: source.subscriptions,
         }
     }
 }
@@ -192,7 +192,7 @@ fn summary(row: &tokio_postgres::Row, snapshot: &Snapshot, file: Option<&Config>
         last_sequence: row.get("last_sequence"),
         last_received_at: last_received_at.map(Timestamp),
         listeners: row.get("listeners"),
-        push_subscriptions: row.get("push_subscriptions"),
+        subscriptions: row.get("subscriptions"),
     }
 }
 

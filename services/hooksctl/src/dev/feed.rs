@@ -172,7 +172,7 @@ fn show_changes(
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Progress {
     Nothing,
-    /// It waits for the period of `latest_only`.
+    /// It waits for the period of `debounce`.
     Waiting,
     Replaced,
     Delivered,

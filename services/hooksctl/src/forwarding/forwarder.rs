@@ -178,7 +178,7 @@ impl Forwarder {
         };
 
         // Some schemes put the type into a header when they sign.
-        let id = &message.delivery_id;
+        let id = &message.provider_id;
         let event_type = message.event_type.as_deref();
         let now = OffsetDateTime::now_utc();
         signing

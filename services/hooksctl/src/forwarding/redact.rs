@@ -31,7 +31,7 @@ const MAX_CREDENTIAL_BYTES: usize = 256 << 10;
 /// to be harmless stay visible.
 pub fn response(response: &mut TargetResponse, request: &Request, event: &Message) {
     let mut values = private_values(request);
-    values.retain(|value| *value != event.delivery_id && Some(value) != event.event_type.as_ref());
+    values.retain(|value| *value != event.provider_id && Some(value) != event.event_type.as_ref());
     let secrets = secrets(values.into_iter());
 
     let excerpt = String::from_utf8_lossy(&response.excerpt);

@@ -50,7 +50,7 @@ impl Handover {
 
 /// A source's renewable schemes with their secrets, if it has any and allows renewals.
 fn export(source: &Source, config: &Config) -> Option<Secret> {
-    if !source.resign {
+    if !source.renew_signatures {
         return None;
     }
     Renewer::export(&source.verification(config))

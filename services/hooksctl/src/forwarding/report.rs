@@ -333,7 +333,7 @@ fn error_lines(attempt: &Attempt, next: NextStep) -> Vec<String> {
 struct AttemptJson<'a> {
     source: &'a str,
     sequence: i64,
-    delivery_id: &'a str,
+    provider_id: &'a str,
     event_id: &'a str,
     event_type: Option<&'a str>,
     outcome: &'static str,
@@ -353,7 +353,7 @@ impl<'a> AttemptJson<'a> {
         Self {
             source: &message.source,
             sequence: message.sequence,
-            delivery_id: &message.delivery_id,
+            provider_id: &message.provider_id,
             event_id: &message.event_id,
             event_type: message.event_type.as_deref(),
             outcome: next.word(),

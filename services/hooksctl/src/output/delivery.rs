@@ -8,7 +8,7 @@ use super::{
 use crate::platform::shell;
 use hooks_core::service::dev::COMPOSE_HOST;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::events::PushState;
+use hooks_inspector_api::events::DeliverySummary;
 use hooks_inspector_api::push::{
     Attempt, Delivery, LastOutcome, MAX_COUNTED, StateWord, Subscription, SubscriptionTest,
 };
@@ -29,7 +29,7 @@ pub fn backlog_count(lag: &Lag) -> String {
 
 /// Describes a blocked key: `demo/2 blocks 3 events with the key “cus_1”, failing since …`.
 pub fn describe_blocked_key(subscription: &Subscription, key: &BlockedKey) -> String {
-    if subscription.settings.latest_only.is_some() {
+    if subscription.settings.debounce.is_some() {
         return describe_failing_key(subscription, key);
     }
 
@@ -52,7 +52,7 @@ pub fn describe_blocked_key(subscription: &Subscription, key: &BlockedKey) -> St
     )
 }
 
-/// Describes a blocked key with `latest_only`. Its delivery may be untried, and block no other.
+/// Describes a blocked key with `debounce`. Its delivery may be untried, and block no other.
 fn describe_failing_key(subscription: &Subscription, key: &BlockedKey) -> String {
     let event = format!("{}/{}", printable(&subscription.source), key.sequence);
     let since = time(key.failing_since);
@@ -87,9 +87,9 @@ pub fn resume(subscription: &Subscription) -> Hint {
     } = subscription;
 
     let name = quoted(&printable(&settings.name));
-    let mut command = hooksctl!("push resume {name}");
+    let mut command = hooksctl!("subscriptions resume {name}");
     if settings.keeps_order() && *state == SubscriptionState::Disabled && *failed > 0 {
-        let retry = hooksctl!("deliveries retry -s {name} --state failed");
+        let retry = hooksctl!("deliveries retry -s {name} --state given-up");
         command = Hint::verbatim(shell::and_then(&retry.to_string(), &command.to_string()));
     }
 
@@ -128,7 +128,7 @@ pub fn event_name(delivery: &Delivery) -> String {
 }
 
 /// The event and the subscription: `demo/2 → shop`.
-pub fn route(delivery: &Delivery) -> String {
+pub fn delivery_name(delivery: &Delivery) -> String {
     format!(
         "{} → {}",
         event_name(delivery),
@@ -159,34 +159,31 @@ pub fn state(paint: Paint, delivery: &Delivery) -> String {
 }
 
 /// The state of all deliveries of an event: `✕ Given up: shop`.
-pub fn push_state(paint: Paint, source: &str, push: &PushState) -> String {
-    let name = optional(push.subscription_label().as_deref());
-    let status = push
+pub fn event_state(paint: Paint, source: &str, summary: &DeliverySummary) -> String {
+    let name = optional(summary.subscription_label().as_deref());
+    let status = summary
         .last_status
         .map(|status| format!(" {status}"))
         .unwrap_or_default();
-    let has_failed = push
-        .last_outcome
-        .is_some_and(|outcome| outcome != LastOutcome::Succeeded);
 
     let marked = |mark: Mark, text: &str| format!("{} {text}", mark.painted(paint, is_unicode()));
     let named = |state: StateWord| format!("{}: {name}", state.label());
-    if push.failed > 0 {
+    if summary.failed > 0 {
         marked(Mark::Bad, &format!("{}{status}", named(StateWord::GivenUp)))
-    } else if push.pending > 0 && has_failed {
+    } else if summary.retrying > 0 {
         marked(
             Mark::Retry,
             &format!("{}{status}", named(StateWord::Retrying)),
         )
-    } else if push.pending > 0 {
+    } else if summary.pending > 0 {
         named(StateWord::Waiting)
-    } else if push.is_cancelled() {
+    } else if summary.is_cancelled() {
         named(StateWord::Cancelled)
-    } else if push.delivered > 0 {
+    } else if summary.delivered > 0 {
         marked(Mark::Good, "Delivered")
-    } else if let Some(sequence) = push.replaced_by {
+    } else if let Some(sequence) = summary.replaced_by {
         format!("Replaced by {}/{sequence}", printable(source))
-    } else if push.cancelled > 0 {
+    } else if summary.cancelled > 0 {
         "Skipped by a script".to_owned()
     } else {
         "Stored".to_owned()

@@ -177,11 +177,11 @@ mod tests {
 
     #[test]
     fn profile_is_named_once_whatever_the_arguments_contain() {
-        let hint = Hint::with_program_name(Some("a b"), "push show 'hooksctl doctor'");
+        let hint = Hint::with_program_name(Some("a b"), "subscriptions show 'hooksctl doctor'");
 
         assert_eq!(
             hint.to_string(),
-            "hooksctl --profile 'a b' push show 'hooksctl doctor'"
+            "hooksctl --profile 'a b' subscriptions show 'hooksctl doctor'"
         );
     }
 

@@ -166,7 +166,7 @@ impl Adviser {
 pub fn show_command(subject: &Subject) -> Option<Hint> {
     let name = quoted(&printable(&subject.name));
     match subject.kind {
-        SubjectKind::Subscription => Some(hooksctl!("push show {name}")),
+        SubjectKind::Subscription => Some(hooksctl!("subscriptions show {name}")),
         SubjectKind::Source => Some(hooksctl!("sources show {name}")),
         SubjectKind::Relay => None,
     }
@@ -183,12 +183,14 @@ pub fn next_command(problem: &Problem, subscription: Option<&Subscription>) -> O
             hooksctl!("deliveries show {}", quoted(&printable(id.as_str())))
         }
         NextAction::Resume => resume(subscription?),
-        NextAction::SendTest => hooksctl!("push test {name}").needs(Role::Operator),
+        NextAction::SendTest => hooksctl!("subscriptions test {name}").needs(Role::Operator),
         NextAction::TryFilter => try_filter(subscription?),
         NextAction::ReplaceCertificate => {
-            hooksctl!("push update {name} --cert FILE --key FILE").needs(Role::Admin)
+            hooksctl!("subscriptions update {name} --cert FILE --key FILE").needs(Role::Admin)
         }
-        NextAction::ReplaceCa => hooksctl!("push update {name} --cacert FILE").needs(Role::Admin),
+        NextAction::ReplaceCa => {
+            hooksctl!("subscriptions update {name} --cacert FILE").needs(Role::Admin)
+        }
         NextAction::CheckSource => hooksctl!("sources check {name}"),
         NextAction::SetSecret => {
             hooksctl!("sources set-secret {name} --secret-file -").needs(Role::Admin)
@@ -201,7 +203,7 @@ pub fn next_command(problem: &Problem, subscription: Option<&Subscription>) -> O
         NextAction::ExplainRejection => hooksctl!("sources explain {name}").needs(Role::Admin),
         NextAction::Recover => hooksctl!("sources recover {name}").needs(Role::Operator),
         NextAction::RemoveSource => hooksctl!("sources rm {name}").needs(Role::Admin),
-        NextAction::ListSubscriptions => hooksctl!("push list --source {name}"),
+        NextAction::ListSubscriptions => hooksctl!("subscriptions list --source {name}"),
         NextAction::Dismiss => {
             let id = problem.next_step.occurrence_id?;
             hooksctl!("doctor --dismiss {id}").needs(Role::Admin)

@@ -13,7 +13,7 @@ pub fn visible_sources(role: Role, sources: &[String]) -> String {
 }
 
 /// Describes a source that is no longer configured but still has subscriptions.
-pub fn describe_remaining_push(subscriptions: i64) -> String {
+pub fn describe_remaining_subscriptions(subscriptions: i64) -> String {
     format!(
         "its events still go to {}",
         counted(subscriptions, "subscription")

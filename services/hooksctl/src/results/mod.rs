@@ -7,12 +7,12 @@ pub use wait::Wait;
 
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _};
-use crate::output::delivery::{is_stopped, last_problem, resume_advice, route};
+use crate::output::delivery::{delivery_name, is_stopped, last_problem, resume_advice};
 use crate::output::{Screen, done, hooksctl, line, note, printable, quoted, with_commands};
 use anyhow::Result;
-use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
+use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, BatchResults, ReplayedEvents, ResultCounts};
-use hooks_inspector_api::push::DeliveryQuery;
+use hooks_inspector_api::push::{DeliveryQuery, StateFilter};
 use hooks_push_api::DueReason;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,13 +144,13 @@ async fn advise(inspector: &Inspector, results: &BatchResults, failed: Option<&R
     let counts = &results.counts;
     let name = printable(&results.name);
     let argument = quoted(&name);
-    let show = hooksctl!("push show {argument}");
+    let show = hooksctl!("subscriptions show {argument}");
 
     if counts.retrying > 0 || counts.failed > 0 {
         let state = if counts.failed > 0 {
-            DeliveryState::Failed
+            StateFilter::Failed
         } else {
-            DeliveryState::Pending
+            StateFilter::Pending
         };
         let mut text = format!("Attempts to deliver to {name} have failed.");
         if let Some(batch) = failed
@@ -185,7 +185,7 @@ async fn advise(inspector: &Inspector, results: &BatchResults, failed: Option<&R
 async fn example_of_failure(
     inspector: &Inspector,
     batch: &ReplayedEvents,
-    state: DeliveryState,
+    state: StateFilter,
 ) -> Option<String> {
     let query = DeliveryQuery {
         subscription: Some(batch.subscription.clone()),
@@ -200,8 +200,12 @@ async fn example_of_failure(
         .iter()
         .filter(|delivery| batch.events.contains(&delivery.sequence))
         // These have not been tried yet, so their error is an older one.
-        .filter(|delivery| {
-            state == DeliveryState::Failed || delivery.due_reason != DueReason::Replay
+        .filter(|delivery| state == StateFilter::Failed || delivery.due_reason != DueReason::Replay)
+        .find_map(|delivery| {
+            Some(format!(
+                "{}: {}",
+                delivery_name(delivery),
+                last_problem(delivery)?
+            ))
         })
-        .find_map(|delivery| Some(format!("{}: {}", route(delivery), last_problem(delivery)?)))
 }

@@ -197,7 +197,7 @@ async fn login_stores_a_token_and_logout_removes_it() {
     let whoami = run(&["whoami"]).await.expect_success().stdout;
     assert!(whoami.contains(ADA) && whoami.contains("admin"), "{whoami}");
     assert_eq!(
-        run(&["push", "list"]).await.code(),
+        run(&["subscriptions", "list"]).await.code(),
         0,
         "the token is used by itself"
     );
@@ -220,12 +220,12 @@ async fn audit_log_is_filtered_and_exported() {
     let relay = whole_relay("").await;
     add_subscription(&relay, "a", "http://127.0.0.1:9/", &[]).await;
     as_admin(&relay)
-        .run(&["push", "pause", "a", "-r", "quiet"])
+        .run(&["subscriptions", "pause", "a", "-r", "quiet"])
         .await
         .expect_success();
 
     let pushes = as_admin(&relay)
-        .json(&["audit", "list", "--action", "push."])
+        .json(&["audit", "list", "--action", "subscription."])
         .await;
     let id = pushes[0]["id"].as_str().expect("an id");
     assert_eq!(
@@ -236,7 +236,7 @@ async fn audit_log_is_filtered_and_exported() {
     let output = as_admin(&relay).run(&["audit", "show", "999999"]).await;
     assert_says(&output, 3, &["audit entry 999999"]);
     let actions: Vec<_> = pushes.iter().map(|row| &row["action"]).collect();
-    assert_eq!(actions, ["push.paused", "push.create"]);
+    assert_eq!(actions, ["subscription.pause", "subscription.create"]);
     assert!(
         pushes[0]["actor"]
             .as_str()
@@ -249,7 +249,7 @@ async fn audit_log_is_filtered_and_exported() {
         .await
         .expect_success();
     assert!(
-        text.stdout.contains("push paused") && text.stdout.contains("reason: quiet"),
+        text.stdout.contains("subscription pause") && text.stdout.contains("reason: quiet"),
         "{}",
         text.stdout
     );
@@ -272,7 +272,7 @@ async fn audit_log_is_filtered_and_exported() {
             "--export",
             "jsonl",
             "--action",
-            "push.create",
+            "subscription.create",
         ])
         .await
         .expect_success();

@@ -154,7 +154,7 @@ async fn captured_secret_is_replaced_once_if_an_operator_allows_it() {
         post_signed_with(&relay, SECOND_SECRET, b"{\"n\":4}").await,
         200
     );
-    assert_eq!(count_audit_entries(&relay, "source.renew_secret").await, 1);
+    assert_eq!(count_audit_entries(&relay, "source.accept_secret").await, 1);
 
     // The permission expires.
     ctl_with_keys(&relay, OLD_KEY, renew).await.expect_success();

@@ -105,6 +105,60 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
 }
 
 #[tokio::test]
+async fn state_selects_by_the_words_that_lists_print() {
+    let relay = push_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/down", Script::status(500));
+    let down = receiver.url("/down");
+    add_subscription(&relay, "once", &down, &["--retry=none", "--where=n=1"]).await;
+    add_subscription(&relay, "queue", &down, &["--retry=1h", "--ordering-key=k"]).await;
+    store_demo(&relay, "one", br#"{"k": 1, "n": 1}"#).await;
+    store_demo(&relay, "two", br#"{"k": 1, "n": 2}"#).await;
+    wait_for_deliveries(&relay, "once", "failed", 1, 1).await;
+    wait_for_deliveries(&relay, "queue", "pending", 1, 1).await;
+    wait_for_deliveries(&relay, "queue", "pending", 2, 0).await;
+    let admin = as_admin(&relay);
+
+    for (state, deliveries, events) in [
+        ("waiting", 1, vec![2]),
+        ("retrying", 1, vec![1]),
+        ("given-up", 1, vec![1]),
+        ("backlog", 2, vec![2, 1]),
+        ("failures", 2, vec![1]),
+        ("delivered", 0, vec![]),
+    ] {
+        let listed = admin.json(&["deliveries", "list", "--state", state]).await;
+        assert_eq!(listed.len(), deliveries, "{state}: {listed:?}");
+
+        let listed = admin
+            .json(&["events", "list", "demo", "--state", state])
+            .await;
+        let sequences: Vec<_> = listed.iter().map(|event| &event["sequence"]).collect();
+        assert_eq!(json!(sequences), json!(events), "{state}");
+    }
+
+    let retry = ["deliveries", "retry", "--state=failures", "--dry-run"];
+    let plan = admin.run(&retry).await.expect_success().stdout;
+    assert!(plan.starts_with("1 retrying and 1 given up"), "{plan}");
+
+    let cancel = [
+        "deliveries",
+        "cancel",
+        "-s",
+        "queue",
+        "--state=waiting",
+        "-y",
+    ];
+    assert_eq!(admin.json(&cancel).await[0]["cancelled"], 1);
+    let left = admin.json(&["deliveries", "list", "--state=backlog"]).await;
+    assert_eq!((left.len(), &left[0]["sequence"]), (1, &json!(1)));
+
+    // It meant only "given up", and would now look like "failing".
+    let output = admin.run(&["deliveries", "list", "--state=failed"]).await;
+    assert_says(&output, 2, &["invalid value", "failures"]);
+}
+
+#[tokio::test]
 async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
     let relay = push_relay("  retry: {schedule: [1h]}\n").await;
     let receiver = Receiver::start().await;
@@ -123,14 +177,14 @@ async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
     );
 
     as_admin(&relay)
-        .run(&["push", "pause", "a", "-r", "too loud"])
+        .run(&["subscriptions", "pause", "a", "-r", "too loud"])
         .await
         .expect_success();
     let explanation = show_delivery(&relay, &pending[0]).await;
     for part in [
         "The subscription is paused by the API token",
         "too loud",
-        "hooksctl push resume a",
+        "hooksctl subscriptions resume a",
     ] {
         assert!(explanation.contains(part), "no {part:?} in {explanation}");
     }
@@ -161,7 +215,7 @@ async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
             "-s",
             "a",
             "--state",
-            "failed",
+            "given-up",
             "--dry-run",
         ])
         .await

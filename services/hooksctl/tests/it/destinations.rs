@@ -1,4 +1,5 @@
-//! Credentials, paths and scripts: in `push`, in `hooks.yaml`, and in `forward` and `replay`.
+//! Credentials, paths and scripts: in `subscriptions`, in `hooks.yaml`, and in `forward` and
+//! `replay`.
 
 use crate::support::destinations::{SCRIPT, assert_prints, file, store_three};
 use crate::support::relay::{add_subscription, as_admin, push_relay, store_demo, store_in};
@@ -20,7 +21,7 @@ async fn options_set_keep_and_remove_credentials() {
     ];
     add_subscription(&relay, "a", &receiver.url("/a"), &options).await;
 
-    let update = ["push", "update", "a", "--header", "X-Env: env:KEY"];
+    let update = ["subscriptions", "update", "a", "--header", "X-Env: env:KEY"];
     let updated = as_admin(&relay)
         .run_with(&update, &[("KEY", "hunter3")])
         .await;
@@ -34,7 +35,7 @@ async fn options_set_keep_and_remove_credentials() {
         ],
     );
 
-    let output = as_admin(&relay).run(&["push", "list"]).await;
+    let output = as_admin(&relay).run(&["subscriptions", "list"]).await;
     assert_prints(&output, 0, &["headers,basic_auth,preserve_path"]);
 
     store_in(&relay, "demo/eu?x=1", "one", b"{}").await;
@@ -52,7 +53,7 @@ async fn options_set_keep_and_remove_credentials() {
     let oauth2 = format!("@{}", file(&relay, "oauth2.json", &oauth2.to_string()));
     let update = async |more: &[&str]| {
         as_admin(&relay)
-            .run(&[&["push", "update", "a"], more].concat())
+            .run(&[&["subscriptions", "update", "a"], more].concat())
             .await
     };
 
@@ -72,7 +73,7 @@ async fn options_set_keep_and_remove_credentials() {
         .await
         .expect_success();
     let shown = as_admin(&relay)
-        .json(&["push", "show", "a"])
+        .json(&["subscriptions", "show", "a"])
         .await
         .remove(0);
     assert_eq!(shown["encrypted_names"], json!([]));
@@ -85,7 +86,7 @@ async fn preview_shows_each_result_and_sends_nothing() {
     let receiver = Receiver::start().await;
     store_three(&relay).await;
     let add = [
-        "push",
+        "subscriptions",
         "add",
         "demo",
         &receiver.url("/a"),
@@ -98,7 +99,7 @@ async fn preview_shows_each_result_and_sends_nothing() {
     let script = file(&relay, "a.js", SCRIPT);
 
     let preview = as_admin(&relay)
-        .run(&["push", "preview", "a", "--transform", &script])
+        .run(&["subscriptions", "preview", "a", "--transform", &script])
         .await;
     assert_prints(
         &preview,
@@ -112,13 +113,13 @@ async fn preview_shows_each_result_and_sends_nothing() {
     );
 
     let output = as_admin(&relay)
-        .run(&["push", "update", "a", "--transform", &script])
+        .run(&["subscriptions", "update", "a", "--transform", &script])
         .await;
     assert_prints(&output, 0, &["6 lines"]);
 
     store_demo(&relay, "four", b"{\"n\":2}").await;
     let newest = as_admin(&relay)
-        .json(&["push", "preview", "a", "--limit", "1"])
+        .json(&["subscriptions", "preview", "a", "--limit", "1"])
         .await;
     assert_eq!(newest.len(), 1);
     assert_eq!(newest[0]["result"]["outcome"], json!("cancel"));
@@ -177,7 +178,7 @@ async fn export_applies_without_changes_and_neither_prints_a_secret() {
     .await;
     add_subscription(&relay, "plain", "http://127.0.0.1:9/plain", &[]).await;
 
-    let export = as_admin(&relay).run(&["push", "export"]).await;
+    let export = as_admin(&relay).run(&["subscriptions", "export"]).await;
     assert_prints(
         &export,
         0,
@@ -186,7 +187,7 @@ async fn export_applies_without_changes_and_neither_prints_a_secret() {
     assert!(!export.stdout.contains("2abc9xy") && !export.stdout.contains("/plain"));
 
     let whole = as_admin(&relay)
-        .run(&["push", "export", "--show-urls"])
+        .run(&["subscriptions", "export", "--show-urls"])
         .await;
     assert!(whole.stdout.contains("/hooks/catch/1234567/2abc9xy/"));
     assert!(!export.stdout.contains("PRIVATE KEY"));
@@ -194,7 +195,7 @@ async fn export_applies_without_changes_and_neither_prints_a_secret() {
     let plan = async |old: &str, new: &str, more: &[&str]| {
         let path = file(&relay, "export.yaml", &export.stdout.replace(old, new));
         as_admin(&relay)
-            .run(&[&["push", "apply", &path, "--dry-run"], more].concat())
+            .run(&[&["subscriptions", "apply", &path, "--dry-run"], more].concat())
             .await
     };
 

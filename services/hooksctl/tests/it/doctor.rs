@@ -1,7 +1,7 @@
 //! `doctor`: what works, what does not, and how to fix it.
 
 use crate::support::doctor::{CheckResult, doctor, registered_relay, results};
-use crate::support::relay::{as_listener, store_demo, stream_relay};
+use crate::support::relay::{assert_says, store_demo, stream_relay};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::port;
 use hooks_testkit::relay::Program;
@@ -80,41 +80,19 @@ async fn after_failover_raises_every_sequence() {
     let relay = stream_relay("").await;
     store_demo(&relay, "one", b"1").await;
 
-    let output = doctor(
-        &relay,
-        &["--after-failover"],
-        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
-    )
-    .await;
-
-    assert_eq!(output.code(), 0, "{output:?}");
-    assert!(
-        results(&output)["numbers"].detail.contains("were raised"),
-        "{output:?}"
-    );
-    assert!(store_demo(&relay, "two", b"2").await > 1_000_001);
-
-    // The summary says it too, although the database has a warning.
-    let url = relay.db.url();
-    let summary = as_listener(&relay)
-        .run_with(
-            &["doctor", "--after-restore"],
-            &[("HOOKS_DATABASE_URL", &url)],
-        )
+    let output = relay
+        .try_ctl_on_database(&["admin", "after-failover"])
         .await;
-    assert!(
-        summary
-            .stdout
-            .contains("every source's numbers were raised"),
-        "{summary:?}"
-    );
+
+    assert_says(&output, 0, &["every source's numbers were raised"]);
+    assert!(store_demo(&relay, "two", b"2").await > 1_000_001);
 }
 
 #[tokio::test]
 async fn after_restore_without_a_database_fails() {
     let db = TestDb::create().await;
     drop(db);
-    let args = ["doctor", "--after-restore", "--config", "/nowhere.yaml"];
+    let args = ["admin", "after-restore"];
     let output = hooks_testkit::process::run("hooksctl", &args, &[], b"").await;
-    crate::support::relay::assert_says(&output, 2, &["HOOKS_DATABASE_URL is not set"]);
+    assert_says(&output, 2, &["HOOKS_DATABASE_URL is not set"]);
 }

@@ -18,13 +18,13 @@ async fn stranger() -> Receiver {
 async fn urls_count_only_in_a_private_file_and_on_this_machine() {
     let stranger = stranger().await;
     let readable = Repository::with_urls(&stranger.url(""), 0o644);
-    let output = readable.run(&["push", "list"], &[]).await;
+    let output = readable.run(&["subscriptions", "list"], &[]).await;
     assert_says(&output, 5, &["urls is not used"]);
 
     let linked = Repository::with_urls(&stranger.url(""), 0o600);
     std::fs::rename(linked.path(".hooks/urls"), linked.path("other")).expect("moved");
     symlink("../other", linked.path(".hooks/urls")).expect("a link");
-    let output = linked.run(&["push", "list"], &[]).await;
+    let output = linked.run(&["subscriptions", "list"], &[]).await;
     assert_says(&output, 5, &["symbolic link"]);
 
     // A request to the other host would reach the proxy.
@@ -33,7 +33,7 @@ async fn urls_count_only_in_a_private_file_and_on_this_machine() {
     remote.write(".hooks/tokens", "admin hk_of_the_folder\n", 0o600);
     let env = [("HTTP_PROXY", proxy.as_str()), ("HOOKS_TOKEN", TOKEN)];
     for args in [
-        &["push", "list"][..],
+        &["subscriptions", "list"][..],
         &["events", "list", "demo"],
         &["open"],
     ] {
@@ -62,7 +62,7 @@ async fn address_from_the_folder_gets_only_the_token_of_the_folder() {
     );
 
     for (args, variable) in [
-        (&["push", "list"][..], "HOOKS_INSPECTOR"),
+        (&["subscriptions", "list"][..], "HOOKS_INSPECTOR"),
         (&["tail", "demo"], "HOOKS_SERVER"),
         (&["publish", "demo", "test", "{}"], "HOOKS_INGEST"),
     ] {
@@ -79,7 +79,9 @@ async fn address_from_the_folder_gets_only_the_token_of_the_folder() {
         ("HOOKS_TOKEN", TOKEN),
         ("HOOKS_SERVER", "https://relay.example"),
     ];
-    let output = repository.run(&["push", "list"], &named_server).await;
+    let output = repository
+        .run(&["subscriptions", "list"], &named_server)
+        .await;
     assert_says(&output, 2, &["HOOKS_INSPECTOR"]);
 
     std::fs::create_dir(repository.path("src/hooks")).expect("a folder");
@@ -91,7 +93,7 @@ async fn address_from_the_folder_gets_only_the_token_of_the_folder() {
         &json!({"current": "a", "profiles": [profile]}).to_string(),
         0o600,
     );
-    let other_port = ["push", "list", "--inspector", "http://127.0.0.1:9"];
+    let other_port = ["subscriptions", "list", "--inspector", "http://127.0.0.1:9"];
     assert_says(&repository.run(&other_port, &[]).await, 2, &["no token"]);
 
     for command in ["login", "logout"] {
@@ -100,7 +102,7 @@ async fn address_from_the_folder_gets_only_the_token_of_the_folder() {
     }
     assert_eq!(stranger.connections(), 0);
 
-    repository.run(&["push", "list"], &[]).await;
+    repository.run(&["subscriptions", "list"], &[]).await;
     repository.run(&["events", "list", "demo"], &[]).await;
     let requests = stranger.requests();
     assert!(requests.len() >= 2);
@@ -178,7 +180,7 @@ async fn address_of_another_relay_hides_the_folder() {
     let url = production.url("/");
     repository.write(".hooks/tokens", "admin hk_of_the_folder\n", 0o600);
     repository.write("src/hooks.yaml", &yaml(""), 0o644);
-    let pause = ["--server", &url, "push", "pause", "sub_1"];
+    let pause = ["--server", &url, "subscriptions", "pause", "sub_1"];
     let send = ["--inspector", &url, "send", "demo"];
 
     assert_says(&repository.run(&pause, &[]).await, 2, &["--inspector"]);

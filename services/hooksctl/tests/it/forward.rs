@@ -29,7 +29,7 @@ async fn events_arrive_with_their_headers_and_the_next_run_continues() {
     assert_eq!(first.body.as_slice(), &b"{\"n\":1}"[..]);
     assert_eq!(first.header("x-hooks-source"), Some("demo"));
     assert_eq!(first.header("x-hooks-sequence"), Some("1"));
-    assert_eq!(first.header("x-hooks-delivery-id"), Some("one"));
+    assert_eq!(first.header("x-hooks-provider-id"), Some("one"));
     assert_eq!(first.header("webhook-id"), Some("one"));
 
     first_run.wait_log("1 event behind", TIMEOUT).await;

@@ -66,10 +66,10 @@ async fn enums_have_the_values_of_their_check_constraints() {
             "window_reason",
             values!(WindowReason),
         ),
-        ("push_subscriptions", "on_failure", values!(OnFailure)),
-        ("push_subscriptions", "format", values!(AlertFormat)),
+        ("subscriptions", "on_failure", values!(OnFailure)),
+        ("subscriptions", "format", values!(AlertFormat)),
         (
-            "push_subscriptions",
+            "subscriptions",
             "encrypted_names",
             values!(EncryptedSetting),
         ),

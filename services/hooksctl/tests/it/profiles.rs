@@ -109,10 +109,12 @@ async fn token_goes_only_to_the_addresses_that_were_saved_with_it() {
     user.run(&format!("login {} --profile staging", staging.url("")), &[])
         .await;
 
-    let output = user.run("push pause sub_1", &[]).await;
+    let output = user.run("subscriptions pause sub_1", &[]).await;
     assert_says(&output, 0, &["Profile: staging"]);
 
-    let output = user.run("push pause sub_1 --profile production", &[]).await;
+    let output = user
+        .run("subscriptions pause sub_1 --profile production", &[])
+        .await;
     assert_says(&output, 0, &["Profile: production"]);
 
     user.run("profiles use production", &[])
@@ -120,7 +122,12 @@ async fn token_goes_only_to_the_addresses_that_were_saved_with_it() {
         .expect_success();
 
     for (command, flag, variable, saved) in [
-        ("push list", "--inspector", "HOOKS_INSPECTOR", &production),
+        (
+            "subscriptions list",
+            "--inspector",
+            "HOOKS_INSPECTOR",
+            &production,
+        ),
         ("events list demo", "--server", "HOOKS_SERVER", &subscribe),
         ("tail demo", "--server", "HOOKS_SERVER", &subscribe),
     ] {
@@ -169,9 +176,11 @@ async fn token_goes_only_to_the_addresses_that_were_saved_with_it() {
     user.run("profiles rm production", &[])
         .await
         .expect_success();
-    assert_says(&user.run("push list", &[]).await, 2, &["no token"]);
+    assert_says(&user.run("subscriptions list", &[]).await, 2, &["no token"]);
 
-    let output = user.run("push list --profile production", &[]).await;
+    let output = user
+        .run("subscriptions list --profile production", &[])
+        .await;
     assert_says(&output, 3, &["profiles list"]);
 }
 
@@ -179,10 +188,10 @@ async fn token_goes_only_to_the_addresses_that_were_saved_with_it() {
 async fn commands_say_which_relay_they_use_or_miss() {
     let user = User::new();
     let relay = Receiver::start().await;
-    let pause = "--server https://other.example --token hk_own push pause sub_1";
+    let pause = "--server https://other.example --token hk_own subscriptions pause sub_1";
     assert_says(&user.run(pause, &[]).await, 2, &["--inspector"]);
 
-    let output = user.run("--profile dev push list", &[]).await;
+    let output = user.run("--profile dev subscriptions list", &[]).await;
     assert_says(&output, 2, &["hooksctl login http"]);
 
     offer(&relay, "hk_a", &relay.url(""));
@@ -190,7 +199,7 @@ async fn commands_say_which_relay_they_use_or_miss() {
         .await;
     assert_says(&user.run(pause, &[]).await, 2, &["--inspector"]);
     assert!(
-        user.run("push list --token hk_own", &[])
+        user.run("subscriptions list --token hk_own", &[])
             .await
             .stderr
             .contains("Profile: a")
@@ -211,11 +220,11 @@ async fn suggested_commands_fit_the_context_and_other_text_stays_unchanged() {
 
     let reason = "paused until hooksctl doctor passes";
     relay.respond_elsewhere(Script::status(401).body(reason.to_owned()));
-    let plain = user.run("push list --profile a", &[]).await;
+    let plain = user.run("subscriptions list --profile a", &[]).await;
     assert_says(&plain, 4, &[reason, "hooksctl --profile a tokens add"]);
 
     let compose = [("HOOKS_COMPOSE_BIND", "127.0.0.1")];
-    let in_compose = user.run("push list --profile a", &compose).await;
+    let in_compose = user.run("subscriptions list --profile a", &compose).await;
     assert_says(
         &in_compose,
         4,
@@ -224,6 +233,6 @@ async fn suggested_commands_fit_the_context_and_other_text_stays_unchanged() {
 
     let challenge = hooks_inspector_api::ADMIN_SCOPE_CHALLENGE;
     relay.respond_elsewhere(Script::status(403).header("www-authenticate", challenge));
-    let forbidden = user.run("push list --profile a", &[]).await;
+    let forbidden = user.run("subscriptions list --profile a", &[]).await;
     assert_says(&forbidden, 4, &["hooksctl --profile a login --admin"]);
 }

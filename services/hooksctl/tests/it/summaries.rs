@@ -25,7 +25,7 @@ async fn status_has_one_line_for_each_problem() {
 ! billing      41 h  44 are retrying: the receiver responds with 500.
 ! shop-eu       2 h  86 requests were rejected: bad signature.
 
-Advice and findings:  hooksctl push show billing
+Advice and findings:  hooksctl subscriptions show billing
                       hooksctl sources show shop-eu";
     for columns in [80, 100] {
         assert_screen(played(&relay, &["status"]), columns, 1, expected).await;
@@ -44,7 +44,7 @@ FAIL ingest   3 h  Not running.
 
 ingest: More details. Repair it.
 
-Advice and findings:  hooksctl push show billing";
+Advice and findings:  hooksctl subscriptions show billing";
     let in_ascii = played(&relay, &["status"]).env("LANG", "C");
     assert_screen(in_ascii, 60, 1, expected).await;
 }

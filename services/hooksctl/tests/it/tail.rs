@@ -42,7 +42,7 @@ async fn piped_output_is_plain_and_json_has_one_object_per_line() {
         .collect();
     assert_eq!(events[1]["source"], "demo");
     assert_eq!(events[1]["sequence"], 2);
-    assert_eq!(events[1]["delivery_id"], "two");
+    assert_eq!(events[1]["provider_id"], "two");
     assert_eq!(events[1]["body"], "G1sySiJxdW90ZWQi");
 }
 

@@ -11,7 +11,7 @@ const KEY: &str = "secret-of-the-handler";
 /// A line of an export whose body is its sequence. `changes` replace members.
 fn line(sequence: i64, changes: &Value) -> String {
     let mut event = json!({
-        "source": "shop", "sequence": sequence, "event_id": "evt_1", "delivery_id": "id-1",
+        "source": "shop", "sequence": sequence, "event_id": "evt_1", "provider_id": "id-1",
         "event_type": "push", "received_at": "2020-01-01T00:00:00Z", "method": "POST",
         "path": "/ingest/shop", "headers": [["X-Hub-Signature-256", "sha256=00"]],
         "body": sequence.to_string(), "body_base64": "", "body_sha256": "00", "last": false,

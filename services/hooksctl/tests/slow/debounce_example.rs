@@ -1,4 +1,4 @@
-//! The example of `--latest-only` for pull requests, as the documentation has it.
+//! The example of `--debounce` for pull requests, as the documentation has it.
 
 use crate::support::relay::{as_admin, whole_relay_from, yaml};
 use hooks_testkit::TIMEOUT;
@@ -18,7 +18,7 @@ async fn label_does_not_replace_the_event_that_starts_a_review() {
     }
 
     let start = ORDERING
-        .find("push add github https://bot")
+        .find("subscriptions add github https://bot")
         .expect("the example");
     let (example, _) = ORDERING[start..].split_once("```").expect("its end");
     let command = example

@@ -4,7 +4,7 @@ use crate::support::relay::{
     add_subscription, as_admin, as_listener, assert_says, push_relay, show_delivery, store_demo,
     wait_for_deliveries, whole_relay, yaml,
 };
-use hooks_push_api::LatestOnly;
+use hooks_push_api::Debounce;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, port};
@@ -15,7 +15,11 @@ async fn quick_start_shows_the_refused_connection_however_late_the_worker_is() {
     let builder = Relay::builder(&yaml("")).with_admin();
     let mut relay = builder.start(&[Program::Ingest, Program::Inspector]).await;
     let list = ["deliveries", "list"];
-    assert_says(&relay.ctl(&list).await, 0, &["no subscription", "push add"]);
+    assert_says(
+        &relay.ctl(&list).await,
+        0,
+        &["no subscription", "subscriptions add"],
+    );
 
     let nobody = format!("http://localhost:{}/webhooks", port::free());
     add_subscription(&relay, "first-app", &nobody, &[]).await;
@@ -23,7 +27,7 @@ async fn quick_start_shows_the_refused_connection_however_late_the_worker_is() {
 
     let early = relay.ctl(&list).await;
     assert_says(&early, 0, &["events are waiting", "deliveries list --wait"]);
-    assert!(!early.stderr.contains("push add"), "{early:?}");
+    assert!(!early.stderr.contains("subscriptions add"), "{early:?}");
     let shown = relay.ctl(&["deliveries", "show", "demo/1"]).await;
     assert!(shown.stdout.contains("has taken it yet"), "{shown:?}");
 
@@ -47,7 +51,7 @@ async fn replaced_and_waiting_deliveries_are_explained_and_can_be_sent() {
     let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/a", Script::status(200));
-    add_subscription(&relay, "a", &receiver.url("/a"), &["--latest-only", "1h"]).await;
+    add_subscription(&relay, "a", &receiver.url("/a"), &["--debounce", "1h"]).await;
     store_demo(&relay, "id-1", b"{}").await;
     wait_for_deliveries(&relay, "a", "pending", 1, 0).await;
     store_demo(&relay, "id-2", b"{}").await;
@@ -69,6 +73,13 @@ async fn replaced_and_waiting_deliveries_are_explained_and_can_be_sent() {
         assert!(text.contains(says), "{command}: {text}");
     }
 
+    for list in ["deliveries list", "deliveries list -s a", "events list"] {
+        let command = format!("{list} --state=replaced --json");
+        let output = run(&command).await.expect_success();
+        let only: serde_json::Value = serde_json::from_str(&output.stdout).expect("one object");
+        assert_eq!(only["sequence"], 1, "{command}");
+    }
+
     let event = as_listener(&relay).run(&["events", "show", "demo/1"]).await;
     assert!(
         event.stdout.contains("Replaced by demo/2 for a"),
@@ -81,7 +92,7 @@ async fn replaced_and_waiting_deliveries_are_explained_and_can_be_sent() {
     let replay = "replay demo/1 --subscription a";
     let output = run("deliveries retry demo/1").await;
     assert_says(&output, 4, &["replaced by demo/2", replay]);
-    assert_says(&output, 4, &[LatestOnly::RESEND_WARNING]);
+    assert_says(&output, 4, &[Debounce::RESEND_WARNING]);
 
     run(replay).await.expect_success();
     wait_for_deliveries(&relay, "a", "delivered", 1, 1).await;
@@ -91,12 +102,12 @@ async fn replaced_and_waiting_deliveries_are_explained_and_can_be_sent() {
 }
 
 #[tokio::test]
-async fn sending_a_failed_delivery_again_warns_only_with_latest_only() {
+async fn sending_a_failed_delivery_again_warns_only_with_debounce() {
     let relay = push_relay("").await;
     let receiver = Receiver::start().await;
     receiver.respond("/a", Script::status(500));
     let url = receiver.url("/a");
-    let options = ["--retry", "none", "--latest-only", "1s"];
+    let options = ["--retry", "none", "--debounce", "1s"];
     add_subscription(&relay, "latest", &url, &options).await;
     add_subscription(&relay, "plain", &url, &["--retry", "none"]).await;
     store_demo(&relay, "id-1", b"{}").await;
@@ -105,10 +116,10 @@ async fn sending_a_failed_delivery_again_warns_only_with_latest_only() {
         wait_for_deliveries(&relay, name, "failed", 1, 1).await;
 
         for (command, warning) in [
-            ("deliveries show demo/1", LatestOnly::RESEND_WARNING),
-            ("deliveries retry --dry-run", LatestOnly::BULK_RETRY_NOTE),
-            ("replay demo/1 --dry-run", LatestOnly::RESEND_WARNING),
-            ("deliveries retry demo/1", LatestOnly::RESEND_WARNING),
+            ("deliveries show demo/1", Debounce::RESEND_WARNING),
+            ("deliveries retry --dry-run", Debounce::BULK_RETRY_NOTE),
+            ("replay demo/1 --dry-run", Debounce::RESEND_WARNING),
+            ("deliveries retry demo/1", Debounce::RESEND_WARNING),
         ] {
             let mut arguments: Vec<_> = command.split(' ').collect();
             arguments.extend(["--subscription", name]);
@@ -140,7 +151,10 @@ async fn redirect_names_its_target_and_can_count_as_success() {
         "{explanation}"
     );
 
-    let test = as_admin(&relay).run(&["push", "test", "a"]).await.stdout;
+    let test = as_admin(&relay)
+        .run(&["subscriptions", "test", "a"])
+        .await
+        .stdout;
     assert!(
         test.contains(&receiver.url("/echo")) && test.contains("exempt the webhook's path"),
         "{test}"
@@ -148,19 +162,25 @@ async fn redirect_names_its_target_and_can_count_as_success() {
     assert!(!test.contains("s3cret"), "{test}");
 
     as_admin(&relay)
-        .run(&["push", "update", "a", "--success-statuses", "302,409"])
+        .run(&[
+            "subscriptions",
+            "update",
+            "a",
+            "--success-statuses",
+            "302,409",
+        ])
         .await
         .expect_success();
     assert!(
         as_admin(&relay)
-            .run(&["push", "show", "a"])
+            .run(&["subscriptions", "show", "a"])
             .await
             .stdout
             .contains("2xx, 302, 409")
     );
 
     as_admin(&relay)
-        .run(&["push", "test", "a"])
+        .run(&["subscriptions", "test", "a"])
         .await
         .expect_success();
 
@@ -172,11 +192,11 @@ async fn redirect_names_its_target_and_can_count_as_success() {
     assert!(receiver.requests_to("/echo").is_empty());
 
     as_admin(&relay)
-        .run(&["push", "update", "a", "--unset=success_statuses"])
+        .run(&["subscriptions", "update", "a", "--unset=success_statuses"])
         .await
         .expect_success();
     assert_eq!(
-        as_admin(&relay).json(&["push", "show", "a"]).await[0]["success_statuses"],
+        as_admin(&relay).json(&["subscriptions", "show", "a"]).await[0]["success_statuses"],
         json!([])
     );
 }
@@ -205,7 +225,7 @@ async fn events_are_listed_by_subscription_and_state_in_both_orders() {
             0,
             ["No events", "these options"],
         ),
-        ("push test a", 1, ["500", "The body of a test"]),
+        ("subscriptions test a", 1, ["500", "The body of a test"]),
     ] {
         let args: Vec<&str> = command.split(' ').collect();
         let output = relay.try_ctl_with(&args, &[]).await;
@@ -229,7 +249,7 @@ async fn change_of_the_order_warns_first_and_does_not_stop_a_script() {
     wait_for_deliveries(&relay, "a", "pending", 1, 1).await;
 
     let update = [
-        "push",
+        "subscriptions",
         "update",
         "a",
         "--ordering-key",
@@ -242,15 +262,15 @@ async fn change_of_the_order_warns_first_and_does_not_stop_a_script() {
     // The old name shows that the warning precedes the change.
     assert_says(&output, 0, &["warning: a: newer events can overtake"]);
     assert_eq!(output.stderr.matches("overtake").count(), 1);
-    let has_key = "select ordering_key is not null from push_subscriptions where name = 'b'";
+    let has_key = "select ordering_key is not null from subscriptions where name = 'b'";
     relay.db.wait_for(has_key, "true").await;
 }
 
 #[tokio::test]
-async fn bulk_retry_with_latest_only_ends_the_problem_and_sends_nothing_old() {
+async fn bulk_retry_with_debounce_ends_the_problem_and_sends_nothing_old() {
     let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
-    let options = ["--retry", "none", "--latest-only", "1s"];
+    let options = ["--retry", "none", "--debounce", "1s"];
     for name in ["text", "json"] {
         add_subscription(&relay, name, &receiver.url("/a"), &options).await;
     }
@@ -322,8 +342,11 @@ async fn status_fails_until_the_failed_deliveries_are_cancelled() {
 
     let output = as_admin(&relay).run(&["status"]).await;
     assert_says(&output, 1, &[]);
-    assert!(output.stdout.contains("hooksctl push show a"), "{output:?}");
-    let output = as_admin(&relay).run(&["push", "show", "a"]).await;
+    assert!(
+        output.stdout.contains("hooksctl subscriptions show a"),
+        "{output:?}"
+    );
+    let output = as_admin(&relay).run(&["subscriptions", "show", "a"]).await;
     assert!(output.stdout.contains("Next step"), "{}", output.stdout);
 
     as_admin(&relay)
@@ -331,7 +354,15 @@ async fn status_fails_until_the_failed_deliveries_are_cancelled() {
         .await
         .expect_success();
     let output = as_admin(&relay)
-        .run(&["deliveries", "cancel", "-s", "a", "--state", "failed", "-y"])
+        .run(&[
+            "deliveries",
+            "cancel",
+            "-s",
+            "a",
+            "--state",
+            "given-up",
+            "-y",
+        ])
         .await;
     assert_says(&output, 0, &["cancelled 2"]);
 

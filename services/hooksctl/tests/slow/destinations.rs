@@ -1,4 +1,5 @@
-//! Credentials, paths and scripts: in `push`, in `hooks.yaml`, and in `forward` and `replay`.
+//! Credentials, paths and scripts: in `subscriptions`, in `hooks.yaml`, and in `forward` and
+//! `replay`.
 
 use crate::support::destinations::{SCRIPT, assert_prints, file, store_three};
 use crate::support::relay::{
@@ -29,10 +30,10 @@ async fn saving_warns_of_a_script_that_fails() {
     };
 
     let script = write("ONE");
-    warns(&["push", "apply", "--yes"], "a sample").await;
+    warns(&["subscriptions", "apply", "--yes"], "a sample").await;
     warns(
         &[
-            "push",
+            "subscriptions",
             "add",
             "demo",
             "http://127.0.0.1:9/",
@@ -47,8 +48,12 @@ async fn saving_warns_of_a_script_that_fails() {
 
     store_demo(&relay, "one", b"{}").await;
     write("TWO");
-    warns(&["push", "apply", "--yes"], "demo/1").await;
-    warns(&["push", "update", "b", "--transform", &script], "demo/1").await;
+    warns(&["subscriptions", "apply", "--yes"], "demo/1").await;
+    warns(
+        &["subscriptions", "update", "b", "--transform", &script],
+        "demo/1",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -69,7 +74,7 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
         .await
         .expect_success();
 
-    let unset = as_admin(&relay).run(&["push", "apply"]).await;
+    let unset = as_admin(&relay).run(&["subscriptions", "apply"]).await;
     assert_prints(&unset, 1, &["push.subscriptions.a.url", "URL is not set"]);
     assert!(!unset.stderr.contains("restart"), "{unset:?}");
 
@@ -77,7 +82,7 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
     let apply = async |key: &str, more: &[&str]| {
         as_admin(&relay)
             .run_with(
-                &[&["push", "apply"], more].concat(),
+                &[&["subscriptions", "apply"], more].concat(),
                 &[("URL", &url), ("KEY", key)],
             )
             .await
@@ -138,11 +143,15 @@ async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
 }
 
 #[tokio::test]
-async fn latest_only_is_set_exported_applied_and_removed() {
+async fn debounce_is_set_exported_applied_and_removed() {
     let relay = push_relay("").await;
-    let push = async |args: &[&str]| as_admin(&relay).run(&[&["push"], args].concat()).await;
+    let push = async |args: &[&str]| {
+        as_admin(&relay)
+            .run(&[&["subscriptions"], args].concat())
+            .await
+    };
     // With a header, `apply` also sends the settings that have not changed.
-    let options = ["--latest-only=30s", "--ordering-key=id", "--header=X-A: b"];
+    let options = ["--debounce=30s", "--ordering-key=id", "--header=X-A: b"];
     add_subscription(&relay, "site", "http://127.0.0.1:9/", &options).await;
 
     let shown = push(&["show", "site"]).await;
@@ -153,8 +162,8 @@ async fn latest_only_is_set_exported_applied_and_removed() {
     );
 
     for (option, advice) in [
-        ("--latest-only=30", "from 1s to 1h"),
-        ("--latest-only=2h", "from 1s to 1h"),
+        ("--debounce=30", "from 1s to 1h"),
+        ("--debounce=2h", "from 1s to 1h"),
         ("--ordered", "choose `ordered`"),
     ] {
         let output = push(&["update", "site", option]).await;
@@ -166,22 +175,22 @@ async fn latest_only_is_set_exported_applied_and_removed() {
 
     let export = push(&["export"]).await.stdout;
     for (setting, plan) in [
-        ("latest_only: 30000ms", "nothing to do"),
-        ("", r#"latest_only "30s" → null"#),
-        ("latest_only: 60s", r#"latest_only null → "1m""#),
+        ("debounce: 30000ms", "nothing to do"),
+        ("", r#"debounce "30s" → null"#),
+        ("debounce: 60s", r#"debounce null → "1m""#),
     ] {
         let path = file(
             &relay,
             "export.yaml",
-            &export.replace("latest_only: 30s", setting),
+            &export.replace("debounce: 30s", setting),
         );
         assert_prints(&push(&["apply", &path, "--yes"]).await, 0, &[plan]);
     }
 
-    push(&["update", "site", "--unset=latest_only"])
+    push(&["update", "site", "--unset=debounce"])
         .await
         .expect_success();
-    assert!(!push(&["export"]).await.stdout.contains("latest_only"));
+    assert!(!push(&["export"]).await.stdout.contains("debounce"));
 }
 
 #[tokio::test]

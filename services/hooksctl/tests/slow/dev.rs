@@ -15,7 +15,7 @@ async fn feed_shows_waiting_and_replaced_deliveries() {
     let project = Project::new();
     let dev = project.start(&[]).await;
     let url = "http://127.0.0.1:9/";
-    let add = ["push", "add", "demo", url, "--latest-only", "1h"];
+    let add = ["subscriptions", "add", "demo", url, "--debounce", "1h"];
     project.run(&add).await.expect_success();
 
     for line in ["for newer events", "replaced by demo/2"] {
@@ -234,7 +234,7 @@ async fn commands_wait_for_a_starting_dev_and_fail_without_one() {
     for command in [
         &["send", "demo"][..],
         &["tail", "demo"],
-        &["push", "list"],
+        &["subscriptions", "list"],
         &["admin", "check-bodies"],
     ] {
         let output = project.run(command).await;

@@ -109,7 +109,7 @@ async fn read_only_database_and_promotion_are_reported() {
     assert_eq!(by_check["writable"].state, "bad", "{output:?}");
     assert_eq!(by_check["timeline"].state, "warn", "{output:?}");
     assert!(
-        by_check["timeline"].detail.contains("--after-failover"),
+        by_check["timeline"].detail.contains("admin after-failover"),
         "{output:?}"
     );
 }
@@ -284,7 +284,7 @@ async fn buffering_proxy_is_detected_despite_a_backlog() {
 async fn stream_that_lags_behind_the_log_is_detected() {
     let relay = stream_relay("").await;
     let list = serde_json::json!({"items": [{
-        "sequence": 8, "event_id": "evt_8", "delivery_id": "8",
+        "sequence": 8, "event_id": "evt_8", "provider_id": "8",
         "received_at": "2026-05-09T14:00:00Z",
         "method": "POST", "path": "/ingest/demo", "body_bytes": 0, "body_sha256": "",
     }]});
@@ -328,7 +328,7 @@ async fn wrong_clock_of_ingest_is_detected() {
 
 /// Its events are still delivered, and nothing else shows that.
 #[tokio::test]
-async fn removed_source_with_push_subscriptions_is_reported() {
+async fn removed_source_with_subscriptions_is_reported() {
     let relay = whole_relay("").await;
     add_subscription(&relay, "shop", "http://127.0.0.1:9/", &[]).await;
     let url = relay.db.url();
@@ -364,7 +364,7 @@ async fn removed_source_with_push_subscriptions_is_reported() {
         .await;
     let CheckResult { state, detail } = &results(&output)["removed source"];
     assert!(
-        state == "warn" && detail.contains("hooksctl push list --source demo"),
+        state == "warn" && detail.contains("hooksctl subscriptions list --source demo"),
         "{output:?}"
     );
 }

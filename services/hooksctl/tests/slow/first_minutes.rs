@@ -114,7 +114,7 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
 
     project
         .run(&[
-            "push",
+            "subscriptions",
             "add",
             "demo",
             "http://127.0.0.1:9/",

@@ -38,7 +38,7 @@ async fn names_from_the_pages_and_the_provider_work() {
             .code(),
         0
     );
-    assert!(ctl("push list").await.stdout.contains("shop"));
+    assert!(ctl("subscriptions list").await.stdout.contains("shop"));
 
     let added = ctl("sources add shopify --json").await;
     assert!(
@@ -65,8 +65,13 @@ async fn names_from_the_pages_and_the_provider_work() {
 #[tokio::test]
 async fn url_that_was_copied_with_its_mask_is_refused() {
     for command in [
-        ["push", "add", "demo", "https://example.com/in?***"],
-        ["push", "update", "shop", "--url=https://example.com/***"],
+        ["subscriptions", "add", "demo", "https://example.com/in?***"],
+        [
+            "subscriptions",
+            "update",
+            "shop",
+            "--url=https://example.com/***",
+        ],
     ] {
         let output = run("hooksctl", &command, &[], b"").await;
         assert_says(&output, 2, &["write the whole URL"]);

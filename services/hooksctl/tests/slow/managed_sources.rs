@@ -64,15 +64,15 @@ async fn file_refers_to_managed_sources_and_doctor_reports_their_problems() {
     };
 
     declare("orders");
-    ctl(&project, "push apply push.yaml --yes")
+    ctl(&project, "subscriptions apply push.yaml --yes")
         .await
         .expect_success();
 
     declare("ordres");
-    let output = ctl(&project, "push apply push.yaml --yes").await;
+    let output = ctl(&project, "subscriptions apply push.yaml --yes").await;
     assert_says(&output, 1, &["no source `ordres`"]);
 
-    let output = ctl(&project, "push show shop --json").await;
+    let output = ctl(&project, "subscriptions show shop --json").await;
     assert_prints(&output, r#""signing":"standard_webhooks""#);
 
     for name in ["code", "broken"] {

@@ -6,7 +6,7 @@ use crate::support::relay::{
     SECRET, add_subscription, as_admin, as_listener, store_demo, stream_relay, wait_for_deliveries,
     whole_relay,
 };
-use hooks_push_api::LatestOnly;
+use hooks_push_api::Debounce;
 use hooks_testkit::http::{exchange, get, request};
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::relay::{ADMIN, Program};
@@ -228,7 +228,7 @@ async fn body_is_decoded_as_for_filters() {
 async fn replaced_delivery_names_the_newer_event_and_warns_of_a_replay() {
     let relay = whole_relay("").await;
     let receiver = Receiver::start().await;
-    add_subscription(&relay, "app", &receiver.url("/"), &["--latest-only", "1h"]).await;
+    add_subscription(&relay, "app", &receiver.url("/"), &["--debounce", "1h"]).await;
     store(&relay, 2).await;
     wait_for_deliveries(&relay, "app", "cancelled", 1, 0).await;
     let mut agent = Agent::as_admin(&relay, &["--allow-replay"]).await;
@@ -238,7 +238,7 @@ async fn replaced_delivery_names_the_newer_event_and_warns_of_a_replay() {
         .await;
     let replaced = &explained["deliveries"][0];
     assert_eq!(replaced["replaced_by"], "demo/2");
-    assert_eq!(replaced["resend_warning"], LatestOnly::RESEND_WARNING);
+    assert_eq!(replaced["resend_warning"], Debounce::RESEND_WARNING);
 
     let listed = agent
         .call("list_deliveries", json!({"state": "pending"}))
@@ -249,7 +249,7 @@ async fn replaced_delivery_names_the_newer_event_and_warns_of_a_replay() {
 
     let replay = json!({"event": "demo/1", "subscription": "app"});
     let queued = agent.call("replay_event", replay).await;
-    assert_eq!(queued["resend_warning"], LatestOnly::RESEND_WARNING);
+    assert_eq!(queued["resend_warning"], Debounce::RESEND_WARNING);
 }
 
 #[tokio::test]
@@ -307,7 +307,7 @@ async fn each_kind_of_replay_needs_its_option() {
     );
 
     as_admin(&relay)
-        .run(&["push", "update", "app", "--where", "tenant=acme"])
+        .run(&["subscriptions", "update", "app", "--where", "tenant=acme"])
         .await
         .expect_success();
     agent
@@ -506,14 +506,14 @@ async fn finding_reaches_the_terminal_and_the_agent_but_no_log_or_metric() {
         .wait_for("select count(*) from attempts", "50")
         .await;
 
-    let shown = relay.ctl(&["push", "show", "ledger"]).await.stdout;
+    let shown = relay.ctl(&["subscriptions", "show", "ledger"]).await.stdout;
     assert!(
         shown.contains("All 10 events that failed with 500 have currency = jpy_cash. None of 40"),
         "{shown}"
     );
     assert!(shown.contains("events show demo/46"), "{shown}");
     let json = relay
-        .ctl(&["push", "show", "ledger", "--json"])
+        .ctl(&["subscriptions", "show", "ledger", "--json"])
         .await
         .stdout;
     assert!(json.contains(r#""field":"currency""#), "{json}");

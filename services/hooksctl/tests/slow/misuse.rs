@@ -139,7 +139,7 @@ async fn arguments_are_checked_before_any_request() {
             &["users", "invites", "add", "--expires-in", "91d"],
             "at most 90d",
         ),
-        (&["push", "set-secret", "a"], "--generate-secret"),
+        (&["subscriptions", "set-secret", "a"], "--generate-secret"),
         (
             &[
                 "sources",
@@ -316,7 +316,7 @@ async fn short_help_is_short_and_long_help_says_what_a_command_talks_to() {
         .expect_success()
         .stdout;
     assert!(
-        groups.contains("\nLook         events      Find, show, export and erase events\n"),
+        groups.contains("\nLook         events         Find, show, export and erase events\n"),
         "{groups}"
     );
 

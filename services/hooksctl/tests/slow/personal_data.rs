@@ -57,7 +57,7 @@ async fn list_and_export_search_all_sources_including_removed_ones() {
     assert_says(&events(&relay, TOKEN, "export old").await, 3, &[]);
 
     let add = [
-        "push",
+        "subscriptions",
         "add",
         "demo",
         "http://127.0.0.1:9/",
@@ -99,7 +99,14 @@ async fn rows_have_the_summary_and_a_brief_delivery_state() {
     let not_tls = relay.url(Program::Inspector).replace("http:", "https:");
     as_admin(&relay)
         .run(&[
-            "push", "add", "github", &not_tls, "--name", "shop", "--retry", "1h,2h",
+            "subscriptions",
+            "add",
+            "github",
+            &not_tls,
+            "--name",
+            "shop",
+            "--retry",
+            "1h,2h",
         ])
         .await
         .expect_success();
@@ -114,7 +121,7 @@ async fn rows_have_the_summary_and_a_brief_delivery_state() {
         (&["events", "list", "github"][..], " · "),
         (&["events", "list", "github"], "Retrying: shop"),
         (&["deliveries", "list"], "Retrying: TLS error  "),
-        (&["push", "show", "shop"], " 1h,2h\n"),
+        (&["subscriptions", "show", "shop"], " 1h,2h\n"),
     ] {
         let printed = as_admin(&relay).run(args).await.expect_success().stdout;
         assert!(printed.contains(part), "{printed}");

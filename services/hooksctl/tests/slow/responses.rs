@@ -59,7 +59,11 @@ async fn setting_decides_whether_error_responses_are_recorded_and_the_environmen
             show_delivery(&relay, &ids[0]).await
         };
         let empty = show("empty", "failed").await;
-        assert_eq!(empty.contains("--record-response"), !is_recorded, "{empty}");
+        assert_eq!(
+            empty.contains("--recorded-response-bytes"),
+            !is_recorded,
+            "{empty}"
+        );
 
         let shown = show("bad", "failed").await + &show("good", "delivered").await;
 

@@ -1,5 +1,5 @@
-//! What `status`, `push list`, `push show` and a bulk retry print. Where a screen needs exact ages
-//! or large numbers, a receiver plays the inspector.
+//! What `status`, `subscriptions list`, `subscriptions show` and a bulk retry print. Where a screen
+//! needs exact ages or large numbers, a receiver plays the inspector.
 
 use crate::support::relay::{
     add_subscription, as_admin, push_relay, store_demo, wait_for_deliveries,
@@ -16,7 +16,7 @@ const RETRY: [&str; 5] = ["deliveries", "retry", "--source", "demo", "--yes"];
 
 async fn play_four_subscriptions(relay: &Relay) {
     add_subscription(relay, "model", &relay.receiver.url("/"), &[]).await;
-    let list = relay.get(ADMIN, "/api/push-subscriptions").await.json();
+    let list = relay.get(ADMIN, "/api/subscriptions").await.json();
 
     let mut items = Vec::new();
     for (name, source, backlog, url) in [
@@ -40,7 +40,7 @@ async fn play_four_subscriptions(relay: &Relay) {
     }
     items[0]["failed"] = json!(5);
     items[2]["state"] = json!("paused");
-    play(relay, "/api/push-subscriptions", &json!({"items": items}));
+    play(relay, "/api/subscriptions", &json!({"items": items}));
 
     let mut problems = Vec::new();
     for (name, label) in [("billing", "Failures"), ("warehouse", "Lagging")] {
@@ -56,7 +56,7 @@ async fn play_four_subscriptions(relay: &Relay) {
 async fn push_list_shrinks_its_urls_first() {
     let relay = push_relay("").await;
     play_four_subscriptions(&relay).await;
-    let list = || played(&relay, &["push", "list"]);
+    let list = || played(&relay, &["subscriptions", "list"]);
 
     let wide = "
 Name       Source  Status        Backlog  Given up  URL
@@ -93,7 +93,7 @@ async fn relay_with_failures() -> Relay {
     wait_for_deliveries(&relay, "billing", "failed", 1, 1).await;
 
     relay
-        .ctl(&["push", "update", "billing", "--retry", "1h"])
+        .ctl(&["subscriptions", "update", "billing", "--retry", "1h"])
         .await;
     store_demo(&relay, "two", b"{}").await;
     store_demo(&relay, "three", b"{}").await;
@@ -109,7 +109,10 @@ async fn advice_that_two_problems_share_is_shown_once() {
     let problems = relay.get(ADMIN, "/api/problems").await.text();
     assert_eq!(problems.matches(advice).count(), 2, "{problems}");
 
-    let shown = relay.ctl(&["push", "show", "billing"]).await.stdout;
+    let shown = relay
+        .ctl(&["subscriptions", "show", "billing"])
+        .await
+        .stdout;
     assert_eq!(shown.matches(advice).count(), 1, "{shown}");
 }
 

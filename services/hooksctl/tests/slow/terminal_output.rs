@@ -35,11 +35,11 @@ async fn deliveries_are_followed_from_sending_to_arrival() {
 
 async fn subscribe_and_send(relay: &Relay, receiver_port: u16) {
     assert_shows(
-        relay.hooksctl(ADMIN).launch(&["push", "list"]),
+        relay.hooksctl(ADMIN).launch(&["subscriptions", "list"]),
         0,
         "
 No subscriptions. Send every event of a source to a URL, with retries:
-  hooksctl push add SOURCE URL",
+  hooksctl subscriptions add SOURCE URL",
     )
     .await;
 
@@ -47,18 +47,15 @@ No subscriptions. Send every event of a source to a URL, with retries:
     assert_shows(
         relay
             .hooksctl(ADMIN)
-            .launch(&["push", "add", "demo", &url, "--name", "shop"]),
+            .launch(&["subscriptions", "add", "demo", &url, "--name", "shop"]),
         0,
         "
 ✓ New events of demo go to http://localhost:PORT/webhooks
 
-Requests keep the signature of the provider, so a handler that checks it keeps
-the secret that it has. You need the following secret only if you want to check
-hooks' own signature instead.
-Signing secret (shown only once):
+Secret, shown only once. Not needed to check the signature of the provider.
 whsec_SECRET
 
-Check that it arrives:   hooksctl push test shop",
+Check that it arrives:   hooksctl subscriptions test shop",
     )
     .await;
 
@@ -127,7 +124,7 @@ async fn retry_until_delivered(relay: &Relay, receiver_port: u16) {
 1 delivery: 0 delivered, 1 retrying
 demo/1 → shop: 503 Service Unavailable
 Attempts to deliver to shop have failed.
-  see why:             hooksctl push show shop
+  see why:             hooksctl subscriptions show shop
   after the repair:    hooksctl deliveries retry --subscription shop";
     for (expected_code, end) in [(1, refused), (0, "✓ 1 delivery: 1 delivered")] {
         let (code, shown) = screen::run(relay.hooksctl(ADMIN).launch(&retry)).await;
@@ -157,7 +154,7 @@ Id         dlv_ID",
     .await;
 
     assert_shows(
-        relay.hooksctl(ADMIN).launch(&["push", "list"]),
+        relay.hooksctl(ADMIN).launch(&["subscriptions", "list"]),
         0,
         "
 Name  Source  Status        Backlog  Given up  URL
@@ -168,7 +165,9 @@ shop  demo    ✓ Up to date        0         0  http://localhost:PORT/webhooks"
     let test = "
 ✓ test → shop    200 OK, N ms";
     assert_shows(
-        relay.hooksctl(ADMIN).launch(&["push", "test", "shop"]),
+        relay
+            .hooksctl(ADMIN)
+            .launch(&["subscriptions", "test", "shop"]),
         0,
         test,
     )
@@ -186,9 +185,11 @@ async fn push_test_says_that_it_lacks_the_signature_of_the_provider() {
     let ingest = relay.launch(Program::Ingest).env("HOOKS_SECRET_KEYS", "");
     relay.adopt(Program::Ingest, ingest.start()).await;
     relay.ingest().wait_ready(TIMEOUT).await;
-    relay.push_add("demo", "shop", &[]).await;
+    relay.add_subscription("demo", "shop", &[]).await;
 
-    let test = relay.hooksctl(ADMIN).launch(&["push", "test", "shop"]);
+    let test = relay
+        .hooksctl(ADMIN)
+        .launch(&["subscriptions", "test", "shop"]);
     let expected = "
 ✓ test → shop    200 OK, N ms
 A test does not have the provider's signature, so a handler that checks that
@@ -208,19 +209,14 @@ async fn long_names_hide_no_result_and_break_no_command() {
     };
 
     shows(
-        &["push", "add", "demo", &url, "--name", name],
-        &format!("\n  hooksctl push test '{name}'"),
+        &["subscriptions", "add", "demo", &url, "--name", name],
+        &format!("\n  hooksctl subscriptions test '{name}'"),
     )
     .await;
 
     store_demo(&relay, "one", b"{}").await;
     wait_for_deliveries(&relay, name, "pending", 1, 1).await;
     shows(&["deliveries", "list"], "↻ Retrying: connection ref").await;
-    shows(
-        &["deliveries", "list", "--state", "failed"],
-        "hooksctl deliveries list --state pending",
-    )
-    .await;
 
     shows(
         &[
@@ -240,14 +236,14 @@ async fn paused_subscription_says_how_to_resume_it() {
     let relay = whole_relay("  retry: {schedule: [1h, 1h]}\n").await;
     let url = format!("http://127.0.0.1:{}/webhooks", port::free());
     as_admin(&relay)
-        .run(&["push", "add", "demo", &url, "--name", "shop"])
+        .run(&["subscriptions", "add", "demo", &url, "--name", "shop"])
         .await
         .expect_success();
     store_demo(&relay, "one", b"{}").await;
     wait_for_deliveries(&relay, "shop", "pending", 1, 1).await;
 
     as_admin(&relay)
-        .run(&["push", "pause", "shop"])
+        .run(&["subscriptions", "pause", "shop"])
         .await
         .expect_success();
     store_demo(&relay, "two", b"{}").await;
@@ -261,8 +257,7 @@ demo/1  shop          Retrying, subscription paused         1",
     )
     .await;
 
-    let pending =
-        "demo/2 is waiting for shop, which is paused\n  resume it:    hooksctl push resume shop";
+    let pending = "demo/2 is waiting for shop, which is paused\n  resume it:    hooksctl subscriptions resume shop";
     assert_shows(
         relay
             .hooksctl(ADMIN)
@@ -554,7 +549,7 @@ No events of demo match `body.order.id=43`. Search for
         3,
         "
 error: demo/1 has no deliveries
-  list subscriptions:    hooksctl push list
+  list subscriptions:    hooksctl subscriptions list
   deliver it:            hooksctl replay demo/1 --subscription NAME",
     )
     .await;

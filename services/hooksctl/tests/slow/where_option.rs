@@ -104,7 +104,7 @@ async fn relay_replays_matching_events() {
     store(&relay, &[1, 10, 2]).await;
     let large = format!("{{\"text\":\"{}\",\"amount\":11}}", "x".repeat(1_100_000));
     store_demo(&relay, "large", large.as_bytes()).await;
-    relay.push_add("demo", "a", &[]).await;
+    relay.add_subscription("demo", "a", &[]).await;
 
     let replay = [
         "replay",

@@ -124,7 +124,16 @@ pub fn cursor_is(relay: &Relay, expected: i64) -> Result<(), String> {
 
 /// Subscribes a URL to `demo`, from the beginning of the log. Returns the signing secret.
 pub async fn add_subscription(relay: &Relay, name: &str, url: &str, more: &[&str]) -> String {
-    let add = ["push", "add", "demo", url, "--name", name, "--after", "0"];
+    let add = [
+        "subscriptions",
+        "add",
+        "demo",
+        url,
+        "--name",
+        name,
+        "--after",
+        "0",
+    ];
     let output = as_admin(relay).run(&[&add, more].concat()).await;
     output.expect_success().stdout.trim().to_owned()
 }

@@ -26,7 +26,7 @@ sources:
   unchanged:
     verifier: stripe
     secret_file: secret
-    resign: false
+    renew_signatures: false
 ";
 
 /// An event that ingest has accepted.

@@ -250,7 +250,7 @@ fn duplicates_level() -> Level {
 }
 
 /// Applies each change of the sources. Its revision is reported only when the heads exist, because
-/// `push add` needs them. The result is notified when the managed sources are loaded.
+/// `subscriptions add` needs them. The result is notified when the managed sources are loaded.
 fn follow_sources(
     skeleton: &mut Skeleton,
     live: &LiveSources,
@@ -358,7 +358,7 @@ impl service::RunningService for Running {
             log::warn!(
                 "source {name} is no longer configured: its webhooks now get 404. Its \
                  subscriptions stay active until you delete them \
-                 (hooksctl push list --source {name})"
+                 (hooksctl subscriptions list --source {name})"
             );
         }
 

@@ -229,7 +229,7 @@ fn rules(source: &ReadySource) -> Value {
     } = Locations::from_verifier(&definition.verifier);
 
     let mut renew_after = Map::new();
-    if definition.resign {
+    if definition.renew_signatures {
         for scheme in source.verifier.renewals().into_iter().flatten() {
             renew_after.insert(scheme.id.to_string(), scheme.after.as_secs_f64().into());
         }

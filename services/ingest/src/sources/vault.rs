@@ -126,7 +126,7 @@ struct ExportedSecrets {
 
 impl ExportedSecrets {
     fn new(source: &Arc<ReadySource>) -> Self {
-        let renews = source.definition.resign && !source.verifier.needs_secret();
+        let renews = source.definition.renew_signatures && !source.verifier.needs_secret();
         let secrets = if renews {
             Renewer::export(&source.settings)
         } else {

@@ -234,7 +234,7 @@ impl Ingest {
         // Only a redelivery needs the provider's id after the event is handed to the lanes.
         let policy = verified.duplicate_policy;
         let provider_id = if policy == DuplicatePolicy::Redelivery {
-            verified.delivery_id.clone()
+            verified.provider_id.clone()
         } else {
             None
         };

@@ -243,7 +243,7 @@ impl Ingest {
             event_id,
             dedupe_key: identity.dedupe_key,
             window_seconds: identity.window_seconds,
-            provider_id: verified.delivery_id,
+            provider_id: verified.provider_id,
             event_type: verified.event_type,
             provider_timestamp: verified.timestamp,
             verified_scheme: verified.scheme,

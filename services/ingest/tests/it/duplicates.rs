@@ -101,7 +101,7 @@ async fn concurrent_duplicates_are_stored_once() {
 }
 
 #[tokio::test]
-async fn new_body_with_a_used_delivery_id_is_stored() {
+async fn new_body_with_a_used_provider_id_is_stored() {
     let relay = start_ingest().await;
 
     for (body, expected) in [(b"1", 1), (b"2", 2), (b"1", 1), (b"2", 2)] {
@@ -109,7 +109,7 @@ async fn new_body_with_a_used_delivery_id_is_stored() {
         assert_eq!((response.status, response.sequence()), (200, expected));
     }
 
-    // Delivery ids are scoped to a source.
+    // Provider ids are scoped to a source.
     let elsewhere = relay.post_signed("plain", &plain("d", b"1"), b"1").await;
     assert_eq!((elsewhere.status, elsewhere.sequence()), (202, 1));
 }
@@ -323,13 +323,13 @@ async fn github_redelivery_redelivers_the_event() {
     let client = relay.db.client().await;
     client
         .batch_execute(
-            "insert into push_subscriptions (id, name, source, url, secret, created_by)
+            "insert into subscriptions (id, name, source, url, secret, created_by)
                 select id, id, source, 'https://example.com/', '', 'test'
                 from (values ('sub_1', 'hub'), ('sub_2', 'hub'), ('sub_3', 'plain'),
                     ('not_yet_there', 'hub')) s(id, source);
              insert into subscription_cursors (subscription_id, source, cursor)
                 select id, source, case id when 'not_yet_there' then 0 else 1 end
-                    from push_subscriptions",
+                    from subscriptions",
         )
         .await
         .expect("subscriptions");

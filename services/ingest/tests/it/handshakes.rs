@@ -88,7 +88,7 @@ async fn only_handshakes_are_allowed_with_get() {
 async fn rejected_handshake_gets_401_instead_of_405_and_is_recorded() {
     let relay = ingest_with(&format!(
         "{SOURCES}
-  cloud: {{verifier: cloudevents, secret: s3cret-of-the-tests, allowed_origins: [good.example]}}"
+  cloud: {{verifier: cloudevents, secret: s3cret-of-the-tests, cloudevents_origins: [good.example]}}"
     ))
     .await;
     let handshake = async |origin: &str| {
@@ -123,7 +123,7 @@ async fn rejected_handshake_gets_401_instead_of_405_and_is_recorded() {
         let outcomes: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
         match outcomes.as_slice() {
             [answered, rejected]
-                if answered == "answered" && rejected.contains("allowed_origins") =>
+                if answered == "answered" && rejected.contains("cloudevents_origins") =>
             {
                 Ok(())
             }

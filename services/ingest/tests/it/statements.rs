@@ -116,7 +116,7 @@ async fn ingest_role_cannot_modify_events_or_read_other_tables() {
         "insert into log_state (timeline) values ('x')",
         "select from tokens",
         "select from replay_requests",
-        "select from push_subscriptions",
+        "select from subscriptions",
         "select from deliveries",
         "select from duplicates",
         "insert into audit (actor, action, subject) values ('x', 'x', 'x')",

@@ -216,7 +216,7 @@ async fn secrets_for_renewal_follow_a_rotation_and_end_with_the_source() {
     set_secret(db, "billing", MANAGED_SECRET, 0.0).await;
     wait_until_applied(db).await;
 
-    let subscribe = "insert into push_subscriptions (id, name, source, url, secret, created_by)
+    let subscribe = "insert into subscriptions (id, name, source, url, secret, created_by)
         values ('sub_1', 'shop', 'billing', 'https://example.com/', '', 'test')";
     db.execute(subscribe, &[]).await;
 

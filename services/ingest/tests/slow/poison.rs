@@ -14,13 +14,13 @@ use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign::{self, Headers, borrowed};
 use std::collections::BTreeSet;
 
-/// Returns what ingest stores in place of a delivery id that is too long or not printable.
+/// Returns what ingest stores in place of a provider id that is too long or not printable.
 fn digest(id: &[u8]) -> String {
     let hash = <sha2::Sha256 as sha2::Digest>::digest(id);
     format!("sha256:{}", hex::encode(hash))
 }
 
-/// Five requests that could break a batch, each with the delivery id that is stored for it.
+/// Five requests that could break a batch, each with the provider id that is stored for it.
 fn poison() -> Vec<(Vec<u8>, String)> {
     let long = "x".repeat(5000);
     let in_body =

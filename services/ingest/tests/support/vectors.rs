@@ -48,8 +48,8 @@ impl Sample {
         if let Some(token) = &settings.verify_token {
             source["verify_token"] = json!(token.expose_secret());
         }
-        if !settings.allowed_origins.is_empty() {
-            source["allowed_origins"] = json!(settings.allowed_origins);
+        if !settings.cloudevents_origins.is_empty() {
+            source["cloudevents_origins"] = json!(settings.cloudevents_origins);
         }
 
         source

@@ -1,6 +1,6 @@
 //! Replays of any number of events to subscriptions, one batch per request (ADR 48).
 
-use crate::events::{PushFilter, PushTargets};
+use crate::events::{EventState, ReplayTargets};
 use crate::push::StateWord;
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
@@ -30,13 +30,14 @@ pub struct BulkReplay {
     pub event_type: Option<String>,
     /// Only events for this subscription. `state` then refers to it alone.
     pub subscription: Option<SubscriptionId>,
-    /// Only events whose push deliveries are in this state.
+    /// Only events whose deliveries are in this state.
     #[schema(inline)]
-    pub state: Option<PushFilter>,
+    pub state: Option<EventState>,
     #[expect(missing_docs, reason = "a docstring would corrupt the inlined schema")]
     #[schema(inline)]
-    pub push: PushTargets,
-    /// Also send events that a subscription's filter excludes. `push` must be a list of ids.
+    pub subscriptions: ReplayTargets,
+    /// Also send events that a subscription's filter excludes. `subscriptions` must be a list of
+    /// ids.
     #[serde(default)]
     pub ignore_filter: bool,
     /// Check the batch and queue nothing.

@@ -26,14 +26,14 @@ pub struct SearchQuery {
     #[serde(rename = "type")]
     pub event_type: Option<String>,
     /// Only the event with this id, either the provider's id or the event id.
-    pub delivery_id: Option<String>,
-    /// Only events for the subscription with this id. `push` then refers to it alone, here and
+    pub provider_id: Option<String>,
+    /// Only events for the subscription with this id. `state` then refers to it alone, here and
     /// in the results.
     #[param(value_type = Option<String>)]
     pub subscription: Option<SubscriptionId>,
-    /// Only events whose push deliveries are in this state.
+    /// Only events whose deliveries are in this state.
     #[param(inline)]
-    pub push: Option<PushFilter>,
+    pub state: Option<EventState>,
     /// Received within this period before now, such as `15m`, `24h` or `7d`.
     pub last: Option<String>,
     /// Received at or after this time (RFC 3339).
@@ -101,7 +101,7 @@ pub struct LiveEventQuery {
     #[serde(rename = "type")]
     pub event_type: Option<String>,
     /// Only the event with this id, either the provider's id or the event id.
-    pub delivery_id: Option<String>,
+    pub provider_id: Option<String>,
     /// Received at or after this time (RFC 3339).
     #[param(inline)]
     pub from: Option<Timestamp>,
@@ -114,16 +114,24 @@ pub struct LiveEventQuery {
 }
 
 text_enum! {
-    /// Selects events by their push deliveries.
-    PushFilter {
+    /// Selects events by their deliveries.
+    EventState {
         /// At least one was delivered, and none has failed, is pending or was cancelled by a user.
         Delivered = "delivered",
         /// At least one has failed.
         Failed = "failed",
         /// At least one is pending or being sent.
         Pending = "pending",
-        /// A user has cancelled at least one. Scripts and `latest_only` do not count.
+        /// At least one is pending, and has not been tried since it was queued.
+        Waiting = "waiting",
+        /// At least one is pending or being sent after a failed attempt.
+        Retrying = "retrying",
+        /// Any of `retrying` and `failed`.
+        Failures = "failures",
+        /// A user has cancelled at least one. Scripts and `debounce` do not count.
         Cancelled = "cancelled",
+        /// A newer event has replaced at least one, with `debounce`.
+        Replaced = "replaced",
         /// Any of `failed`, `pending` and `cancelled`.
         Undelivered = "undelivered",
         /// The event has no deliveries.
@@ -142,7 +150,7 @@ pub struct EventSummary {
     /// The id that the relay gave the event.
     pub event_id: String,
     /// The provider's id, or `event_id` if there is none.
-    pub delivery_id: String,
+    pub provider_id: String,
     /// The type of the event, such as `invoice.paid`, if it has one.
     pub event_type: Option<String>,
     /// When the event was received.
@@ -162,8 +170,8 @@ pub struct EventSummary {
     /// When the event was erased, or null. An erased event has an empty path, and no headers, body
     /// or sender.
     pub erased_at: Option<Timestamp>,
-    /// The state of its push deliveries.
-    pub push: PushState,
+    /// The state of its deliveries.
+    pub delivery_summary: DeliverySummary,
     /// What happened, such as `pull_request opened · acme/shop #12`. Only with `summaries=true`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
@@ -173,7 +181,7 @@ pub struct EventSummary {
 impl From<EventSummary> for hooks_subscribe_api::EventSummary {
     fn from(event: EventSummary) -> Self {
         Self {
-            delivery_id: event.delivery_id,
+            provider_id: event.provider_id,
             provider_timestamp: event.provider_timestamp,
             received_at: event.received_at,
             event_id: event.event_id,
@@ -188,9 +196,9 @@ impl From<EventSummary> for hooks_subscribe_api::EventSummary {
     }
 }
 
-/// The push deliveries of an event: their number by state, and what holds the event up.
+/// The deliveries of an event: their number by state, and what holds the event up.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema, FromRow)]
-pub struct PushState {
+pub struct DeliverySummary {
     /// Number of successful deliveries.
     pub delivered: i64,
     /// Number of failed deliveries.
@@ -199,12 +207,14 @@ pub struct PushState {
     /// event.
     #[from_row(rename = "open")]
     pub pending: i64,
+    /// How many of those follow a failed attempt.
+    pub retrying: i64,
     /// Number of cancelled deliveries, including those of a cancelled backlog, but no replaced
     /// ones.
     pub cancelled: i64,
     /// How many of those a script has cancelled.
     pub cancelled_by_script: i64,
-    /// Number of deliveries that a newer event has replaced, with `latest_only`.
+    /// Number of deliveries that a newer event has replaced, with `debounce`.
     pub replaced: i64,
     /// The sequence of that event. If there are several, the lowest.
     pub replaced_by: Option<i64>,
@@ -223,7 +233,7 @@ pub struct PushState {
     pub last_error_kind: Option<ErrorKind>,
 }
 
-impl PushState {
+impl DeliverySummary {
     /// The number of deliveries in any state.
     pub fn total(&self) -> i64 {
         self.delivered + self.failed + self.pending + self.cancelled + self.replaced
@@ -250,14 +260,18 @@ impl PushState {
     }
 
     /// Whether a list with this filter includes the event.
-    pub fn matches(&self, filter: PushFilter) -> bool {
+    pub fn matches(&self, filter: EventState) -> bool {
         match filter {
-            PushFilter::Delivered => self.delivered > 0 && !self.is_undelivered(),
-            PushFilter::Cancelled => self.is_cancelled(),
-            PushFilter::Undelivered => self.is_undelivered(),
-            PushFilter::Failed => self.failed > 0,
-            PushFilter::Pending => self.pending > 0,
-            PushFilter::None => self.total() == 0,
+            EventState::Delivered => self.delivered > 0 && !self.is_undelivered(),
+            EventState::Cancelled => self.is_cancelled(),
+            EventState::Replaced => self.replaced > 0,
+            EventState::Undelivered => self.is_undelivered(),
+            EventState::Failed => self.failed > 0,
+            EventState::Pending => self.pending > 0,
+            EventState::Waiting => self.pending > self.retrying,
+            EventState::Retrying => self.retrying > 0,
+            EventState::Failures => self.retrying > 0 || self.failed > 0,
+            EventState::None => self.total() == 0,
         }
     }
 }
@@ -273,7 +287,7 @@ pub struct EventDetail {
     /// The id that the relay gave the event.
     pub event_id: String,
     /// The provider's id, or `event_id` if there is none.
-    pub delivery_id: String,
+    pub provider_id: String,
     /// The type of the event, such as `invoice.paid`, if it has one.
     pub event_type: Option<String>,
     /// When the event was received.
@@ -339,7 +353,7 @@ pub struct Header {
 
 /// The subscriptions that receive the event.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum PushTargets {
+pub enum ReplayTargets {
     /// All subscriptions of the source that are not deleted and whose filter matches.
     #[default]
     All,
@@ -347,7 +361,7 @@ pub enum PushTargets {
     Only(Vec<SubscriptionId>),
 }
 
-impl Serialize for PushTargets {
+impl Serialize for ReplayTargets {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
             Self::All => serializer.serialize_str("all"),
@@ -356,7 +370,7 @@ impl Serialize for PushTargets {
     }
 }
 
-impl<'de> Deserialize<'de> for PushTargets {
+impl<'de> Deserialize<'de> for ReplayTargets {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         #[derive(Deserialize)]
         #[serde(untagged)]
@@ -366,16 +380,16 @@ impl<'de> Deserialize<'de> for PushTargets {
         }
 
         match Written::deserialize(deserializer)? {
-            Written::Word(word) if word == "all" => Ok(PushTargets::All),
+            Written::Word(word) if word == "all" => Ok(ReplayTargets::All),
             Written::Word(_) => Err(serde::de::Error::custom(
                 "must be `all` or a list of subscription ids",
             )),
-            Written::Ids(ids) => Ok(PushTargets::Only(ids)),
+            Written::Ids(ids) => Ok(ReplayTargets::Only(ids)),
         }
     }
 }
 
-impl PartialSchema for PushTargets {
+impl PartialSchema for ReplayTargets {
     fn schema() -> RefOr<Schema> {
         let all = ObjectBuilder::new()
             .schema_type(Type::String)
@@ -393,4 +407,4 @@ impl PartialSchema for PushTargets {
     }
 }
 
-impl ToSchema for PushTargets {}
+impl ToSchema for ReplayTargets {}

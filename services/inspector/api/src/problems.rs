@@ -191,7 +191,7 @@ text_enum! {
         ConfigurationsDiffer = "configurations_differ",
         /// Maintenance has missed several runs. Ends when one completes. Only for administrators.
         MaintenanceOverdue = "maintenance_overdue",
-        /// The database was restored from a dump. Ends with `hooksctl doctor --after-restore`. Only
+        /// The database was restored from a dump. Ends with `hooksctl admin after-restore`. Only
         /// for administrators.
         DatabaseRestored = "database_restored",
         /// Webhooks of a period may be missing, after a failover, a restore, an outage or

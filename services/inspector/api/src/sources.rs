@@ -92,7 +92,7 @@ pub struct Source {
     /// Number of connected listeners.
     pub listeners: i64,
     /// Number of subscriptions.
-    pub push_subscriptions: i64,
+    pub subscriptions: i64,
     /// Events in the last hour. Null if there are not enough samples.
     pub last_hour: Option<i64>,
 }
@@ -124,7 +124,7 @@ pub struct Handshake {
 
 /// The permission for a provider to replace its source's secret.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
-pub struct SecretRenewal {
+pub struct SecretWindow {
     /// Name of the source.
     pub source: String,
     /// Until this time, the next handshake of the provider sets or replaces the secret.

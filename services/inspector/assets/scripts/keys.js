@@ -7,7 +7,7 @@ import { areShortcutsOff, showHelp } from "./shortcut-help.js";
 const GO_TIMEOUT_MS = 1500;
 
 /** @type {Record<string, string>} */
-const pages = { o: "", e: "events", d: "events?push=failed", s: "sources", u: "push" };
+const pages = { o: "", e: "events", d: "events?state=failures", s: "sources", u: "subscriptions" };
 
 /**
  * Finds a control of the open event, unless another event is about to replace it.

@@ -77,15 +77,15 @@ pub fn describe(kind: ProblemKind) -> Description {
         ProblemKind::Disabled => Description {
             alerting: Alerting::AnnouncedBy("subscription.disabled"),
             sentence: "The relay has disabled the subscription.",
-            advice: "Repair the receiver, and run `hooksctl push resume`. If five events in a row \
-                     got 410, send them again with `hooksctl deliveries retry --subscription NAME \
-                     --status 410`.",
+            advice: "Repair the receiver, and run `hooksctl subscriptions resume`. If five events \
+                     in a row got 410, send them again with `hooksctl deliveries retry \
+                     --subscription NAME --status 410`.",
             end: "It is resumed.",
         },
         ProblemKind::Paused => Description {
             alerting: LATER,
             sentence: "Events wait, because the subscription is paused.",
-            advice: "Run `hooksctl push resume`.",
+            advice: "Run `hooksctl subscriptions resume`.",
             end: "It is resumed.",
         },
         ProblemKind::SourcePaused => Description {
@@ -161,7 +161,7 @@ pub fn describe(kind: ProblemKind) -> Description {
         ProblemKind::CertificateExpiring => Description {
             alerting: SOON,
             sentence: "A certificate has expired, or will within 14 days.",
-            advice: "Replace it with `hooksctl push update`.",
+            advice: "Replace it with `hooksctl subscriptions update`.",
             end: "It is replaced.",
         },
         ProblemKind::CertificateUnreadable => Description {
@@ -174,15 +174,17 @@ pub fn describe(kind: ProblemKind) -> Description {
             alerting: SOON,
             sentence: "Late deliveries keep the provider's old signature.",
             advice: "Run ingest with this source and with `HOOKS_SECRET_KEYS`. If this is only a \
-                     notice, `resign` is off for a signature that expires within seconds.",
-            end: "Ingest hands over the secret, or `resign` is turned on.",
+                     notice, `renew_signatures` is off for a signature that expires within \
+                     seconds.",
+            end: "Ingest hands over the secret, or `renew_signatures` is turned on.",
         },
         ProblemKind::TimeoutNeeded => Description {
             alerting: Alerting::Never,
             sentence: "A signature as short-lived as Paddle's can expire while its request waits at \
                        the receiver, and some handlers then respond with 200 and drop the event.",
-            advice: "Run `hooksctl push update` with `--timeout 3s`. If your handler responds to \
-                     an invalid signature with an error, you can choose a longer timeout.",
+            advice: "Run `hooksctl subscriptions update` with `--timeout 3s`. If your handler \
+                     responds to an invalid signature with an error, you can choose a longer \
+                     timeout.",
             end: "The subscription has its own `timeout`.",
         },
         ProblemKind::TimeoutShortened => Description {
@@ -298,7 +300,7 @@ pub fn describe(kind: ProblemKind) -> Description {
         ProblemKind::DatabaseRestored => Description {
             alerting: SOON,
             sentence: "The database was restored from a dump.",
-            advice: "Run `hooksctl doctor --after-restore`, and follow its steps.",
+            advice: "Run `hooksctl admin after-restore`, and follow its steps.",
             end: "That command has run.",
         },
         ProblemKind::WebhooksMissing => Description {

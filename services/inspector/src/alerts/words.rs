@@ -16,7 +16,7 @@ pub fn opened(incident: &Incident) -> Option<String> {
     Some(match incident.kind {
         ProblemKind::AlertsUndelivered => format!(
             "Alerts do not arrive at subscription {name}, so its readers miss them. Run \
-             `hooksctl push show {}` to see why.",
+             `hooksctl subscriptions show {}` to see why.",
             name_or_id(name, &incident.subject)
         ),
         ProblemKind::SetAside => format!(
@@ -59,7 +59,7 @@ pub fn opened(incident: &Incident) -> Option<String> {
         }
         ProblemKind::DatabaseRestored => {
             "The database was restored from a dump, so later events are missing, and revoked \
-             tokens and secrets are valid again. Run `hooksctl doctor --after-restore`."
+             tokens and secrets are valid again. Run `hooksctl admin after-restore`."
                 .to_owned()
         }
         _ => return None,

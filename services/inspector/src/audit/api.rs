@@ -21,7 +21,7 @@ const BATCH_SIZE: i64 = 500;
 fn target(subject: &str) -> (String, String) {
     let (kind, id) = match subject.split_once(':') {
         Some((kind, id)) => (kind, id),
-        None if subject.starts_with("sub_") => ("push_subscription", subject),
+        None if subject.starts_with("sub_") => ("subscription", subject),
         None if subject.starts_with("dlv_") => ("delivery", subject),
         None => ("", subject),
     };
@@ -270,9 +270,6 @@ mod tests {
     #[test]
     fn target_is_split_into_type_and_id() {
         assert_eq!(target("token:1"), ("token".into(), "1".into()));
-        assert_eq!(
-            target("sub_1"),
-            ("push_subscription".into(), "sub_1".into())
-        );
+        assert_eq!(target("sub_1"), ("subscription".into(), "sub_1".into()));
     }
 }

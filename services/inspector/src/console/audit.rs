@@ -24,7 +24,7 @@ const ACTION_GROUPS: [(&str, &str); 10] = [
     ("token.", "Tokens"),
     ("device_pairing.", "Command lines"),
     ("source.", "Sources"),
-    ("push.", "Subscriptions"),
+    ("subscription.", "Subscriptions"),
     ("delivery.", "Deliveries"),
     ("event.", "Replays"),
 ];
@@ -197,17 +197,17 @@ fn phrase(event: &AuditEvent) -> String {
             "dismissed the warning about a stopped service"
         }
         AuditAction::ProblemDismiss => "dismissed the warning about missing webhooks",
-        AuditAction::SourceRenewSecret => "allowed a new secret for",
+        AuditAction::SourceAcceptSecret => "allowed a new secret for",
         AuditAction::SourceShowSecret => "showed the secret of",
-        AuditAction::PushCreate => "created the subscription",
-        AuditAction::PushUpdate => "changed the settings of",
-        AuditAction::PushDelete => "deleted the subscription",
-        AuditAction::PushPause => "paused",
-        AuditAction::PushResume => "resumed",
-        AuditAction::PushRotateSecret => "rotated the secret of",
-        AuditAction::PushTest => "sent a test to",
+        AuditAction::SubscriptionCreate => "created the subscription",
+        AuditAction::SubscriptionUpdate => "changed the settings of",
+        AuditAction::SubscriptionDelete => "deleted the subscription",
+        AuditAction::SubscriptionPause => "paused",
+        AuditAction::SubscriptionResume => "resumed",
+        AuditAction::SubscriptionRotateSecret => "rotated the secret of",
+        AuditAction::SubscriptionTest => "sent a test to",
         AuditAction::DeliveryCancel => "cancelled the delivery of",
-        AuditAction::DeliveryRetry if event.target_type == "push_subscription" => {
+        AuditAction::DeliveryRetry if event.target_type == "subscription" => {
             return format!("retried {} to", counted(event.affected, "delivery"));
         }
         AuditAction::DeliveryRetry => {
@@ -242,7 +242,7 @@ fn erasure_phrase(event: &AuditEvent) -> String {
 fn target(event: &AuditEvent, name: Option<&str>) -> Markup {
     let id = event.target_id.as_str();
     let path = match event.target_type.as_str() {
-        "push_subscription" => format!("/push/{id}"),
+        "subscription" => format!("/subscriptions/{id}"),
         "delivery" => format!("/deliveries/{id}"),
         "source" => format!("/sources/{}", encode(id)),
         "user"

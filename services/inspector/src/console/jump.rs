@@ -223,7 +223,7 @@ fn subscription_links(subscriptions: &[Subscription], text: &str) -> Vec<Link> {
         Link::new(
             "send",
             &subscription.settings.name,
-            format!("/push/{}", subscription.id),
+            format!("/subscriptions/{}", subscription.id),
         )
         .remark(&subscription.source)
     };
@@ -264,7 +264,7 @@ fn pages(context: &RequestContext) -> Vec<Link> {
         (ListAddress::PATH, "Events", "E"),
         (failed.as_str(), "Failures", "D"),
         ("/sources", "Sources", "S"),
-        ("/push", "Subscriptions", "U"),
+        ("/subscriptions", "Subscriptions", "U"),
         (pending.as_str(), "Waiting deliveries", ""),
         ("/help", "Guide", ""),
     ];
@@ -287,7 +287,7 @@ fn actions(context: &RequestContext, text: &str) -> Vec<Link> {
     }
 
     let mut links = vec![
-        Link::new("plus", "New subscription", "/push/new"),
+        Link::new("plus", "New subscription", "/subscriptions/new"),
         Link::new("plus", "Add a source", "/sources?new"),
     ];
     if text.is_empty() {

@@ -18,7 +18,7 @@ use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BatchResults, BulkReplay, BusySubscription, EventRange, ReplayBatch,
     ReplayedEvents, SubscriptionBatch,
 };
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_subscribe_api::event_days::day_after;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -92,12 +92,12 @@ pub(crate) async fn next_batch(
     filter
         .find_subscription(&db, &context.caller.visible_sources())
         .await?;
-    let recipients = find_recipients(&db, &actor, source, &request.push).await?;
+    let recipients = find_recipients(&db, &actor, source, &request.subscriptions).await?;
     let newest = events::last_before(&db, source, None).await?;
     let newest = newest.ok_or(Error::NotFound("source"))?;
     if recipients.is_empty() {
         return Err(Error::invalid_field(
-            "push",
+            "subscriptions",
             "there is no subscription to replay to",
         ));
     }
@@ -188,7 +188,7 @@ fn check(context: &RequestContext, request: &BulkReplay) -> Result<(), Error> {
     if request.ignore_filter && !context.caller.is_admin() {
         return Err(Error::Forbidden(IGNORE_FILTER_NEEDS_ADMIN));
     }
-    if request.ignore_filter && request.push == PushTargets::All {
+    if request.ignore_filter && request.subscriptions == ReplayTargets::All {
         return Err(Error::invalid(
             "to ignore a filter, name the subscription that receives the event",
         ));
@@ -201,7 +201,7 @@ fn event_filter(context: &RequestContext, request: &BulkReplay) -> Result<EventF
         search: Search::from_parameters(request.q.as_deref(), request.event_type.as_deref())?,
         schemes: context.state.schemes.clone(),
         subscription: request.subscription.clone(),
-        push: request.state,
+        state: request.state,
         ..EventFilter::default()
     })
 }
@@ -375,7 +375,8 @@ async fn read(
 
     if filter.needs_deliveries() {
         let rows: Vec<_> = scan.events.iter().map(|event| event.row.clone()).collect();
-        let mut states = events::push_states(db, &rows, filter.subscription.as_ref()).await?;
+        let mut states =
+            events::delivery_summaries(db, &rows, filter.subscription.as_ref()).await?;
         scan.events.retain(|event| {
             let state = states.remove(&(source.to_owned(), event.row.sequence));
             filter.matches_deliveries(&state.unwrap_or_default())

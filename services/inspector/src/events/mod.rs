@@ -27,7 +27,7 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::{body_memory, decode_headers};
 use hooks_core::timing::day::Day;
 use hooks_filter::EventParts;
-use hooks_inspector_api::events::{PushFilter, PushState};
+use hooks_inspector_api::events::{DeliverySummary, EventState};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Instant;
@@ -52,13 +52,13 @@ pub struct EventFilter {
     pub search: Search,
     /// Names the credentials that the search must not see.
     pub schemes: Arc<Schemes>,
-    /// Only events for this subscription. `push` then refers to it alone.
+    /// Only events for this subscription. `state` then refers to it alone.
     pub subscription: Option<SubscriptionId>,
-    pub push: Option<PushFilter>,
+    pub state: Option<EventState>,
     /// Whether `cancelled` includes what a newer event has replaced or a script has skipped.
     pub includes_skipped: bool,
-    /// Leaves the push state of each row empty, unless the filter itself needs it.
-    pub without_push_states: bool,
+    /// Leaves the summary of each row's deliveries empty, unless the filter itself needs it.
+    pub without_deliveries: bool,
     /// Only the events of these sources, each after a sequence.
     pub after: Option<HashMap<String, i64>>,
     /// The last position of the previous page.
@@ -90,9 +90,9 @@ impl EventFilter {
         !self.search.is_empty() || self.needs_deliveries()
     }
 
-    /// Whether it selects events by their push deliveries.
+    /// Whether it selects events by their deliveries.
     fn needs_deliveries(&self) -> bool {
-        self.push.is_some() || self.subscription.is_some()
+        self.state.is_some() || self.subscription.is_some()
     }
 
     /// Reads the chosen subscription. One that the caller may not see is not found.
@@ -140,13 +140,13 @@ impl EventFilter {
         hints::read(db, &sources, self.schemes.clone(), search).await
     }
 
-    fn matches_deliveries(&self, push: &PushState) -> bool {
-        match self.push {
-            Some(PushFilter::Cancelled) if self.includes_skipped => {
-                push.cancelled + push.replaced > 0
+    fn matches_deliveries(&self, deliveries: &DeliverySummary) -> bool {
+        match self.state {
+            Some(EventState::Cancelled) if self.includes_skipped => {
+                deliveries.cancelled + deliveries.replaced > 0
             }
-            Some(state) => push.matches(state),
-            None => self.subscription.is_none() || push.total() > 0,
+            Some(state) => deliveries.matches(state),
+            None => self.subscription.is_none() || deliveries.total() > 0,
         }
     }
 
@@ -168,7 +168,7 @@ impl EventFilter {
 /// A page of events with their deliveries, and where the next page begins.
 #[derive(Debug, Default)]
 pub struct EventPage {
-    pub rows: Vec<(EventRow, PushState)>,
+    pub rows: Vec<(EventRow, DeliverySummary)>,
     pub next: Option<ListPosition>,
 }
 
@@ -232,7 +232,7 @@ pub(crate) async fn older(
 ) -> Result<Option<EventRow>, Error> {
     let filter = EventFilter {
         below: Some(event.clone()),
-        without_push_states: true,
+        without_deliveries: true,
         limit: 1,
         ..filter.clone()
     };
@@ -270,7 +270,7 @@ pub(crate) async fn newer(
         let period_filter = EventFilter {
             from: Some(from),
             until: Some(until.min(filter.until.unwrap_or(until))),
-            without_push_states: true,
+            without_deliveries: true,
             limit: MAX_PERIOD_EVENTS,
             ..filter.clone()
         };
@@ -334,18 +334,18 @@ impl PageReader<'_> {
             } = self.read_batch(day, limit).await?;
             self.rows_read += rows_read;
 
-            let mut states = self.push_states(&rows, missing_rows).await?;
+            let mut states = self.delivery_summaries(&rows, missing_rows).await?;
             for row in rows {
-                let push = states
+                let deliveries = states
                     .remove(&(row.source.clone(), row.sequence))
                     .unwrap_or_default();
-                if !self.filter.matches_deliveries(&push) {
+                if !self.filter.matches_deliveries(&deliveries) {
                     continue;
                 }
                 if page.rows.len() == self.filter.limit {
                     return Ok(page.rows.last().map(|(row, _)| row.position()));
                 }
-                page.rows.push((row, push));
+                page.rows.push((row, deliveries));
             }
 
             if end.is_none() {
@@ -360,23 +360,23 @@ impl PageReader<'_> {
         }
     }
 
-    /// Reads the push states that the filter or the page will use, by source and sequence. Each
-    /// costs a look-up for every subscription of its source.
-    async fn push_states(
+    /// Reads the summaries of deliveries that the filter or the page will use, by source and
+    /// sequence. Each costs a look-up for every subscription of its source.
+    async fn delivery_summaries(
         &self,
         rows: &[EventRow],
         missing_rows: usize,
-    ) -> Result<HashMap<(String, i64), PushState>, Error> {
+    ) -> Result<HashMap<(String, i64), DeliverySummary>, Error> {
         let needed = if self.filter.needs_deliveries() {
             rows.len()
-        } else if self.filter.without_push_states {
+        } else if self.filter.without_deliveries {
             0
         } else {
             rows.len().min(missing_rows)
         };
 
         let subscription = self.filter.subscription.as_ref();
-        Ok(events::push_states(self.db, &rows[..needed], subscription).await?)
+        Ok(events::delivery_summaries(self.db, &rows[..needed], subscription).await?)
     }
 
     /// Reads the next `limit` events of a day that can match, and keeps those that do.

@@ -214,8 +214,8 @@ impl<'a> Scope<'a> {
             after: Some(after),
             without_system: false,
             subscription: None,
-            push: None,
-            without_push_states: true,
+            state: None,
+            without_deliveries: true,
             limit,
             ..self.filter.clone()
         };

@@ -229,8 +229,9 @@ mod tests {
         for (text, message) in [
             ("limit=501", "limit: must be a whole number from 1 to 500"),
             (
-                "push=lost",
-                "push: must be delivered, failed, pending, cancelled, undelivered or none",
+                "state=lost",
+                "state: must be delivered, failed, pending, waiting, retrying, failures, \
+                 cancelled, undelivered or none",
             ),
             (
                 "until=soon",

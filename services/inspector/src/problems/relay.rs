@@ -260,7 +260,7 @@ pub fn restored() -> Assessment {
     let message = "It was restored from a dump. Later events are missing, and later changes are \
                    undone.";
     let advice = "Withdrawn secrets, revoked tokens and erased events are back. Run \
-                  `hooksctl doctor --after-restore` with the database's URL, and follow its steps.";
+                  `hooksctl admin after-restore` with the database's URL, and follow its steps.";
 
     Draft::new(ProblemKind::DatabaseRestored, Severity::Warning, message)
         .advice(advice)

@@ -87,8 +87,8 @@ pub fn removed(source: &Source) -> Option<Draft> {
         let message = format!("Responds with 404, because {reason}.");
         Draft::new(ProblemKind::SourceRemoved, Severity::Warning, message)
             .advice("Change that setting, or define the source in hooks.yaml.")
-    } else if source.push_subscriptions > 0 {
-        let subscriptions = counted(source.push_subscriptions, "subscription");
+    } else if source.subscriptions > 0 {
+        let subscriptions = counted(source.subscriptions, "subscription");
         let message = format!("{label}, but it still has {subscriptions}.");
         Draft::new(ProblemKind::SourceRemoved, Severity::Warning, message)
             .action(NextAction::ListSubscriptions)

@@ -18,7 +18,7 @@ use hooks_push_api::rejection::{COMMON_CAUSES, READ_FIRST, signature_advice};
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::timeout::{self, ShortLivedSignature, Timeout};
 use hooks_push_api::{
-    LatestOnly, Outcome, RemovedCredential, SignatureRenewal, SubscriptionState, WindowReason,
+    Debounce, Outcome, RemovedCredential, SignatureRenewal, SubscriptionState, WindowReason,
     encrypted_settings,
 };
 use hooks_verify::signature_lifetime;
@@ -162,7 +162,7 @@ impl Rules<'_> {
     }
 
     fn only_waits_for_period(&self) -> bool {
-        self.facts.is_latest_only && self.facts.lag.only_waits_for_period()
+        self.facts.is_debounced && self.facts.lag.only_waits_for_period()
     }
 
     fn age(&self, since: OffsetDateTime) -> String {
@@ -263,8 +263,8 @@ impl Rules<'_> {
                 stopped("Paused"),
             )
             .alert(format!(
-                "Subscription {name} has been paused for {}.{backlog} Run `hooksctl push resume \
-                 {argument}` to send them.",
+                "Subscription {name} has been paused for {}.{backlog} Run `hooksctl subscriptions \
+                 resume {argument}` to send them.",
                 span(facts.read_at - facts.state_at),
                 argument = name_or_id(&facts.name, facts.id.as_str()),
                 name = facts.name
@@ -456,7 +456,7 @@ impl Rules<'_> {
                 .status(status)
                 .alert(self.retrying_alert("A delivery", oldest, status));
         }
-        if facts.is_latest_only {
+        if facts.is_debounced {
             let advice = "Look at the receiver's log. Newer events replace a failing delivery, \
                           unless it is a replay.";
             let draft = with_example(draft.advice(advice), example);
@@ -627,8 +627,8 @@ impl Rules<'_> {
                  those events.",
             );
         let mut draft = with_example(draft, example);
-        if facts.is_latest_only {
-            draft.next_step.advice += &format!(" {}", LatestOnly::BULK_RETRY_NOTE);
+        if facts.is_debounced {
+            draft.next_step.advice += &format!(" {}", Debounce::BULK_RETRY_NOTE);
         }
         Some(self.with_likely_causes(draft, example))
     }
@@ -670,7 +670,7 @@ impl Rules<'_> {
             {
                 let alert = format!(
                     "Subscription {subscription} needs a new certificate, or its deliveries will \
-                     fail. {} Replace it with `hooksctl push update {argument}`.",
+                     fail. {} Replace it with `hooksctl subscriptions update {argument}`.",
                     draft.message,
                     argument = name_or_id(&self.facts.name, self.facts.id.as_str()),
                     subscription = self.facts.name
@@ -703,7 +703,11 @@ impl Rules<'_> {
     }
 
     fn short_lived_signature(&self) -> Option<ShortLivedSignature> {
-        ShortLivedSignature::find(self.source, &self.facts.signing, self.facts.resign)
+        ShortLivedSignature::find(
+            self.source,
+            &self.facts.signing,
+            self.facts.renew_signatures,
+        )
     }
 
     /// What to do if the last try of a delivery has timed out.
@@ -735,7 +739,7 @@ impl Rules<'_> {
             format!("Set `timeout: {needed}` in hooks.yaml and apply it")
         } else {
             let argument = name_or_id(&facts.name, facts.id.as_str());
-            format!("Run `hooksctl push update {argument} --timeout {needed}`")
+            format!("Run `hooksctl subscriptions update {argument} --timeout {needed}`")
         };
 
         let draft = Draft::new(ProblemKind::TimeoutNeeded, Severity::Warning, message);
@@ -762,7 +766,7 @@ impl Rules<'_> {
     /// Mentions a short-lived signature that is not renewed, because any delay lets it expire.
     fn renewal_turned_off(&self) -> Option<Draft> {
         let source = self.source?;
-        let is_renewed = self.facts.resign && source.resign;
+        let is_renewed = self.facts.renew_signatures && source.renew_signatures;
         if is_renewed || !self.facts.signing.keeps_provider_signature() {
             return None;
         }
@@ -771,7 +775,9 @@ impl Rules<'_> {
         let message = "The provider's signature is not renewed. It expires within seconds, so a \
                        handler can drop late events although it responds with 200.";
         let draft = Draft::new(ProblemKind::SignatureNotRenewed, Severity::Notice, message);
-        Some(draft.advice("Turn `resign` on, unless your handler doesn't check that signature."))
+        Some(draft.advice(
+            "Turn `renew_signatures` on, unless your handler doesn't check that signature.",
+        ))
     }
 
     fn old_signatures(&self) -> Option<Draft> {

@@ -13,7 +13,7 @@ fn failing_message(subscription: &Subscription, now: OffsetDateTime) -> Option<S
     if subscription.open <= 0 {
         return None;
     }
-    if subscription.settings.latest_only.is_some() && subscription.lag.only_waits_for_period() {
+    if subscription.settings.debounce.is_some() && subscription.lag.only_waits_for_period() {
         return None;
     }
 

@@ -1,4 +1,4 @@
-//! Tries `ordering_key` and `latest_only` on the newest events, and warns of risky changes.
+//! Tries `ordering_key` and `debounce` on the newest events, and warns of risky changes.
 
 use super::filter::{DEFAULT_EVENTS, fold_newest};
 use crate::event_log::filter_input;
@@ -47,7 +47,7 @@ pub(crate) async fn try_keys(
     if !is_presets_key || counter.preview.with_key == 0 {
         findings.warnings.extend(counter.preview.warnings());
     }
-    if settings.latest_only.is_some() {
+    if settings.debounce.is_some() {
         findings.warnings.extend(counter.types.warning);
     }
     if settings.ordering_key.is_some() {
@@ -94,10 +94,7 @@ pub fn overtaking_warning(before: &Subscription, after: &SubscriptionSettings) -
 }
 
 fn key_rule(settings: &SubscriptionSettings) -> Option<KeyRule> {
-    KeyRule::new(
-        settings.ordering_key.clone(),
-        settings.latest_only.is_some(),
-    )
+    KeyRule::new(settings.ordering_key.clone(), settings.debounce.is_some())
 }
 
 async fn count_keys(
@@ -192,7 +189,7 @@ impl KeyCounter {
     }
 }
 
-/// Finds a key with events of several types, which `latest_only` would replace by each other.
+/// Finds a key with events of several types, which `debounce` would replace by each other.
 #[derive(Default)]
 struct MixedTypes {
     /// The type of the newest event of each key.

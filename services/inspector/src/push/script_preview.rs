@@ -113,7 +113,7 @@ pub(crate) async fn warnings(context: &RequestContext, subscription: &Subscripti
     match tokio::time::timeout(TRIAL_TIME, first_failure(context, subscription, script)).await {
         Ok(Ok(failure)) => failure.into_iter().collect(),
         _ => vec![
-            "the script could not be tried on recent events; check it with `push preview`"
+            "the script could not be tried on recent events; check it with `subscriptions preview`"
                 .to_owned(),
         ],
     }
@@ -340,12 +340,13 @@ async fn build(
         source: &event.source,
         sequence: event.sequence,
         id: &event.event_id,
-        provider_id: event.delivery_id(),
+        provider_id: event.provider_or_event_id(),
         event_type: event.event_type.as_deref(),
         method: &event.method,
         target: &event.target,
         headers: &event.headers,
         body: &body,
+        body_sha256: &[],
         locations: &locations,
     };
 

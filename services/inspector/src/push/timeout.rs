@@ -10,7 +10,11 @@ fn signature(
     source: &str,
     settings: &SubscriptionSettings,
 ) -> Option<ShortLivedSignature> {
-    ShortLivedSignature::find(state.source(source), &settings.signing, settings.resign)
+    ShortLivedSignature::find(
+        state.source(source),
+        &settings.signing,
+        settings.renew_signatures,
+    )
 }
 
 /// The timeout that a subscription gets if it is created without one, or if its own is removed.

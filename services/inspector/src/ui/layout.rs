@@ -14,7 +14,7 @@ const TABS: [(&str, &str); 4] = [
     ("/", "Overview"),
     (ListAddress::PATH, "Events"),
     ("/sources", "Sources"),
-    ("/push", "Subscriptions"),
+    ("/subscriptions", "Subscriptions"),
 ];
 
 /// Pages for administrators that are not needed every day.
@@ -361,7 +361,7 @@ mod tests {
             ("/rejected", "/events"),
             ("/deliveries/retry", "/events"),
             ("/sources/orders/rejected/1", "/sources"),
-            ("/push/sub_1", "/push"),
+            ("/subscriptions/sub_1", "/subscriptions"),
         ] {
             let current: Vec<&str> = TABS
                 .iter()

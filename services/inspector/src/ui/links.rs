@@ -6,7 +6,7 @@ use std::fmt::Display;
 /// The name and path of the list of sources.
 pub const SOURCES: (&str, &str) = ("Sources", "/sources");
 /// The name and path of the list of subscriptions.
-pub const SUBSCRIPTIONS: (&str, &str) = ("Subscriptions", "/push");
+pub const SUBSCRIPTIONS: (&str, &str) = ("Subscriptions", "/subscriptions");
 
 /// A path with a query, which may be empty.
 pub fn with_query(path: &str, query: impl Display) -> String {
@@ -15,7 +15,7 @@ pub fn with_query(path: &str, query: impl Display) -> String {
 
 /// The path of the form for a new subscription to a source.
 pub fn new_subscription_path(source: &str) -> String {
-    format!("/push/new?source={}", encode(source))
+    format!("/subscriptions/new?source={}", encode(source))
 }
 
 /// Names an event by its type, or else by the method of its request.

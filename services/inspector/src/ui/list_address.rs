@@ -51,7 +51,7 @@ impl Param {
             Self::Search => "q",
             Self::Type => "type",
             Self::Subscription => "subscription",
-            Self::Tab => "push",
+            Self::Tab => "state",
             Self::Cause => "cause",
             Self::Last => "last",
             Self::From => "from",
@@ -73,7 +73,7 @@ pub enum Tab {
     /// The events of Failures, Waiting and Cancelled together. Only links lead here.
     Undelivered,
     /// The events without any delivery. Only an address leads here.
-    NotPushed,
+    WithoutDeliveries,
 }
 
 impl Tab {
@@ -84,19 +84,19 @@ impl Tab {
         Self::Delivered,
         Self::Cancelled,
         Self::Undelivered,
-        Self::NotPushed,
+        Self::WithoutDeliveries,
     ];
 
     /// Its name, and its value.
     fn words(self) -> (&'static str, Option<&'static str>) {
         match self {
             Self::All => ("All", None),
-            Self::Failed => ("Failures", Some("failed")),
-            Self::Pending => ("Waiting", Some("pending")),
+            Self::Failed => ("Failures", Some("failures")),
+            Self::Pending => ("Waiting", Some("waiting")),
             Self::Delivered => ("Delivered", Some("delivered")),
             Self::Cancelled => ("Cancelled", Some("cancelled")),
             Self::Undelivered => ("Undelivered", Some("undelivered")),
-            Self::NotPushed => ("Not pushed", Some("none")),
+            Self::WithoutDeliveries => ("Without deliveries", Some("none")),
         }
     }
 
@@ -283,16 +283,16 @@ mod tests {
             let search: SearchQuery = address.query().deserialize().unwrap();
 
             assert_eq!(address.tab(), Some(tab));
-            assert_eq!(search.push.is_none(), tab == Tab::All);
+            assert_eq!(search.state.is_none(), tab == Tab::All);
         }
     }
 
     #[test]
     fn invalid_values_are_kept() {
-        let address = ListAddress::of(&Pairs::parse("push=lost&until=soon"));
+        let address = ListAddress::of(&Pairs::parse("state=lost&until=soon"));
 
         assert_eq!(address.tab(), None);
         assert!(address.period_end().is_err());
-        assert_eq!(address.path(), "/events?push=lost&until=soon");
+        assert_eq!(address.path(), "/events?state=lost&until=soon");
     }
 }

@@ -1,5 +1,5 @@
 -- Creates half a million deliveries with their attempts.
-insert into push_subscriptions (id, name, source, url, secret, ordered, created_by)
+insert into subscriptions (id, name, source, url, secret, ordered, created_by)
 select id, id, source, 'https://receiver.example/' || id, '', id = 'sub_ordered', 'somebody'
 from fixture.subscriptions;
 insert into subscription_cursors (subscription_id, source, cursor, state)
@@ -37,4 +37,4 @@ select d.id, n, '00000000-0000-0000-0000-000000000000', d.created_at + n * inter
     case when d.state = 'failed' then nullif(d.sequence % 7, 0) end
 from deliveries d cross join lateral generate_series(1, d.attempts) n;
 
-vacuum (analyze) push_subscriptions, subscription_cursors, deliveries, attempts;
+vacuum (analyze) subscriptions, subscription_cursors, deliveries, attempts;

@@ -108,7 +108,7 @@ pub async fn load() -> TestDb {
 /// Gives each subscription that gets events an encrypted signing secret.
 pub async fn store_signing_secrets(db: &TestDb) {
     let keyring = Keyring::parse(&Secret::from(KEYS)).expect("a key");
-    let update = "update push_subscriptions set secret = $2 where id = $1";
+    let update = "update subscriptions set secret = $2 where id = $1";
 
     for row in db.query("select id from fixture.subscriptions", &[]).await {
         let id: &str = row.get(0);

@@ -205,7 +205,7 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
 
     run_bulk_actions(&walker, &admin, &places).await;
     replace_ordered_with_key(&walker, &admin).await;
-    retry_with_latest_only(&walker, &admin).await;
+    retry_with_debounce(&walker, &admin).await;
     mark(&walker.log, "the end").await;
 
     let mut requests = plans::read(app.db.cluster());
@@ -328,7 +328,7 @@ async fn run_bulk_actions(walker: &Walker<'_>, admin: &Browser, places: &Places)
         .send(
             admin,
             "POST",
-            "/api/push-subscriptions/sub_busy/test",
+            "/api/subscriptions/sub_busy/test",
             serde_json::Value::Null,
         )
         .await;
@@ -336,7 +336,7 @@ async fn run_bulk_actions(walker: &Walker<'_>, admin: &Browser, places: &Places)
         .send(
             admin,
             "DELETE",
-            "/api/push-subscriptions/sub_paused",
+            "/api/subscriptions/sub_paused",
             serde_json::Value::Null,
         )
         .await;
@@ -353,14 +353,14 @@ async fn retry_one_error(walker: &Walker<'_>, admin: &Browser) {
     assert_eq!(response.status, 303, "{}", response.text());
 
     let location = response.header("location").expect("a redirect");
-    mark(&walker.log, "GET /events?push=failed&retried=…").await;
+    mark(&walker.log, "GET /events?state=failures&retried=…").await;
     let outcome = walker.app.get(As::Browser(admin), location).await.text();
     assert!(outcome.contains("id=\"outcome\""), "{outcome}");
 }
 
 /// Gives keys to a backlog: the 40,000 deliveries that `run_bulk_actions` has retried.
 async fn replace_ordered_with_key(walker: &Walker<'_>, admin: &Browser) {
-    let path = "/api/push-subscriptions/sub_down";
+    let path = "/api/subscriptions/sub_down";
     for change in [
         json!({"ordered": true}),
         json!({"ordered": false, "ordering_key": ["data.kind"]}),
@@ -374,14 +374,14 @@ async fn replace_ordered_with_key(walker: &Walker<'_>, admin: &Browser) {
 }
 
 /// Retries more than a batch of failures, which are spread among 150,000 newer deliveries.
-async fn retry_with_latest_only(walker: &Walker<'_>, admin: &Browser) {
+async fn retry_with_debounce(walker: &Walker<'_>, admin: &Browser) {
     let fail = "update deliveries set state = 'failed', failure = 'exhausted'
         where subscription_id = 'sub_busy' and source = 'alpha' and sequence in (
             select 450001 + 100 * n from generate_series(0, 1199) n)";
     load::run(&walker.app.db, fail).await;
 
-    let path = "/api/push-subscriptions/sub_busy";
-    let change = json!({"latest_only": "30s"});
+    let path = "/api/subscriptions/sub_busy";
+    let change = json!({"debounce": "30s"});
     walker.send(admin, "PATCH", path, change).await;
 
     let filter = json!({"subscription": "sub_busy", "state": "failed"});
@@ -397,7 +397,7 @@ async fn retry_with_latest_only(walker: &Walker<'_>, admin: &Browser) {
 async fn replay_in_batches(walker: &Walker<'_>, admin: &Browser) {
     let mut request = json!({
         "source": "beta",
-        "push": ["sub_quiet"],
+        "subscriptions": ["sub_quiet"],
         "ranges": [{"first": 60_001, "last": 70_000}],
     });
 

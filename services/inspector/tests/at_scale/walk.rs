@@ -22,7 +22,7 @@ const LISTS_OF_EVENTS: &[&str] = &[
     "source=hooks.system",
     "type=payment.made",
     "type=nothing-of-the-kind",
-    "delivery_id=d-alpha-123456",
+    "provider_id=d-alpha-123456",
     "q=data.id = evt-delta-17",
     "q=data.id = evt-nowhere-1",
     "q=evt-delta-17",
@@ -31,34 +31,34 @@ const LISTS_OF_EVENTS: &[&str] = &[
     "q=header.x-event = star and data.kind = star and source = nothing",
     "q=data.kind?",
     "q=data.nothing?",
-    "push=failed",
-    "push=pending",
-    "push=delivered",
-    "push=none",
-    "push=failed&source=gamma",
-    "push=pending&source=theta",
+    "state=failures",
+    "state=waiting",
+    "state=delivered",
+    "state=none",
+    "state=failures&source=gamma",
+    "state=waiting&source=theta",
     "last=24h",
     "until={middle}",
     "from={middle}",
     "from={middle}&until={middle}",
-    "source=beta&until={middle}&push=delivered",
+    "source=beta&until={middle}&state=delivered",
     "source=alpha&until={middle}&q=data.kind = ping",
 ];
 
 /// What only the pages can list or count.
 const WORKSPACES: &[&str] = &[
-    "push=failed&subscription=sub_down",
-    "push=failed&subscription=sub_down&cause=503",
+    "state=failures&subscription=sub_down",
+    "state=failures&subscription=sub_down&cause=503",
     // The failures of `sub_down` have the status 503 in the large database, and 500 in the aged.
-    "push=failed&subscription=sub_down&cause=503.0000000000000001",
-    "push=failed&subscription=sub_down&cause=500.not.0000000000000001",
-    "push=failed&until={middle}",
-    "push=failed&type=payment.made",
-    "push=pending&subscription=sub_paused",
-    "push=pending&subscription=sub_keyed",
-    "push=pending&subscription=sub_replayed&until={middle}",
-    "push=pending&last=24h",
-    "push=pending&q=data.kind = ping",
+    "state=failures&subscription=sub_down&cause=503.0000000000000001",
+    "state=failures&subscription=sub_down&cause=500.not.0000000000000001",
+    "state=failures&until={middle}",
+    "state=failures&type=payment.made",
+    "state=waiting&subscription=sub_paused",
+    "state=waiting&subscription=sub_keyed",
+    "state=waiting&subscription=sub_replayed&until={middle}",
+    "state=waiting&last=24h",
+    "state=waiting&q=data.kind = ping",
     "subscription=sub_busy&last=1h",
     "type=payment.made&counts=1",
 ];
@@ -116,7 +116,8 @@ pub fn paths(places: &Places) -> Vec<(String, bool)> {
         let paths = requests(route, places)
             .unwrap_or_else(|| panic!("GET {}: add its requests to walk.rs", route.path));
         let is_for_members = route.access == Access::Reader
-            && (!route.is_page() || ["/", "/events", "/sources", "/push"].contains(&route.path));
+            && (!route.is_page()
+                || ["/", "/events", "/sources", "/subscriptions"].contains(&route.path));
         all.extend(paths.into_iter().map(|path| (path, is_for_members)));
     }
     all
@@ -162,8 +163,8 @@ fn queries_for(route: &Route, path: &str) -> Option<Vec<&'static str>> {
         "/jump" => queries(&["", "q=alpha/300000", "q=77", "q=nowhere", "q=new+source"]),
         "/listeners" => queries(&["", "source=alpha"]),
         "/rejected" => queries(&["", "source=alpha", "source=alpha&cause=bad_signature"]),
-        "/push/new" => queries(&["", "source=theta", "source=alpha&where=type=nothing"]),
-        "/push-subscriptions" => queries(&["", "source=alpha"]),
+        "/subscriptions/new" => queries(&["", "source=theta", "source=alpha&where=type=nothing"]),
+        "/subscriptions" => queries(&["", "source=alpha"]),
         "/tokens" => queries(&[
             "",
             "include_revoked=1",
@@ -174,7 +175,7 @@ fn queries_for(route: &Route, path: &str) -> Option<Vec<&'static str>> {
         "/users" => queries(&["", "role=admin", "role=member"]),
         "/invites" => queries(&["", "consumed=true", "consumed=false"]),
         "/sources" if route.is_page() => queries(&["", "span=hour", "span=week"]),
-        "/push" => queries(&["", "span=hour", "span=week", "source=alpha"]),
+        "/subscriptions" => queries(&["", "span=hour", "span=week", "source=alpha"]),
         "/sources" | "/me" | "/login" | "/signup" | "/enter" | "/device" | "/oidc"
         | "/openapi.json" => queries(&[""]),
         _ => None,
@@ -230,14 +231,14 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
             .map(|id| route.path.replace("{id}", id))
             .to_vec(),
         ),
-        "/push-subscriptions/{id}"
-        | "/push-subscriptions/{id}/status"
-        | "/push-subscriptions/{id}/findings"
-        | "/push/{id}/findings"
-        | "/push/{id}"
-        | "/push/{id}/rotate-secret"
-        | "/push/{id}/delete"
-        | "/push/{id}/settings" => Some(
+        "/subscriptions/{id}"
+        | "/subscriptions/{id}/status"
+        | "/subscriptions/{id}/findings"
+        | "/subscriptions/{id}/findings"
+        | "/subscriptions/{id}"
+        | "/subscriptions/{id}/rotate-secret"
+        | "/subscriptions/{id}/delete"
+        | "/subscriptions/{id}/settings" => Some(
             [
                 "sub_busy",
                 "sub_down",
@@ -249,14 +250,14 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
             .map(|id| route.path.replace("{id}", id))
             .to_vec(),
         ),
-        "/push-subscriptions/{id}/tests/{test}" | "/push/{id}/tests/{test}" => Some(vec![
+        "/subscriptions/{id}/tests/{test}" | "/subscriptions/{id}/tests/{test}" => Some(vec![
             route
                 .path
                 .replace("{id}", "sub_busy")
                 .replace("{test}", "none"),
         ]),
-        "/push/{id}/trial" => Some(vec![format!(
-            "/push/sub_down/trial?delivery={}",
+        "/subscriptions/{id}/trial" => Some(vec![format!(
+            "/subscriptions/sub_down/trial?delivery={}",
             places.failed_delivery
         )]),
         _ if path.starts_with("/sources/") => paths_to_sources(route, path),
@@ -298,7 +299,7 @@ fn paths_to_sources(route: &Route, path: &str) -> Option<Vec<String>> {
                 .map(|name| format!("/api/sources/{name}/filter?where=data.kind=ping&last=1000"))
                 .to_vec(),
         ),
-        "/sources/{source}/rejected" | "/sources/{source}/renew-secret" => {
+        "/sources/{source}/rejected" | "/sources/{source}/accept-secret" => {
             Some(vec![route.path.replace("{source}", "alpha")])
         }
         "/sources/{source}/rejected/{id}" => Some(
@@ -329,8 +330,8 @@ fn bulk_previews(path: &str) -> Vec<String> {
         "",
         "?subscription=sub_busy",
         "?source=beta&last=1h",
-        "?push=failed",
-        "?push=pending",
+        "?state=failures",
+        "?state=waiting",
     ];
     if path == "/deliveries/retry" {
         queries.push("?subscription=sub_busy&cause=401.0000000000000001");

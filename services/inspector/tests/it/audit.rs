@@ -177,7 +177,7 @@ impl Scenario {
         let response = self.app.get(As::Token(revoked_token), "/api/me").await;
         assert_eq!(response.status, 401);
 
-        self.act("POST", "/api/sources/alpha/renew-secret", Value::Null)
+        self.act("POST", "/api/sources/alpha/accept-secret", Value::Null)
             .await;
 
         for decision in ["approve", "deny"] {
@@ -229,10 +229,10 @@ impl Scenario {
         self.secrets
             .0
             .extend(["of-the-receiver".to_owned(), "of-another-one".to_owned()]);
-        let created = self.act("POST", "/api/push-subscriptions", input).await;
+        let created = self.act("POST", "/api/subscriptions", input).await;
         self.secrets.note(&created["signing_secret"]);
         let path = format!(
-            "/api/push-subscriptions/{}",
+            "/api/subscriptions/{}",
             created["id"].as_str().expect("an id")
         );
 
@@ -251,7 +251,7 @@ impl Scenario {
         self.secrets.note(&rotated["signing_secret"]);
         self.act("POST", &format!("{path}/test"), Value::Null).await;
 
-        let replay = json!({"source": "alpha", "push": "all"});
+        let replay = json!({"source": "alpha", "subscriptions": "all"});
         self.act("POST", "/api/events/replay", replay).await;
         self.act(
             "POST",

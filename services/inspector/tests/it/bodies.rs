@@ -54,17 +54,17 @@ async fn error_names_the_member_with_the_wrong_type() {
 
     for (path, body, named) in [
         (
-            "/api/push-subscriptions",
+            "/api/subscriptions",
             json!({"source": 5, "url": "https://example.com/"}),
             "source: ",
         ),
         (
-            "/api/push-subscriptions",
+            "/api/subscriptions",
             json!({"source": "alpha", "url": ["x"]}),
             "url: ",
         ),
         (
-            "/api/push-subscriptions",
+            "/api/subscriptions",
             json!({"source": "alpha", "url": "https://example.com/", "max_in_flight": 1.5}),
             "max_in_flight: ",
         ),

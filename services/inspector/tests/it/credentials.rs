@@ -43,9 +43,9 @@ async fn visit_pages(app: &TestApp, admin: &Browser, member: &Browser, id: &str)
         SUBSCRIPTIONS,
         &format!("{SUBSCRIPTIONS}/{id}"),
         "/",
-        "/push",
-        &format!("/push/{id}"),
-        &format!("/push/{id}/settings"),
+        "/subscriptions",
+        &format!("/subscriptions/{id}"),
+        &format!("/subscriptions/{id}/settings"),
         "/audit",
         "/api/audit",
     ] {
@@ -177,7 +177,7 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
     let audited = app
         .db
         .query_one(
-            "select details::text from audit where action = 'push.update'",
+            "select details::text from audit where action = 'subscription.update'",
             &[],
         )
         .await;

@@ -17,7 +17,7 @@ async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
     }
 
     let list = page_text(
-        &app.get(As::Browser(&ada), "/events?push=failed&last=1h")
+        &app.get(As::Browser(&ada), "/events?state=failures&last=1h")
             .await,
     );
     assert_order(
@@ -32,7 +32,7 @@ async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
     );
 
     let none = page_text(
-        &app.get(As::Browser(&ada), "/events?push=failed&last=15m")
+        &app.get(As::Browser(&ada), "/events?state=failures&last=15m")
             .await,
     );
     assert!(
@@ -82,7 +82,7 @@ async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
     let outcome = page_text(&app.get(As::Browser(&ada), location).await);
     assert_order(&outcome, &["Sending 1 delivery"]);
 
-    app.form(Some(&ada), &format!("/push/{id}/pause"), &[])
+    app.form(Some(&ada), &format!("/subscriptions/{id}/pause"), &[])
         .await;
     let ticked = format!("/deliveries/retry?id={}", rows[0]);
     let plan = page_text(&app.get(As::Browser(&ada), &ticked).await);

@@ -7,7 +7,7 @@ use crate::support::test_app::{As, Browser, TestApp};
 use serde_json::{Value, json};
 
 async fn settings(app: &TestApp, ada: &Browser, id: &str) -> Value {
-    app.get(As::Browser(ada), &format!("/api/push-subscriptions/{id}"))
+    app.get(As::Browser(ada), &format!("/api/subscriptions/{id}"))
         .await
         .json()
 }
@@ -15,7 +15,7 @@ async fn settings(app: &TestApp, ada: &Browser, id: &str) -> Value {
 /// Submits the settings form, and returns the settings afterwards.
 async fn change(app: &TestApp, ada: &Browser, id: &str, fields: &[(&str, &str)]) -> Value {
     let response = app
-        .form(Some(ada), &format!("/push/{id}/change"), fields)
+        .form(Some(ada), &format!("/subscriptions/{id}/change"), fields)
         .await;
     assert_eq!(response.status, 303, "{}", response.text());
 
@@ -28,7 +28,7 @@ async fn form_keeps_replaces_and_removes_credentials() {
     let id = create(&app, &ada).await;
 
     let page = app
-        .get(As::Browser(&ada), &format!("/push/{id}/settings"))
+        .get(As::Browser(&ada), &format!("/subscriptions/{id}/settings"))
         .await
         .text();
     assert!(
@@ -79,7 +79,11 @@ async fn form_keeps_replaces_and_removes_credentials() {
         ("oauth2.client_secret", "***"),
     ];
     let rejected = app
-        .form(Some(&ada), &format!("/push/{id}/change"), &elsewhere)
+        .form(
+            Some(&ada),
+            &format!("/subscriptions/{id}/change"),
+            &elsewhere,
+        )
         .await;
     assert_eq!(
         rejected.status,

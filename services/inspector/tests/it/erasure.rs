@@ -92,7 +92,7 @@ async fn erased_event_shows_what_remains_and_cannot_be_sent() {
         .call(
             As::Browser(&ada),
             "POST",
-            &format!("/api/push-subscriptions/{subscription}/preview"),
+            &format!("/api/subscriptions/{subscription}/preview"),
             script,
         )
         .await;

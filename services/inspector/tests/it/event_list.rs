@@ -58,8 +58,8 @@ async fn rows_say_what_happened() {
     let id = subscribe(&app, &ada, "warehouse", "latest").await;
     let delivery = deliver(&app, &id, 1, "failed", 503).await;
     for path in [
-        "/events?push=failed".to_owned(),
-        format!("/push/{id}"),
+        "/events?state=failures".to_owned(),
+        format!("/subscriptions/{id}"),
         format!("/deliveries/{delivery}"),
     ] {
         assert_order(&page(&path).await, &["pull_request opened "]);

@@ -12,7 +12,7 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
     deliver(&app, &shop, 1, "delivered", 200).await;
 
     let page = app
-        .get(As::Browser(&ada), "/events/alpha/1?push=failed")
+        .get(As::Browser(&ada), "/events/alpha/1?state=failures")
         .await;
 
     let text = page_text(&page);
@@ -44,7 +44,7 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
     assert!(!page.text().contains("s3cret"));
 
     // The page remains, with the filter of its list.
-    let retry = format!("/deliveries/{failed}/retry?push=failed&back=event");
+    let retry = format!("/deliveries/{failed}/retry?state=failures&back=event");
     assert!(
         page.text().contains(&retry.replace('&', "&amp;")),
         "{}",
@@ -54,7 +54,7 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
     let done = app.form(Some(&ada), &retry, &[]).await;
     assert_eq!(
         done.header("location"),
-        Some("/events/alpha/1?push=failed&done=retried")
+        Some("/events/alpha/1?state=failures&done=retried")
     );
 
     let text = page_text(

@@ -74,7 +74,7 @@ async fn event_is_shown_completely_with_masked_credentials() {
     let event = app.get(As::Token(&admin), "/api/events/alpha/1").await;
 
     let json = event.json();
-    assert_eq!(json["delivery_id"], "d-1");
+    assert_eq!(json["provider_id"], "d-1");
     assert_eq!(json["event_type"], "push");
     assert_eq!(json["body"], "eyJhIjoxfQ==");
     let names: Vec<_> = json["headers"]

@@ -37,7 +37,7 @@ async fn three_bugs_behind_one_status_are_named_and_only_the_console_knows_their
         assert!(!text.contains("key") && !text.contains("fffe"), "{text}");
     }
 
-    let path = format!("/push/{}/findings", outage.id);
+    let path = format!("/subscriptions/{}/findings", outage.id);
     let response = outage.app.get(As::Browser(&outage.ada), &path).await;
     let page = response.text();
     assert!(page.contains(r#"data-group="500.fffffffffffffffe""#));

@@ -24,7 +24,7 @@ async fn live_stream_applies_the_filter_and_reports_delivery_changes() {
     ];
     app.store("alpha", "2 minutes", &[Stored::with_body(b"{}")])
         .await;
-    app.form(Some(&ada), "/push", &fields).await;
+    app.form(Some(&ada), "/subscriptions", &fields).await;
     let mut open = listen(
         &app,
         &ada,

@@ -116,9 +116,9 @@ fn description_requires_the_csrf_token_for_changes_with_a_session() {
     let security = |path: &str, method: &str| document["paths"][path][method]["security"].clone();
 
     let with_csrf = serde_json::json!([{"token": []}, {"session": [], "csrf": []}]);
-    assert_eq!(security("/api/push-subscriptions", "post"), with_csrf);
+    assert_eq!(security("/api/subscriptions", "post"), with_csrf);
     assert_eq!(
-        security("/api/push-subscriptions", "get"),
+        security("/api/subscriptions", "get"),
         serde_json::json!([{"token": []}, {"session": []}])
     );
 }

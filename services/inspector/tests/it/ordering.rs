@@ -96,7 +96,7 @@ async fn key_is_checked_and_tried_on_recent_events() {
         let mut response = app
             .form(
                 Some(&ada),
-                &format!("/push/{id}/{action}"),
+                &format!("/subscriptions/{id}/{action}"),
                 &[("ordering_key", text)],
             )
             .await;
@@ -118,7 +118,7 @@ async fn key_is_checked_and_tried_on_recent_events() {
         ("name", "second"),
         ("ordering_key", "typo"),
     ];
-    let page = app.form(Some(&ada), "/push", &new).await.text();
+    let page = app.form(Some(&ada), "/subscriptions", &new).await.text();
     assert!(
         page.contains("no recent event has a key") && page.contains("check the field"),
         "{page}"

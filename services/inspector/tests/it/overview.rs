@@ -1,4 +1,4 @@
-//! Tests the overview: what needs attention, the routes and the plots.
+//! Tests the overview: what needs attention, the subscriptions and the plots.
 
 use crate::support::event_pages::{assert_order, page_text};
 use crate::support::overview::{EVENT, LOOPBACK, add_process, overview, reject, subscribe};
@@ -28,7 +28,7 @@ async fn trouble_is_listed_with_the_most_urgent_first() {
         "shop 1 delivery was given up.",
         "subscribe Not responding.",
         "2 requests were rejected: ",
-        "Routes",
+        "SubscriptionDelivered",
     ];
     let places: Vec<Option<usize>> = order.iter().map(|text| page.find(text)).collect();
     assert!(
@@ -68,7 +68,11 @@ async fn alerts_are_offered_until_a_url_is_saved_and_tested() {
     assert!(overview(&app, &ada).await.contains("Set up alerts"));
 
     let blocked = app
-        .form(Some(&ada), "/push?alerts", &[("url", "http://10.0.0.1/x")])
+        .form(
+            Some(&ada),
+            "/subscriptions?alerts",
+            &[("url", "http://10.0.0.1/x")],
+        )
         .await;
     assert!(
         (400..500).contains(&blocked.status)
@@ -77,7 +81,7 @@ async fn alerts_are_offered_until_a_url_is_saved_and_tested() {
 
     let fields = [("url", "http://127.0.0.1:9/"), ("format", "teams")];
     assert_eq!(
-        app.form(Some(&member), "/push?alerts", &fields)
+        app.form(Some(&member), "/subscriptions?alerts", &fields)
             .await
             .status,
         403
@@ -85,7 +89,7 @@ async fn alerts_are_offered_until_a_url_is_saved_and_tested() {
     assert!(overview(&app, &ada).await.contains("Set up alerts"));
     assert!(!overview(&app, &member).await.contains("Set up alerts"));
 
-    let saved = app.form(Some(&ada), "/push?alerts", &fields).await;
+    let saved = app.form(Some(&ada), "/subscriptions?alerts", &fields).await;
     let test = app
         .get(
             As::Browser(&ada),
@@ -100,10 +104,7 @@ async fn alerts_are_offered_until_a_url_is_saved_and_tested() {
 
     let stored = app
         .db
-        .query_one(
-            "select source || ' ' || format from push_subscriptions",
-            &[],
-        )
+        .query_one("select source || ' ' || format from subscriptions", &[])
         .await;
     assert_eq!(stored.get::<_, &str>(0), "hooks.system teams");
     assert!(!overview(&app, &ada).await.contains("Set up alerts"));

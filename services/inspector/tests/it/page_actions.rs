@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 /// Asserts that the pages and the API say why the subscription's only delivery is not sent.
 async fn assert_waits_for_a_worker(app: &TestApp, ada: &Browser, id: &str) {
-    for path in [&format!("/push/{id}"), "/push"] {
+    for path in [&format!("/subscriptions/{id}"), "/subscriptions"] {
         let text = app.get(As::Browser(ada), path).await.text();
         assert!(
             text.contains("1 event is in the backlog: no push-worker runs."),
@@ -15,7 +15,7 @@ async fn assert_waits_for_a_worker(app: &TestApp, ada: &Browser, id: &str) {
         assert!(!text.contains("s3cret"), "{path}");
     }
 
-    let path = format!("/api/push-subscriptions/{id}/status");
+    let path = format!("/api/subscriptions/{id}/status");
     let status = app.get(As::Browser(ada), &path).await.json();
     assert_eq!(status["pending"], 1, "{status}");
     assert_eq!(status["attempts"], 0, "{status}");
@@ -31,7 +31,7 @@ async fn subscription_shows_its_status_and_can_be_edited() {
 
     assert_waits_for_a_worker(&app, &ada, &id).await;
 
-    let page = format!("/push/{id}");
+    let page = format!("/subscriptions/{id}");
     let paused = app
         .form(
             Some(&ada),
@@ -66,7 +66,7 @@ async fn subscription_shows_its_status_and_can_be_edited() {
     let row = app
         .db
         .query_one(
-            "select name, url, max_in_flight, rate, ordered from push_subscriptions",
+            "select name, url, max_in_flight, rate, ordered from subscriptions",
             &[],
         )
         .await;
@@ -80,7 +80,7 @@ async fn subscription_shows_its_status_and_can_be_edited() {
     app.form(Some(&ada), &format!("{page}/change"), &elsewhere)
         .await;
     let audit = app
-        .get(As::Browser(&ada), "/audit?action=push.update")
+        .get(As::Browser(&ada), "/audit?action=subscription.update")
         .await
         .text();
     assert!(
@@ -91,7 +91,7 @@ async fn subscription_shows_its_status_and_can_be_edited() {
     );
     let rate: Option<f32> = app
         .db
-        .query_one("select rate from push_subscriptions", &[])
+        .query_one("select rate from subscriptions", &[])
         .await
         .get(0);
     assert_eq!(rate, None);

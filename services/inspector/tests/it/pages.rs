@@ -57,7 +57,7 @@ async fn every_page_opens_for_an_administrator_and_is_well_formed() {
     let created = app
         .form(
             Some(&ada),
-            "/push",
+            "/subscriptions",
             &[
                 ("source", "alpha"),
                 ("url", "http://127.0.0.1:9/?key=s3cret"),
@@ -68,10 +68,12 @@ async fn every_page_opens_for_an_administrator_and_is_well_formed() {
     assert!(created.text().contains("whsec_"), "{}", created.text());
     let id: String = app
         .db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0);
-    let test = app.form(Some(&ada), &format!("/push/{id}/test"), &[]).await;
+    let test = app
+        .form(Some(&ada), &format!("/subscriptions/{id}/test"), &[])
+        .await;
     let delivery = test.header("location").expect("a place").to_owned();
 
     let paths = [
@@ -83,20 +85,20 @@ async fn every_page_opens_for_an_administrator_and_is_well_formed() {
         "/events?q=a%3D1",
         "/events?q=%3D",
         "/events?q=a+or+b",
-        "/events?push=failed",
+        "/events?state=failures",
         "/events?q=x&from=2026-05-09T14:00",
         "/events?last=15m&source=alpha",
         "/events?last=never",
         "/events/alpha/1",
         "/events/alpha/1?view=hex",
-        "/events/alpha/1?tab=headers&push=failed",
+        "/events/alpha/1?tab=headers&state=failures",
         "/events/alpha/1?view=curl",
         "/events/alpha/1/replay",
         "/events/alpha/2/compare",
         "/events/replay?id=alpha/1&id=alpha/2",
         "/deliveries/retry",
         "/deliveries/cancel",
-        "/events?push=pending",
+        "/events?state=waiting",
         "/events?q=x&counts=1",
         "/events/alpha/1?tab=deliveries",
         &format!("/events?subscription={id}"),
@@ -109,11 +111,11 @@ async fn every_page_opens_for_an_administrator_and_is_well_formed() {
         "/sources/alpha/setup",
         "/rejected",
         "/rejected?source=alpha",
-        "/push",
-        "/push/new",
-        "/push?alerts",
-        &format!("/push/{id}"),
-        &format!("/push/{id}/settings"),
+        "/subscriptions",
+        "/subscriptions/new",
+        "/subscriptions?alerts",
+        &format!("/subscriptions/{id}"),
+        &format!("/subscriptions/{id}/settings"),
         "/tokens",
         "/tokens?new",
         "/users",
@@ -244,9 +246,9 @@ async fn hostile_event_data_never_runs_as_script() {
         "/rejected?source=",
         "/sources?new=1&name=",
         "/sources?new=1&verifier=",
-        "/push/new?url=",
-        "/push/new?where=",
-        "/push/new?where=type%3D",
+        "/subscriptions/new?url=",
+        "/subscriptions/new?where=",
+        "/subscriptions/new?where=type%3D",
         "/login?next=",
         "/signup?code=",
         "/device?user_code=",
@@ -359,17 +361,17 @@ async fn use_subscription_forms(app: &TestApp, ada: &Browser) {
         ("url", "http://127.0.0.1:9/"),
         ("name", "p"),
     ];
-    app.form(Some(ada), "/push", &fields).await;
+    app.form(Some(ada), "/subscriptions", &fields).await;
     let id: String = app
         .db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0);
 
-    let location = submit(app, ada, &format!("/push/{id}/pause"), &[]).await;
-    assert_eq!(location, format!("/push/{id}?done=paused"));
-    let location = submit(app, ada, &format!("/push/{id}/resume"), &[]).await;
-    assert_eq!(location, format!("/push/{id}?done=resumed"));
+    let location = submit(app, ada, &format!("/subscriptions/{id}/pause"), &[]).await;
+    assert_eq!(location, format!("/subscriptions/{id}?done=paused"));
+    let location = submit(app, ada, &format!("/subscriptions/{id}/resume"), &[]).await;
+    assert_eq!(location, format!("/subscriptions/{id}?done=resumed"));
 
     submit(app, ada, "/events/alpha/1/replay", &[("to", "all")]).await;
     let fail =
@@ -385,13 +387,13 @@ async fn use_subscription_forms(app: &TestApp, ada: &Browser) {
 
     let fields = [("subscription", id.as_str()), ("all", "1")];
     let location = submit(app, ada, "/deliveries/retry", &fields).await;
-    let outcome = format!("/events?subscription={id}&push=failed&retried=");
+    let outcome = format!("/events?subscription={id}&state=failures&retried=");
     assert!(location.starts_with(&outcome), "{location}");
     let delivery = app.db.query_one("select state from deliveries", &[]).await;
     assert_eq!(delivery.get::<_, &str>("state"), "pending");
 
-    let location = submit(app, ada, &format!("/push/{id}/delete"), &[]).await;
-    assert_eq!(location, "/push?done=deleted");
+    let location = submit(app, ada, &format!("/subscriptions/{id}/delete"), &[]).await;
+    assert_eq!(location, "/subscriptions?done=deleted");
 }
 
 #[tokio::test]

@@ -42,7 +42,7 @@ async fn member_sees_outages_and_no_incident_without_a_problem() {
     app.db
         .execute("alter table service_instances rename to unreadable", &[])
         .await;
-    for path in ["/api/problems", "/", "/push", "/sources"] {
+    for path in ["/api/problems", "/", "/subscriptions", "/sources"] {
         assert!(app.get(As::Browser(&member), path).await.status >= 500);
     }
 }

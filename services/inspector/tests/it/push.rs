@@ -11,7 +11,7 @@ async fn assert_life_cycle_is_audited(app: &TestApp, admin: &str, secret: &str) 
     assert_eq!(leaks, 0);
 
     let audit = app
-        .get(As::Token(admin), "/api/audit?action=push.")
+        .get(As::Token(admin), "/api/audit?action=subscription.")
         .await
         .json();
     let entries = audit["items"].as_array().expect("a list");
@@ -19,13 +19,13 @@ async fn assert_life_cycle_is_audited(app: &TestApp, admin: &str, secret: &str) 
     assert_eq!(
         actions,
         [
-            "push.delete",
-            "push.update",
-            "push.test",
-            "push.rotate_secret",
-            "push.active",
-            "push.paused",
-            "push.create"
+            "subscription.delete",
+            "subscription.update",
+            "subscription.test",
+            "subscription.rotate_secret",
+            "subscription.resume",
+            "subscription.pause",
+            "subscription.create"
         ]
     );
 
@@ -52,7 +52,7 @@ async fn subscription_is_created_paused_rotated_tested_changed_and_deleted() {
         .expect("a secret")
         .to_owned();
     let path = format!(
-        "/api/push-subscriptions/{}",
+        "/api/subscriptions/{}",
         created["id"].as_str().expect("an id")
     );
     let shown = app.get(As::Token(&admin), &path).await;
@@ -70,7 +70,7 @@ async fn subscription_is_created_paused_rotated_tested_changed_and_deleted() {
 
     assert_eq!(post("pause").await.status, 204);
 
-    let response = app.get(As::Token(&admin), "/api/push-subscriptions").await;
+    let response = app.get(As::Token(&admin), "/api/subscriptions").await;
     assert_eq!(response.json()["items"][0]["state"], "paused");
     assert_eq!(post("resume").await.status, 204);
 
@@ -151,9 +151,14 @@ async fn notes_explain_secret_rotation_and_late_events() {
     let id = created["id"].as_str().expect("an id").to_owned();
     assert_eq!(created["notes"], json!([]), "signatures are renewed");
 
-    let path = format!("/api/push-subscriptions/{id}");
+    let path = format!("/api/subscriptions/{id}");
     let off = app
-        .call(As::Token(&admin), "PATCH", &path, json!({"resign": false}))
+        .call(
+            As::Token(&admin),
+            "PATCH",
+            &path,
+            json!({"renew_signatures": false}),
+        )
         .await
         .json();
     let advice = "X-Hooks-Signature";
@@ -259,7 +264,7 @@ async fn invalid_subscriptions_are_rejected() {
             .call(
                 As::Token(&admin),
                 "POST",
-                "/api/push-subscriptions",
+                "/api/subscriptions",
                 input.clone(),
             )
             .await;
@@ -274,10 +279,7 @@ async fn invalid_subscriptions_are_rejected() {
         );
     }
 
-    for path in [
-        "/api/push-subscriptions/sub_none",
-        "/api/deliveries/dlv_none",
-    ] {
+    for path in ["/api/subscriptions/sub_none", "/api/deliveries/dlv_none"] {
         assert_eq!(app.get(As::Token(&admin), path).await.status, 404);
     }
 }
@@ -293,7 +295,7 @@ async fn failed_deliveries_are_retried_singly_and_by_filter() {
     deliveries(&app, &id, "failed", 12).await;
 
     let failed = app
-        .get(As::Token(&admin), "/api/events?push=failed")
+        .get(As::Token(&admin), "/api/events?state=failed")
         .await
         .json();
     assert_eq!(failed["items"].as_array().map(Vec::len), Some(12));
@@ -329,14 +331,14 @@ async fn failed_deliveries_are_retried_singly_and_by_filter() {
         .await
         .json();
     assert_eq!(plan["count"], 11);
-    assert_eq!(plan["queued"], json!([]));
+    assert_eq!(plan["batches"], json!([]));
     assert_eq!(plan["dry_run"], true);
 
     let done = bulk(json!({"subscription": id, "status": 500}))
         .await
         .json();
     assert_eq!(done["count"], 11);
-    let queued = &done["queued"][0];
+    let queued = &done["batches"][0];
     assert_eq!(queued["subscription"], json!(id));
     assert_eq!(queued["events"].as_array().map(Vec::len), Some(11));
     let detail = app.get(As::Token(&admin), delivery).await.json();
@@ -358,7 +360,7 @@ async fn failed_deliveries_are_retried_singly_and_by_filter() {
         .await;
     assert_eq!(cancelled.json()["cancelled"], 12, "{}", cancelled.text());
 
-    let response = app.get(As::Token(&admin), "/api/events?push=failed").await;
+    let response = app.get(As::Token(&admin), "/api/events?state=failed").await;
     assert_eq!(response.json()["items"], json!([]));
 }
 
@@ -395,7 +397,7 @@ async fn members_can_see_but_not_change_deliveries_of_their_sources() {
 
     for unset in [
         "/api/deliveries?subscription=",
-        "/api/push-subscriptions?name=",
+        "/api/subscriptions?name=",
         "/api/events?source=",
     ] {
         assert_eq!(
@@ -414,7 +416,7 @@ async fn members_can_see_but_not_change_deliveries_of_their_sources() {
         ("/api/deliveries/retry", json!({"all": true})),
         (
             "/api/events/replay",
-            json!({"source": "alpha", "push": "all"}),
+            json!({"source": "alpha", "subscriptions": "all"}),
         ),
     ] {
         let response = app.call(As::Browser(&alpha), "POST", path, request).await;
@@ -447,7 +449,7 @@ async fn pushes_of_published_events_are_signed_as_standard_webhooks_by_default()
         }
 
         let created = app
-            .call(As::Token(&admin), "POST", "/api/push-subscriptions", input)
+            .call(As::Token(&admin), "POST", "/api/subscriptions", input)
             .await;
 
         assert_eq!(created.status, 201, "{}", created.text());
@@ -485,7 +487,10 @@ async fn cause_of_a_network_error_is_its_stored_kind() {
     assert_eq!(delivery["attempt_history"][0]["error_kind"], "dns");
 
     let events = app.get(As::Token(&admin), "/api/events").await.json();
-    assert_eq!(events["items"][0]["push"]["last_error_kind"], "dns");
+    assert_eq!(
+        events["items"][0]["delivery_summary"]["last_error_kind"],
+        "dns"
+    );
 
     let page = app.get(As::Token(&admin), "/events").await.text();
     assert!(

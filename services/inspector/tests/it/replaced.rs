@@ -22,10 +22,10 @@ async fn replaced_event_links_to_the_newer_one_and_is_neither_missing_nor_delive
 
     for (path, is_shown) in [
         ("/events", true),
-        ("/events?push=cancelled", true),
-        ("/events?push=undelivered", false),
-        ("/events?push=delivered", false),
-        ("/events?push=none", false),
+        ("/events?state=cancelled", true),
+        ("/events?state=undelivered", false),
+        ("/events?state=delivered", false),
+        ("/events?state=none", false),
     ] {
         let response = burst.app.visit(As::Browser(&ada), path).await;
         assert_eq!(response.status, 200, "{path}");

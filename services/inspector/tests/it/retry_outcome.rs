@@ -27,7 +27,7 @@ async fn success_is_reported_only_when_every_delivery_has_arrived() {
     );
     assert_no_success(&failed);
 
-    let path = incident.retry(&[("all", "1"), ("push", "failed")]).await;
+    let path = incident.retry(&[("all", "1"), ("state", "failures")]).await;
     attempt(&incident.app, 200).await;
     let done = incident.text(&path).await;
     assert_order(&done, &["All 3 were delivered to shop", "No failures"]);

@@ -23,7 +23,7 @@ async fn preview_shows_results_and_logs_of_matching_events_without_credentials()
     app.store("alpha", "1 minute", &[paid]).await;
 
     let path = format!(
-        "/api/push-subscriptions/{}",
+        "/api/subscriptions/{}",
         subscribe(&app, &ada, "shop", "latest").await
     );
     let settings = json!({

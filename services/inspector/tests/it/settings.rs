@@ -78,19 +78,19 @@ async fn every_setting_is_stored_and_returned() {
         url: "http://127.0.0.1:9/new".into(),
         r#where: Some("type=push".into()),
         signing: SigningScheme::StandardWebhooks,
-        resign: false,
+        renew_signatures: false,
         max_in_flight: 3,
         rate: Some(2.5),
         timeout: "12s".parse().ok(),
         ordered: true,
-        // These conflict with `ordered`. `ordering.rs` and `latest_only_setting.rs` store them.
+        // These conflict with `ordered`. `ordering.rs` and `debounce_setting.rs` store them.
         ordering_key: None,
-        latest_only: None,
+        debounce: None,
         on_failure: OnFailure::Stop,
         preserve_method: true,
         forward_credentials: true,
         keep_proxy_headers: true,
-        record_response: 100,
+        recorded_response_bytes: 100,
         success_statuses: vec![302, 409],
         retry: Some(json!({"schedule": ["5s"]})),
         preserve_path: true,
@@ -106,11 +106,11 @@ async fn every_setting_is_stored_and_returned() {
     let admin = app.admin_token().await;
     let new = json!({"source": "hooks.system", "url": "http://127.0.0.1:9/"});
     let created = app
-        .call(As::Token(&admin), "POST", "/api/push-subscriptions", new)
+        .call(As::Token(&admin), "POST", "/api/subscriptions", new)
         .await
         .json();
     let path = format!(
-        "/api/push-subscriptions/{}",
+        "/api/subscriptions/{}",
         created["id"].as_str().expect("an id")
     );
 
@@ -120,7 +120,7 @@ async fn every_setting_is_stored_and_returned() {
     assert_eq!(updated.status, 200, "{}", updated.text());
 
     let stored = app.get(As::Token(&admin), &path).await.json();
-    let conflicting = ["ordering_key", "latest_only"];
+    let conflicting = ["ordering_key", "debounce"];
     for (name, value) in changed
         .iter()
         .filter(|(name, _)| !conflicting.contains(&name.as_str()))
@@ -135,8 +135,7 @@ async fn every_setting_is_stored_and_returned() {
 
 /// The filter of the only subscription, and whether its cursor is marked as filtered.
 async fn stored_filter(app: &TestApp) -> (Option<String>, bool) {
-    let sql =
-        "select filter::text, filter_id is not null from push_subscriptions, subscription_cursors";
+    let sql = "select filter::text, filter_id is not null from subscriptions, subscription_cursors";
     let row = app.db.query_one(sql, &[]).await;
     (row.get(0), row.get(1))
 }
@@ -155,27 +154,31 @@ async fn filter_is_entered_in_the_short_form_or_as_json() {
         ]
     };
 
-    let page = app.form(Some(&ada), "/push", &new("amount>=")).await;
+    let page = app
+        .form(Some(&ada), "/subscriptions", &new("amount>="))
+        .await;
     assert!(
         (400..500).contains(&page.status) && page.text().contains("value=\"amount&gt;=\""),
         "{}",
         page.text()
     );
 
-    let response = app.form(Some(&ada), "/push", &new("amount>=7")).await;
+    let response = app
+        .form(Some(&ada), "/subscriptions", &new("amount>=7"))
+        .await;
     assert_eq!(response.status, 200);
     let id: String = app
         .db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0);
-    let path = format!("/push/{id}/change");
+    let path = format!("/subscriptions/{id}/change");
     assert_eq!(
         stored_filter(&app).await,
         (Some("\"amount>=7\"".to_owned()), true)
     );
 
-    let shown = app.get(As::Browser(&ada), "/push").await.text();
+    let shown = app.get(As::Browser(&ada), "/subscriptions").await.text();
     assert!(
         shown.contains("amount&gt;=7") && shown.contains("No match yet"),
         "{shown}"

@@ -91,7 +91,7 @@ async fn settings_form_saves_only_what_changed() {
     let unchanged = [
         ("verifier", "stripe"),
         ("record_rejected", "true"),
-        ("resign", "true"),
+        ("renew_signatures", "true"),
     ];
     let edited = [
         ("retention", "7d"),

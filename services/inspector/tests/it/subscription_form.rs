@@ -10,16 +10,13 @@ async fn test_needs_a_click_and_an_event_that_the_filter_matches() {
     app.store("beta", "1 minute", &[Stored::default(); 3]).await;
     let fields = [("source", "alpha"), ("url", URL), ("where", "type=a")];
 
-    let created = app.form(Some(&ada), "/push", &fields).await.text();
+    let created = app.form(Some(&ada), "/subscriptions", &fields).await.text();
     assert_eq!(created.matches("name=\"sequence\"").count(), 1);
     let deliveries = "select coalesce(string_agg(source || sequence, ' '), '') from deliveries";
     app.db.wait_for(deliveries, "").await;
 
-    let row = app
-        .db
-        .query_one("select id from push_subscriptions", &[])
-        .await;
-    let path = format!("/push/{}/trial", row.get::<_, &str>(0));
+    let row = app.db.query_one("select id from subscriptions", &[]).await;
+    let path = format!("/subscriptions/{}/trial", row.get::<_, &str>(0));
     for (sequence, is_sent) in [("2", false), ("3", false), ("1", true)] {
         let response = app.form(Some(&ada), &path, &[("sequence", sequence)]).await;
         assert_eq!(response.status == 303, is_sent, "{sequence}");
@@ -36,15 +33,20 @@ async fn test_needs_a_click_and_an_event_that_the_filter_matches() {
 async fn reloading_the_response_creates_no_second_subscription() {
     let (app, ada) = open(&["a"]).await;
     let fields = [("source", "alpha"), ("url", URL), ("name", "")];
-    assert_eq!(app.form(Some(&ada), "/push", &fields).await.status, 200);
+    assert_eq!(
+        app.form(Some(&ada), "/subscriptions", &fields).await.status,
+        200
+    );
 
-    let again = app.form(Some(&ada), "/push", &fields).await;
+    let again = app.form(Some(&ada), "/subscriptions", &fields).await;
 
     assert_eq!(again.status, 400);
     assert!(again.text().contains("alpha-handler</code> already sends"));
     let other_events = [&fields[..], &[("where", "type=a")]].concat();
     assert_eq!(
-        app.form(Some(&ada), "/push", &other_events).await.status,
+        app.form(Some(&ada), "/subscriptions", &other_events)
+            .await
+            .status,
         200
     );
 }

@@ -14,23 +14,26 @@ async fn tabs_list_and_count_one_row_for_each_subscription() {
 
     let shop_only = format!("subscription={shop}");
     for (query, expected) in [
-        ("push=failed", "1 billing, 1 shop, 2 shop, 3 shop"),
-        ("push=failed&type=a", "1 billing, 1 shop, 3 shop"),
-        ("push=failed&q=ch_18", "1 billing, 1 shop, 2 shop, 3 shop"),
-        ("push=failed&q=ch_19", ""),
-        ("push=failed&source=beta", ""),
-        ("push=failed&last=15m", ""),
+        ("state=failures", "1 billing, 1 shop, 2 shop, 3 shop"),
+        ("state=failures&type=a", "1 billing, 1 shop, 3 shop"),
         (
-            &format!("push=failed&{shop_only}&cause=503"),
+            "state=failures&q=ch_18",
+            "1 billing, 1 shop, 2 shop, 3 shop",
+        ),
+        ("state=failures&q=ch_19", ""),
+        ("state=failures&source=beta", ""),
+        ("state=failures&last=15m", ""),
+        (
+            &format!("state=failures&{shop_only}&cause=503"),
             "1 shop, 3 shop",
         ),
         (
-            "push=pending",
+            "state=waiting",
             "3 billing, 4 billing, 4 shop, 5 billing, 5 shop, 6 billing",
         ),
-        ("push=pending&type=b", "4 billing, 4 shop, 6 billing"),
-        (&format!("push=pending&{shop_only}"), "4 shop, 5 shop"),
-        ("push=pending&last=15m", ""),
+        ("state=waiting&type=b", "4 billing, 4 shop, 6 billing"),
+        (&format!("state=waiting&{shop_only}"), "4 shop, 5 shop"),
+        ("state=waiting&last=15m", ""),
     ] {
         let rows = listed(&page(query).await.text()).join(", ");
         assert_eq!(
@@ -45,7 +48,7 @@ async fn tabs_list_and_count_one_row_for_each_subscription() {
         &["All 6", "Failures 4", "Waiting 6"],
     );
     assert_order(
-        &page_text(&page(&format!("push=failed&{shop_only}")).await),
+        &page_text(&page(&format!("state=failures&{shop_only}")).await),
         &[
             "Failures 3",
             "Waiting 2",
@@ -55,7 +58,7 @@ async fn tabs_list_and_count_one_row_for_each_subscription() {
     );
 
     assert_order(
-        &page_text(&page("push=failed").await),
+        &page_text(&page("state=failures").await),
         &["shop 3 See why", "billing 1 See why"],
     );
 
@@ -78,18 +81,22 @@ async fn search_or_type_never_widens_a_bulk_action() {
 
     for action in ["/deliveries/retry", "/deliveries/cancel"] {
         for (name, value) in [("type", "a"), ("q", "ch_18")] {
-            let plan = format!("{action}?push=failed&{name}={value}");
+            let plan = format!("{action}?state=failures&{name}={value}");
             assert_eq!(app.get(As::Browser(&ada), &plan).await.status, 400);
 
-            let fields = [("all", "1"), ("push", "failed"), (name, value)];
+            let fields = [("all", "1"), ("state", "failures"), (name, value)];
             assert_eq!(app.form(Some(&ada), action, &fields).await.status, 400);
         }
     }
     assert_eq!(states(&app).await, before);
 
-    for (tab, offers_export) in [("failed", false), ("pending", false), ("undelivered", true)] {
+    for (tab, offers_export) in [
+        ("failures", false),
+        ("waiting", false),
+        ("undelivered", true),
+    ] {
         let html = app
-            .get(As::Browser(&ada), &format!("/events?push={tab}"))
+            .get(As::Browser(&ada), &format!("/events?state={tab}"))
             .await
             .text();
         assert_eq!(html.contains("/events/export"), offers_export, "{tab}");

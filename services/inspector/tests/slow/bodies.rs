@@ -32,7 +32,7 @@ async fn unknown_member_error(
 
     let mut body = json!({"no_such_member": 1});
     // Without these two members, the request would be rejected because they are missing.
-    if route.path == "/api/push-subscriptions" {
+    if route.path == "/api/subscriptions" {
         body["source"] = json!("alpha");
         body["url"] = json!("https://example.com/");
     }
@@ -129,13 +129,13 @@ async fn names_with_invisible_or_control_characters_are_rejected() {
         .call(
             As::Browser(&admin),
             "POST",
-            "/api/push-subscriptions",
+            "/api/subscriptions",
             subscription,
         )
         .await
         .json();
     let subscription = format!(
-        "/api/push-subscriptions/{}",
+        "/api/subscriptions/{}",
         created["id"].as_str().expect("an id")
     );
     let user = format!("/api/users/{}", admin.user_id);
@@ -164,7 +164,7 @@ async fn names_with_invisible_or_control_characters_are_rejected() {
             ("PATCH", &user, json!({"name": odd}), "name"),
             (
                 "POST",
-                "/api/push-subscriptions",
+                "/api/subscriptions",
                 json!({"source": "alpha", "url": url, "name": odd}),
                 "name",
             ),
@@ -246,16 +246,11 @@ async fn out_of_range_durations_are_rejected_instead_of_adjusted() {
     app.store("alpha", "1 minute", &[Stored::default()]).await;
     let input = json!({"source": "alpha", "url": "https://example.com/", "name": "receiver"});
     let created = app
-        .call(
-            As::Browser(&admin),
-            "POST",
-            "/api/push-subscriptions",
-            input,
-        )
+        .call(As::Browser(&admin), "POST", "/api/subscriptions", input)
         .await
         .json();
     let rotate = format!(
-        "/api/push-subscriptions/{}/rotate-secret",
+        "/api/subscriptions/{}/rotate-secret",
         created["id"].as_str().expect("an id")
     );
     for (seconds, status) in [(2_592_000, 200), (2_592_001, 400)] {

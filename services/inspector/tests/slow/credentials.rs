@@ -53,10 +53,7 @@ async fn mask_keeps_a_secret_unless_it_would_go_to_a_new_origin() {
     // The database also rejects a new URL with the same credentials.
     let client = process.app.db.client_for("inspector").await;
     let error = client
-        .execute(
-            "update hooks_relay.push_subscriptions set url = $1",
-            &[&moved],
-        )
+        .execute("update hooks_relay.subscriptions set url = $1", &[&moved])
         .await;
     assert!(
         format!("{error:?}").contains("has encrypted settings"),
@@ -124,7 +121,7 @@ async fn dry_run_compares_secrets_and_saves_nothing() {
         .create(json!({"headers": {"X-Key": "hunter2"}}))
         .await
         + "?dry_run=1";
-    let state = "select concat(s, (select count(*) from audit)) from push_subscriptions s";
+    let state = "select concat(s, (select count(*) from audit)) from subscriptions s";
     let before: String = process.app.db.query_one(state, &[]).await.get(0);
 
     let same = json!({"url": URL, "headers": {"X-Key": "hunter2"}, "tls": {}, "transform": null});
@@ -207,7 +204,7 @@ async fn deleted_subscription_keeps_no_credentials() {
         .app
         .db
         .query(
-            "select from push_subscriptions where encrypted_settings is not null",
+            "select from subscriptions where encrypted_settings is not null",
             &[],
         )
         .await;
@@ -223,8 +220,8 @@ async fn settings_that_cannot_be_decrypted_hide_nothing_and_can_be_replaced() {
     process
         .create(json!({"name": "b", "headers": {"B": "b"}}))
         .await;
-    let copy = "update push_subscriptions
-        set encrypted_settings = (select encrypted_settings from push_subscriptions
+    let copy = "update subscriptions
+        set encrypted_settings = (select encrypted_settings from subscriptions
             where name = 'b')";
     process.app.db.execute(copy, &[]).await;
 

@@ -20,9 +20,9 @@ async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
     let outage = "update subscription_cursors set failing_since = now() - interval '1 hour'";
     app.db.execute(outage, &[]).await;
 
-    let path = format!("/deliveries/retry?subscription={id}&push=failed");
+    let path = format!("/deliveries/retry?subscription={id}&state=failures");
     let page = app
-        .get(As::Browser(&ada), &format!("/push/{id}"))
+        .get(As::Browser(&ada), &format!("/subscriptions/{id}"))
         .await
         .text();
     assert!(
@@ -31,7 +31,7 @@ async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
     );
 
     for statement in [
-        r#"update push_subscriptions set filter = '{"type": "a"}'"#,
+        r#"update subscriptions set filter = '{"type": "a"}'"#,
         "update deliveries set attempts = 2, cycle_attempts = 2",
         "update deliveries set state = 'processing', claim_token = gen_random_uuid(),
              claim_expires_at = now() + interval '1 hour' where sequence = 4",
@@ -92,7 +92,10 @@ async fn failing_receiver_needs_attention_before_a_delivery_is_given_up() {
             "Review failures",
         ],
     );
-    let advice = page_text(&app.get(As::Browser(&ada), &format!("/push/{id}")).await);
+    let advice = page_text(
+        &app.get(As::Browser(&ada), &format!("/subscriptions/{id}"))
+            .await,
+    );
     assert_order(
         &advice,
         &[
@@ -101,7 +104,7 @@ async fn failing_receiver_needs_attention_before_a_delivery_is_given_up() {
         ],
     );
 
-    let list = page_text(&app.get(As::Browser(&ada), "/events?push=failed").await);
+    let list = page_text(&app.get(As::Browser(&ada), "/events?state=failures").await);
     assert!(list.contains("503 · retry in 3 h"), "{list}");
 }
 
@@ -136,7 +139,7 @@ async fn cause_counts_lists_and_retries_the_same_deliveries() {
 
     let page = async |path: String| page_text(&app.get(As::Browser(&ada), &path).await);
     assert_order(
-        &page(format!("/push/{id}")).await,
+        &page(format!("/subscriptions/{id}")).await,
         &[
             "with 5 causes",
             "503 maintenance 3",
@@ -149,7 +152,10 @@ async fn cause_counts_lists_and_retries_the_same_deliveries() {
     );
 
     let bob = app.user("member", "bob@example.com", &["alpha"]).await;
-    let seen = page_text(&app.get(As::Browser(&bob), &format!("/push/{id}")).await);
+    let seen = page_text(
+        &app.get(As::Browser(&bob), &format!("/subscriptions/{id}"))
+            .await,
+    );
     assert!(
         seen.contains("503 maintenance 3") && !seen.contains("Retry…"),
         "{seen}"
@@ -162,7 +168,7 @@ async fn cause_counts_lists_and_retries_the_same_deliveries() {
         ("timeout", "no response", 2, vec![1, 2, 3, 4, 5]),
     ] {
         let list = page(format!(
-            "/events?subscription={id}&push=failed&cause={cause}"
+            "/events?subscription={id}&state=failures&cause={cause}"
         ))
         .await;
         assert_eq!(count_failures(&list), count, "{list}");
@@ -184,7 +190,7 @@ async fn cause_counts_lists_and_retries_the_same_deliveries() {
             all
         );
         assert!(
-            !page(format!("/push/{id}"))
+            !page(format!("/subscriptions/{id}"))
                 .await
                 .contains(&format!("{cause} {error}"))
         );
@@ -214,11 +220,11 @@ async fn old_failures_are_counted_up_to_a_limit_and_planned_without_one() {
 
     for (path, parts) in [
         (
-            format!("/push/{id}"),
+            format!("/subscriptions/{id}"),
             ["1,000+ failures, with 1 cause", "up to 1,000 deliveries"],
         ),
         (
-            format!("/events?subscription={id}&push=failed&cause=lost_claims"),
+            format!("/events?subscription={id}&state=failures&cause=lost_claims"),
             ["up to 1,000 deliveries", "alpha/1200"],
         ),
         (
@@ -237,7 +243,7 @@ async fn retried_failures_count_as_waiting_on_the_page_of_their_subscription() {
     for (sequence, state) in [(1, "failed"), (2, "pending"), (3, "pending")] {
         deliver(&app, &id, sequence, state, 500).await;
     }
-    let path = format!("/push/{id}");
+    let path = format!("/subscriptions/{id}");
 
     let before = page_text(&app.get(As::Browser(&ada), &path).await);
     assert_order(

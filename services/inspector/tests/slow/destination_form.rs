@@ -28,9 +28,9 @@ async fn form_that_is_shown_again_repeats_no_secret() {
     ];
 
     for path in [
-        "/push".to_owned(),
-        format!("/push/{id}/change"),
-        format!("/push/{id}/try"),
+        "/subscriptions".to_owned(),
+        format!("/subscriptions/{id}/change"),
+        format!("/subscriptions/{id}/try"),
     ] {
         for headers in [
             "X-Api-Key: hunter2",
@@ -61,7 +61,7 @@ async fn form_that_is_shown_again_repeats_no_secret() {
     let empty = app
         .form(
             Some(&ada),
-            &format!("/push/{id}/change"),
+            &format!("/subscriptions/{id}/change"),
             &[("headers", "X-Api-Key: \r\n")],
         )
         .await;
@@ -82,19 +82,22 @@ async fn member_sees_only_which_settings_exist_and_the_origin() {
         set url = 'http://127.0.0.1:9/MY.T0K3N-path', response = 'Cannot POST /MY.T0K3N-path'";
     app.db.execute(echo, &[]).await;
 
-    let text = page_text(&app.visit(As::Browser(&bob), &format!("/push/{id}")).await);
+    let text = page_text(
+        &app.visit(As::Browser(&bob), &format!("/subscriptions/{id}"))
+            .await,
+    );
     assert!(
         text.contains("Uses Headers, Basic authentication"),
         "{text}"
     );
 
     for path in [
-        "/push".to_owned(),
-        format!("/push/{id}"),
+        "/subscriptions".to_owned(),
+        format!("/subscriptions/{id}"),
         format!("/deliveries/{delivery}"),
         "/events/alpha/1?tab=deliveries".to_owned(),
-        "/api/push-subscriptions".to_owned(),
-        format!("/api/push-subscriptions/{id}"),
+        "/api/subscriptions".to_owned(),
+        format!("/api/subscriptions/{id}"),
         format!("/api/deliveries/{delivery}"),
     ] {
         let response = app.visit(As::Browser(&ada), &path).await;

@@ -108,23 +108,23 @@ async fn event_that_one_subscription_lacks_is_not_delivered() {
         "update deliveries set script_cancelled_at = completed_at
          where subscription_id = $1 and sequence = 1",
         "update subscription_cursors set cursor = 2, state = 'paused' where subscription_id = $1",
-        r#"update push_subscriptions set filter = '"amount>1"' where id = $1"#,
+        r#"update subscriptions set filter = '"amount>1"' where id = $1"#,
     ] {
         app.db.execute(statement, &[&billing]).await;
     }
 
     let list = async |query: &str| sequences(&app, &ada, &format!("/api/events?{query}")).await;
     let page = async |path: &str| page_text(&app.get(As::Browser(&ada), path).await);
-    assert_eq!(list("push=delivered").await, [1]);
-    assert_eq!(list("push=cancelled").await, [2]);
-    assert_eq!(list("push=pending&type=s*,other").await, [4]);
-    assert_eq!(list("push=pending").await, [4, 3]);
+    assert_eq!(list("state=delivered").await, [1]);
+    assert_eq!(list("state=cancelled").await, [2]);
+    assert_eq!(list("state=waiting&type=s*,other").await, [4]);
+    assert_eq!(list("state=waiting").await, [4, 3]);
     assert_eq!(
-        list(&format!("subscription={shop}&push=delivered")).await,
+        list(&format!("subscription={shop}&state=delivered")).await,
         [4, 3, 2, 1]
     );
 
-    let query = format!("q=ch_18&type=paid&subscription={billing}&push=undelivered");
+    let query = format!("q=ch_18&type=paid&subscription={billing}&state=undelivered");
     assert_eq!(list(&query).await, [3, 2]);
     assert_order(
         &page(&format!("/events?{query}")).await,
@@ -139,7 +139,7 @@ async fn event_that_one_subscription_lacks_is_not_delivered() {
         .call(As::Browser(&ada), "POST", "/api/deliveries/cancel", backlog)
         .await;
     assert_eq!(response.status, 200, "{}", response.text());
-    assert_eq!(list("push=cancelled").await, [4, 3, 2]);
+    assert_eq!(list("state=cancelled").await, [4, 3, 2]);
     for (sequence, is_offered) in [(1, false), (2, true), (3, true)] {
         let text = page(&format!("/events/alpha/{sequence}")).await;
         assert_eq!(text.contains("Replay Delivered"), is_offered, "{text}");
@@ -148,7 +148,7 @@ async fn event_that_one_subscription_lacks_is_not_delivered() {
     let target = [("to", billing.as_str())];
     app.form(Some(&ada), "/events/alpha/3/replay", &target)
         .await;
-    assert_eq!(list("push=cancelled").await, [4, 2]);
+    assert_eq!(list("state=cancelled").await, [4, 2]);
 }
 
 #[tokio::test]
@@ -188,7 +188,9 @@ async fn failure_shows_its_types_and_the_start_of_an_error_page() {
         .execute("update attempts set response = $1", &[&response.as_bytes()])
         .await;
 
-    let page = app.get(As::Browser(&ada), &format!("/push/{id}")).await;
+    let page = app
+        .get(As::Browser(&ada), &format!("/subscriptions/{id}"))
+        .await;
     assert_order(&page_text(&page), &["500 No &lt;img&gt;", "paid"]);
 
     let page = app.get(As::Browser(&ada), "/events/alpha/1").await;

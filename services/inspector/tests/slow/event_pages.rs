@@ -78,7 +78,7 @@ async fn paused_subscription_explains_why_an_event_did_not_arrive() {
     deliver(&app, &id, 1, "pending", 503).await;
     app.form(
         Some(&ada),
-        &format!("/push/{id}/pause"),
+        &format!("/subscriptions/{id}/pause"),
         &[("reason", "a move")],
     )
     .await;
@@ -193,8 +193,8 @@ async fn list_shows_the_result_of_each_event_in_words() {
     );
 
     for (filter, row_count) in [
-        ("push=undelivered", 2),
-        ("push=delivered", 1),
+        ("state=undelivered", 2),
+        ("state=delivered", 1),
         ("last=15m", 0),
         ("last=1h", 4),
         ("q=two", 1),
@@ -376,7 +376,7 @@ async fn replay_forms_respect_the_filter() {
     deliver(&app, &id, 3, "failed", 500).await;
     app.db
         .execute(
-            r#"update push_subscriptions set filter = '{"type": "acme"}'"#,
+            r#"update subscriptions set filter = '{"type": "acme"}'"#,
             &[],
         )
         .await;
@@ -461,7 +461,7 @@ async fn replay_forms_respect_the_filter() {
 #[tokio::test]
 async fn search_becomes_the_filter_of_a_subscription() {
     let (app, ada) = open(&["a"]).await;
-    let link = "/push/new?source=alpha&where=type%3Dpush%20body.n%3E%3D5";
+    let link = "/subscriptions/new?source=alpha&where=type%3Dpush%20body.n%3E%3D5";
 
     let page = app
         .get(

@@ -173,7 +173,7 @@ async fn events_are_found_by_headers_body_id_and_type() {
         ("q=data.id?&last=1h", 0),
         ("q=data.id?&last=2h", 15),
         ("q=provider-7", 1),
-        ("delivery_id=provider-7", 1),
+        ("provider_id=provider-7", 1),
         ("type=rare.type", 1),
         ("q=header.x-github-event?", 30),
         ("q=data.id?&source=beta", 15),

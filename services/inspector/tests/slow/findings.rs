@@ -145,7 +145,10 @@ async fn only_readers_of_the_source_get_a_finding_and_nothing_else_repeats_it() 
 
     let reader = app.user("member", "reader@example.com", &["alpha"]).await;
     let outsider = app.user("member", "outsider@example.com", &["beta"]).await;
-    for path in [outage.path(), format!("/push/{}/findings", outage.id)] {
+    for path in [
+        outage.path(),
+        format!("/subscriptions/{}/findings", outage.id),
+    ] {
         assert!(
             app.get(As::Browser(&reader), &path)
                 .await
@@ -159,7 +162,7 @@ async fn only_readers_of_the_source_get_a_finding_and_nothing_else_repeats_it() 
         "/api/problems",
         "/api/audit",
         "/",
-        &format!("/push/{}", outage.id),
+        &format!("/subscriptions/{}", outage.id),
     ] {
         let page = app.get(As::Browser(&outage.ada), path).await.text();
         assert!(!page.contains("jpy_cash"), "{path}: {page}");
@@ -215,7 +218,7 @@ async fn names_and_values_are_escaped_and_cut() {
         .app
         .get(
             As::Browser(&outage.ada),
-            &format!("/push/{}/findings", outage.id),
+            &format!("/subscriptions/{}/findings", outage.id),
         )
         .await;
     assert!(!page.text().contains("<img>") && page_text(&page).contains("&lt;b&gt;"));

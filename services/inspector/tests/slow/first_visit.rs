@@ -26,7 +26,10 @@ async fn steps_end_for_good_with_a_listener_or_a_delivery() {
         app.store("alpha", "1 minute", &[Stored::default()]).await;
 
         app.db.execute(&attempts(0), &[]).await;
-        assert_order(&first_page(&app, &ada).await, &[LAST_STEP, "Routes"]);
+        assert_order(
+            &first_page(&app, &ada).await,
+            &[LAST_STEP, "SubscriptionDelivered"],
+        );
 
         app.db.execute(forget[0], &[]).await;
         app.db.execute(evidence, &[]).await;
@@ -51,7 +54,10 @@ async fn hidden_steps_are_hidden_for_all_administrators() {
     }
 
     let page = first_page(&app, &eve).await;
-    assert!(page.contains("Routes") && !page.contains("step"), "{page}");
+    assert!(
+        page.contains("SubscriptionDelivered") && !page.contains("step"),
+        "{page}"
+    );
 }
 
 #[tokio::test]

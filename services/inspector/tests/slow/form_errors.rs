@@ -57,7 +57,7 @@ async fn all_mistakes_in_the_settings_are_shown_at_once() {
     fields.extend([("name", "renamed"), ("ordered", "true")]);
 
     let page = app
-        .form(Some(&ada), &format!("/push/{id}/change"), &fields)
+        .form(Some(&ada), &format!("/subscriptions/{id}/change"), &fields)
         .await
         .text();
 
@@ -85,19 +85,19 @@ async fn each_form_shows_its_error_at_the_field() {
 
     for (path, form, name, start) in [
         (
-            "/push",
+            "/subscriptions",
             "source=alpha&url=http://127.0.0.1:9/&name=warehouse",
             "name",
             "Name: another",
         ),
         (
-            "/push",
+            "/subscriptions",
             "source=alpha&url=http://127.0.0.1:9/&headers=x",
             "headers",
             "Names and values: line 1",
         ),
         (
-            "/push?alerts",
+            "/subscriptions?alerts",
             "url=ftp://example.com/",
             "url",
             "Webhook URL",

@@ -60,7 +60,7 @@ async fn report_names_its_sender_shows_its_text_to_few_and_changes_nothing_else(
         for path in [
             "/api/problems",
             "/api/deliveries",
-            "/api/events?push=failed",
+            "/api/events?state=failed",
             "/api/events/alpha/1",
         ] {
             bodies.push(team.app.get(As::Browser(&team.ada), path).await.text());

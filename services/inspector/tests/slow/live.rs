@@ -110,7 +110,7 @@ async fn invalid_live_filter_is_rejected() {
     let unknown = app
         .get(
             As::Token(&app.admin_token().await),
-            "/api/events/live?push=failed",
+            "/api/events/live?state=failed",
         )
         .await;
     assert_eq!(unknown.status, 400, "{}", unknown.text());

@@ -153,7 +153,7 @@ async fn tokens_members_and_subscriptions_can_name_a_new_source_at_once() {
     admin
         .ok(
             "POST",
-            "push-subscriptions",
+            "subscriptions",
             json!({"source": "door", "url": "http://127.0.0.1:9/"}),
         )
         .await;

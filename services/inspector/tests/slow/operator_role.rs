@@ -51,7 +51,7 @@ async fn each_route_works_only_within_the_operators_sources() {
         }
     }
 
-    let test = format!("/api/push-subscriptions/{}/tests/t1", team.id);
+    let test = format!("/api/subscriptions/{}/tests/t1", team.id);
     assert_eq!(
         team.app.get(As::Token(&team.admin), &test).await.json()["error"],
         "no token: s3cret"
@@ -66,7 +66,7 @@ async fn bulk_replay_works_only_within_the_operators_rights() {
     let api = "/api/events/replay";
     let page = "/events/replay?source=alpha";
     let form = [("first", "1"), ("last", "1"), ("to", team.id.as_str())];
-    let request = |source: &str| json!({"source": source, "push": [team.id]});
+    let request = |source: &str| json!({"source": source, "subscriptions": [team.id]});
 
     for source in ["alpha", "beta"] {
         let response = app
@@ -93,8 +93,8 @@ async fn bulk_replay_works_only_within_the_operators_rights() {
 #[tokio::test]
 async fn operator_cannot_undo_a_pause_of_an_administrator_or_skip_a_backlog() {
     let team = Team::open(1).await;
-    let path = |action: &str| format!("/api/push-subscriptions/{}/{action}", team.id);
-    let page = format!("/push/{}", team.id);
+    let path = |action: &str| format!("/api/subscriptions/{}/{action}", team.id);
+    let page = format!("/subscriptions/{}", team.id);
 
     assert_eq!(team.post(&path("pause"), json!({})).await.status, 204);
     let shown = team.page(&page).await;
@@ -139,7 +139,7 @@ async fn operator_cannot_retry_what_the_filter_excludes_by_now() {
         assert!(team.page(page).await.contains("Retry now"), "{page}");
     }
 
-    let path = format!("/api/push-subscriptions/{}", team.id);
+    let path = format!("/api/subscriptions/{}", team.id);
     let change = json!({"where": {"type": "other"}});
     let response = team
         .app

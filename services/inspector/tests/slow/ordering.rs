@@ -118,7 +118,7 @@ async fn operators_cannot_jump_the_queue_until_the_key_is_removed() {
 
     let ada = app.user("admin", "ada@example.com", &[]).await;
     for (path, says) in [
-        (&format!("/push/{id}")[..], "Blocked keys"),
+        (&format!("/subscriptions/{id}")[..], "Blocked keys"),
         (&last["/api".len()..], "has failed 3 times."),
     ] {
         let page = app.visit(As::Browser(&ada), path).await.text();

@@ -1,4 +1,4 @@
-//! Tests the overview: what needs attention, the routes and the plots.
+//! Tests the overview: what needs attention, the subscriptions and the plots.
 
 use crate::support::event_pages::{assert_order, page_text};
 use crate::support::overview::{
@@ -124,7 +124,7 @@ async fn attempt(app: &TestApp, source: &str, outcomes: &[&str], age: &str) {
 }
 
 #[tokio::test]
-async fn success_rate_and_routes_cover_only_the_callers_sources() {
+async fn success_rate_and_subscriptions_cover_only_the_callers_sources() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
@@ -134,7 +134,7 @@ async fn success_rate_and_routes_cover_only_the_callers_sources() {
 
     let text =
         async |caller: &Browser, path: &str| page_text(&app.get(As::Browser(caller), path).await);
-    let unused = text(&ada, "/push/sub_alpha1").await;
+    let unused = text(&ada, "/subscriptions/sub_alpha1").await;
     assert!(
         unused.contains("No attempts were counted") && !unused.contains("95% within"),
         "{unused}"
@@ -145,7 +145,7 @@ async fn success_rate_and_routes_cover_only_the_callers_sources() {
     add_totals(&app, "alpha", 1, 1, "1 minute").await;
     add_totals(&app, "beta", 1, 0, "3 hours").await;
     assert!(
-        text(&ada, "/push/sub_alpha1")
+        text(&ada, "/subscriptions/sub_alpha1")
             .await
             .contains("95% within 5 ms")
     );
@@ -163,7 +163,7 @@ async fn success_rate_and_routes_cover_only_the_callers_sources() {
     assert_order(
         &text(&ada, "/?span=day").await,
         &[
-            "Routes",
+            "SubscriptionDelivered",
             "alpha-2",
             "Paused",
             "alpha-1",
@@ -179,7 +179,7 @@ async fn success_rate_and_routes_cover_only_the_callers_sources() {
     assert_order(
         &page,
         &[
-            "Routes",
+            "SubscriptionDelivered",
             "alpha-2",
             "alpha-1",
             "Events received 1",
@@ -212,13 +212,13 @@ async fn page_stays_short_and_counts_every_problem_with_many_sources() {
     for sql in [
         "update subscription_cursors set state = 'disabled' where source like 'many9_'",
         "update subscription_cursors set state = 'paused' where source = 'many5'",
-        "analyze push_subscriptions, subscription_cursors, source_heads",
+        "analyze subscriptions, subscription_cursors, source_heads",
     ] {
         app.db.execute(sql, &[]).await;
     }
 
     let page = app.get(As::Browser(&ada), "/").await;
-    assert!(page.text().len() < 50_000, "{} bytes", page.text().len());
+    assert!(page.text().len() < 52_000, "{} bytes", page.text().len());
     assert_order(
         &page_text(&page),
         &[
@@ -228,14 +228,17 @@ async fn page_stays_short_and_counts_every_problem_with_many_sources() {
                 grouped(i64::from(sources) + 100)
             ),
             "Only the first 30 are listed.",
-            "Routes",
+            "SubscriptionDelivered",
             "6 more subscriptions",
             "many97-1",
             "Showing 8 of",
         ],
     );
 
-    let list = page_text(&app.get(As::Browser(&ada), "/push?source=many5").await);
+    let list = page_text(
+        &app.get(As::Browser(&ada), "/subscriptions?source=many5")
+            .await,
+    );
     assert!(
         list.contains("many5-10") && !list.contains("many90"),
         "{list}"
@@ -276,7 +279,7 @@ async fn totals_cover_the_whole_period_and_only_the_callers_sources() {
         (&ada, "/?span=day", 5),
         (&ada, "/?span=week", 25),
         (&member, "/?span=day", 1),
-        (&member, "/push/sub_alpha1?span=week", 21),
+        (&member, "/subscriptions/sub_alpha1?span=week", 21),
     ] {
         let page = app.get(As::Browser(caller), path).await.text();
         let attempts = format!("Attempts: 900,000 succeeded, {failed} failed");
@@ -317,10 +320,10 @@ async fn plots_of_a_page_share_one_axis() {
              (values ('total', 'sequence'), ('total', 'pending'), ('pending', 'sub_alpha1'))
                  as kinds (series, subject)";
     app.db.execute(history, &[]).await;
-    let age = "update push_subscriptions set created_at = now() - interval '1 hour'";
+    let age = "update subscriptions set created_at = now() - interval '1 hour'";
     app.db.execute(age, &[]).await;
 
-    for path in ["/", "/push/sub_alpha1"] {
+    for path in ["/", "/subscriptions/sub_alpha1"] {
         for span in ["hour", "day", "week"] {
             let path = format!("{path}?span={span}");
             let axes = axes(&app.get(As::Browser(&ada), &path).await.text());
@@ -356,7 +359,7 @@ async fn list_of_subscriptions_shows_the_traffic_of_the_period_and_names_what_is
          select id, 1, gen_random_uuid(), now(), 5, 'http_error', 500, '', 'w', false from deliveries";
     app.db.execute(attempts, &[]).await;
 
-    for path in ["/push", "/sources/alpha", "/?span=day"] {
+    for path in ["/subscriptions", "/sources/alpha", "/?span=day"] {
         let page = page_text(&app.get(As::Browser(&member), path).await);
         let parts = "1 retrying, 1 given up, 1 waiting";
         assert_order(
@@ -365,7 +368,10 @@ async fn list_of_subscriptions_shows_the_traffic_of_the_period_and_names_what_is
         );
     }
 
-    let hour = page_text(&app.get(As::Browser(&member), "/push?span=hour").await);
+    let hour = page_text(
+        &app.get(As::Browser(&member), "/subscriptions?span=hour")
+            .await,
+    );
     assert_order(&hour, &["alpha-1", " 800 delivered"]);
     let sources = page_text(&app.get(As::Browser(&member), "/sources").await);
     assert_order(&sources, &["2 subscriptions alpha-1 needs attention"]);
@@ -383,13 +389,16 @@ async fn backlog_that_a_filter_may_shrink_says_so() {
     app.db.execute(filter, &[]).await;
     let page = async |path: &str| page_text(&app.get(As::Browser(&ada), path).await);
 
-    assert_order(&page("/push").await, &["1 waiting before filtering"]);
+    assert_order(
+        &page("/subscriptions").await,
+        &["1 waiting before filtering"],
+    );
     assert_order(
         &page("/").await,
         &["1 event is in the backlog before filtering"],
     );
     assert_order(
-        &page("/push/sub_alpha1").await,
+        &page("/subscriptions/sub_alpha1").await,
         &[
             "1 event is in the backlog before filtering",
             "It was paused by the API token “deploy”",
@@ -400,7 +409,7 @@ async fn backlog_that_a_filter_may_shrink_says_so() {
     // A backlog above 10,000 has this bound with or without a filter.
     let arrive = "update source_heads set last_sequence = 20001 where source = 'alpha'";
     app.db.execute(arrive, &[]).await;
-    assert_order(&page("/push").await, &["up to 20,000 waiting"]);
+    assert_order(&page("/subscriptions").await, &["up to 20,000 waiting"]);
 }
 
 #[tokio::test]

@@ -21,7 +21,7 @@ async fn pending_deliveries_are_cancelled_by_selection_or_filter() {
     let subscription = subscribe_with_backlog(&app, &ada, 4).await;
 
     let list = app
-        .get(As::Browser(&ada), "/events?push=pending")
+        .get(As::Browser(&ada), "/events?state=waiting")
         .await
         .text();
     assert!(
@@ -49,11 +49,11 @@ async fn pending_deliveries_are_cancelled_by_selection_or_filter() {
     // Deliveries that were delivered meanwhile are skipped.
     let chosen = [("id", first.as_str()), ("id", second.as_str())];
     let done = app
-        .form(Some(&ada), "/deliveries/cancel?push=pending", &chosen)
+        .form(Some(&ada), "/deliveries/cancel?state=waiting", &chosen)
         .await;
     assert_eq!(
         done.header("location"),
-        Some("/events?push=pending&done=cancelled&n=1"),
+        Some("/events?state=waiting&done=cancelled&n=1"),
         "{}",
         done.text()
     );
@@ -63,7 +63,10 @@ async fn pending_deliveries_are_cancelled_by_selection_or_filter() {
     );
 
     let body = app
-        .get(As::Browser(&ada), "/events?push=pending&done=cancelled&n=1")
+        .get(
+            As::Browser(&ada),
+            "/events?state=waiting&done=cancelled&n=1",
+        )
         .await
         .text();
     assert!(body.contains("Cancelled: 1 delivery."), "{body}");
@@ -97,7 +100,7 @@ async fn pending_deliveries_are_cancelled_by_selection_or_filter() {
     let done = app.form(Some(&ada), "/deliveries/cancel", &go).await;
     assert_eq!(
         done.header("location"),
-        Some(format!("/push/{subscription}?done=cancelled&n=2").as_str())
+        Some(format!("/subscriptions/{subscription}?done=cancelled&n=2").as_str())
     );
     assert_eq!(
         states(&app).await,
@@ -248,7 +251,7 @@ async fn captured_secret_is_reported_but_never_shown() {
     let bob = app.user("member", "bob@example.com", &["alpha"]).await;
 
     let page = app.get(As::Browser(&ada), "/sources/alpha").await.text();
-    let action = "href=\"/sources/alpha/renew-secret\"";
+    let action = "href=\"/sources/alpha/accept-secret\"";
     assert!(
         page.contains("only the first one is accepted") && page.contains(action),
         "{page}"
@@ -274,12 +277,12 @@ async fn page_says_that_the_time_for_a_first_handshake_has_expired() {
 
     let page = app.get(As::Browser(&ada), "/sources/alpha").await.text();
     assert!(
-        page.contains("handshake expired") && page.contains("/sources/alpha/renew-secret"),
+        page.contains("handshake expired") && page.contains("/sources/alpha/accept-secret"),
         "{page}"
     );
 
     let response = app
-        .form(Some(&ada), "/sources/alpha/renew-secret", &[])
+        .form(Some(&ada), "/sources/alpha/accept-secret", &[])
         .await;
     assert_eq!(response.status, 303);
     let page = app.get(As::Browser(&ada), "/sources/alpha").await.text();
@@ -293,7 +296,7 @@ async fn page_says_that_the_time_for_a_first_handshake_has_expired() {
 async fn administrator_lets_the_provider_replace_its_secret() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let path = "/api/sources/alpha/renew-secret";
+    let path = "/api/sources/alpha/accept-secret";
 
     // The source neither has nor expects a secret from a handshake.
     let none = app.call(As::Browser(&ada), "POST", path, Value::Null).await;
@@ -338,7 +341,7 @@ async fn administrator_lets_the_provider_replace_its_secret() {
         .execute("update captured_secrets set renewable_until = null", &[])
         .await;
     let form = app
-        .form(Some(&ada), "/sources/alpha/renew-secret", &[])
+        .form(Some(&ada), "/sources/alpha/accept-secret", &[])
         .await;
     assert_eq!(form.status, 303);
     assert_eq!(
@@ -357,7 +360,7 @@ async fn administrator_lets_the_provider_replace_its_secret() {
     let audited = app
         .db
         .query(
-            "select actor, subject from audit where action = 'source.renew_secret'",
+            "select actor, subject from audit where action = 'source.accept_secret'",
             &[],
         )
         .await;
@@ -399,7 +402,7 @@ async fn idle_subjects_write_no_samples_and_are_plotted_as_zero() {
     // The inspector's own sampler must add no minutes.
     let setup = "begin; lock table samples; revoke insert on samples from hooks_inspector;
         delete from samples;
-        insert into push_subscriptions (id, name, source, url, secret, created_by)
+        insert into subscriptions (id, name, source, url, secret, created_by)
         values ('s', 's', 'alpha', 'u', '', '');
         insert into subscription_cursors (subscription_id, source, cursor)
         values ('s', 'alpha', 3)";
@@ -592,15 +595,15 @@ async fn failed_deliveries_are_cancelled_without_the_pending_ones() {
     let done = app.form(Some(&ada), "/deliveries/cancel", &chosen).await;
     assert_eq!(
         done.header("location"),
-        Some("/events?push=failed&done=cancelled&n=1")
+        Some("/events?state=failures&done=cancelled&n=1")
     );
 
     let again = app.form(Some(&ada), "/deliveries/cancel", &chosen).await;
     assert_eq!(again.status, 400, "cancelling nothing is no success");
 
-    let path = "/deliveries/cancel?push=failed";
+    let path = "/deliveries/cancel?state=failures";
     let list = app
-        .get(As::Browser(&ada), "/events?push=failed")
+        .get(As::Browser(&ada), "/events?state=failures")
         .await
         .text();
     assert!(list.contains(path), "{list}");
@@ -626,7 +629,7 @@ async fn overview_does_not_count_failures_of_a_deleted_subscription() {
     let before = app.get(As::Browser(&ada), "/api/overview").await.json();
     assert_eq!(before["failed"], 3);
 
-    let path = format!("/api/push-subscriptions/{subscription}");
+    let path = format!("/api/subscriptions/{subscription}");
     app.call(As::Browser(&ada), "DELETE", &path, Value::Null)
         .await;
     let after = app.get(As::Browser(&ada), "/api/overview").await.json();

@@ -28,7 +28,12 @@ async fn stuck_delivery_is_a_problem_until_it_succeeds() {
             problems(&app, &member, "").await,
             "alpha-1 retrying warning"
         );
-        for path in ["/", "/push", "/push/sub_alpha1", "/sources/alpha"] {
+        for path in [
+            "/",
+            "/subscriptions",
+            "/subscriptions/sub_alpha1",
+            "/sources/alpha",
+        ] {
             let page = app.get(As::Browser(&member), path).await.text();
             assert!(page.contains("alpha/1 has been failing"), "{path}: {page}");
         }
@@ -67,13 +72,13 @@ async fn problems_come_first_at_any_size() {
     let ada = app.sign_in("ada@example.com").await;
     for sql in [
         "update subscription_cursors set state = 'disabled' where subscription_id = 'sub_alpha99'",
-        "analyze push_subscriptions, subscription_cursors",
+        "analyze subscriptions, subscription_cursors",
     ] {
         app.db.execute(sql, &[]).await;
     }
 
     for caller in [&ada, &member] {
-        for path in ["/", "/push", "/sources/alpha"] {
+        for path in ["/", "/subscriptions", "/sources/alpha"] {
             let started = Instant::now();
             let page = app.get(As::Browser(caller), path).await.text();
             println!("{path}: {:?}", started.elapsed());
@@ -85,7 +90,10 @@ async fn problems_come_first_at_any_size() {
         }
     }
 
-    let second = app.get(As::Browser(&member), "/push?page=2").await.text();
+    let second = app
+        .get(As::Browser(&member), "/subscriptions?page=2")
+        .await
+        .text();
     // The random token could contain any short word.
     let second = second.replace(&member.csrf, "");
     assert!(
@@ -104,7 +112,7 @@ async fn paused_source_alerts_once_at_any_size() {
 
     subscribe_all(&app, "values ('alpha')", total, "active").await;
     app.db
-        .execute("analyze push_subscriptions, subscription_cursors", &[])
+        .execute("analyze subscriptions, subscription_cursors", &[])
         .await;
     print_evaluation_time(&app, &format!("{total} subscriptions")).await;
 

@@ -3,7 +3,7 @@
 
 use crate::support::replaced::Burst;
 use crate::support::test_app::As;
-use hooks_push_api::LatestOnly;
+use hooks_push_api::Debounce;
 use serde_json::json;
 
 #[tokio::test]
@@ -15,7 +15,7 @@ async fn only_a_retry_of_the_delivery_itself_ends_its_period() {
     assert!(result.contains(r#""count":0"#), "{result}");
 
     for action in ["pause", "resume"] {
-        let path = format!("/api/push-subscriptions/{}/{action}", burst.subscription);
+        let path = format!("/api/subscriptions/{}/{action}", burst.subscription);
         burst.post(&path, json!({})).await;
     }
     assert!(burst.is_in_period().await);
@@ -59,7 +59,7 @@ async fn retry_behind_another_delivery_ends_the_period_and_keeps_the_order() {
 }
 
 #[tokio::test]
-async fn offers_to_send_a_failed_delivery_again_warn_only_with_latest_only() {
+async fn offers_to_send_a_failed_delivery_again_warn_only_with_debounce() {
     let burst = Burst::start().await;
     let ada = burst.app.user("admin", "ada@example.com", &[]).await;
     let fail = "update deliveries set state = 'failed', failure = 'exhausted', replaced_by = null
@@ -68,7 +68,7 @@ async fn offers_to_send_a_failed_delivery_again_warn_only_with_latest_only() {
     let has_warning = async |path: &str| {
         let response = burst.app.visit(As::Browser(&ada), path).await;
         assert_eq!(response.status, 200, "{path}");
-        response.text().contains(LatestOnly::RESEND_WARNING)
+        response.text().contains(Debounce::RESEND_WARNING)
     };
 
     let offers = [
@@ -81,25 +81,25 @@ async fn offers_to_send_a_failed_delivery_again_warn_only_with_latest_only() {
     for path in offers {
         assert!(has_warning(path).await, "{path}");
     }
-    assert!(!has_warning("/events?push=pending").await);
+    assert!(!has_warning("/events?state=waiting").await);
 
     let plan_has_note = async || {
         let plan = burst
             .app
             .get(As::Browser(&ada), "/deliveries/retry?state=failed")
             .await;
-        plan.text().contains(LatestOnly::BULK_RETRY_NOTE)
+        plan.text().contains(Debounce::BULK_RETRY_NOTE)
     };
     assert!(plan_has_note().await);
 
     let problems = burst.get("/api/problems").await.to_string();
-    assert!(problems.contains(LatestOnly::BULK_RETRY_NOTE), "{problems}");
+    assert!(problems.contains(Debounce::BULK_RETRY_NOTE), "{problems}");
 
     burst.post("/api/deliveries/dlv_2/cancel", json!({})).await;
     let page = burst.app.visit(As::Browser(&ada), "/events/alpha/2").await;
     assert!(page.text().contains("/events/replay?id=alpha/2"));
 
-    let remove = "update push_subscriptions set latest_only = null";
+    let remove = "update subscriptions set debounce = null";
     burst.app.db.execute(remove, &[]).await;
     assert!(!plan_has_note().await);
     for path in offers {
@@ -133,7 +133,7 @@ async fn tab_cancelled_lists_a_replaced_event_and_offers_no_replay_of_all() {
 
     let page = burst
         .app
-        .get(As::Browser(&ada), "/events?push=cancelled")
+        .get(As::Browser(&ada), "/events?state=cancelled")
         .await
         .text();
     assert!(
@@ -141,7 +141,7 @@ async fn tab_cancelled_lists_a_replaced_event_and_offers_no_replay_of_all() {
         "{page}"
     );
     assert_eq!(
-        burst.get("/api/events?push=cancelled").await["items"],
+        burst.get("/api/events?state=cancelled").await["items"],
         json!([])
     );
 }

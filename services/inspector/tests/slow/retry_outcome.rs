@@ -17,7 +17,7 @@ async fn ticked_and_single_retries_suggest_no_success() {
     let text = incident.text(&path).await;
     assert_order(&text, &["Sending 1 delivery to shop…", "1 given up"]);
 
-    let action = format!("/deliveries/{single}/retry?push=failed&back=event");
+    let action = format!("/deliveries/{single}/retry?state=failures&back=event");
     let done = incident.app.form(Some(&incident.ada), &action, &[]).await;
     let text = incident
         .text(done.header("location").expect("a redirect"))
@@ -67,7 +67,8 @@ async fn paused_deliveries_are_named_and_not_awaited() {
     let incident = Incident::start(2).await;
     let Incident { app, ada, id } = &incident;
     let path = incident.retry_all().await;
-    app.form(Some(ada), &format!("/push/{id}/pause"), &[]).await;
+    app.form(Some(ada), &format!("/subscriptions/{id}/pause"), &[])
+        .await;
 
     let page = app.get(As::Browser(ada), &path).await;
     assert_order(&page_text(&page), &["0 of 2 deliveries", "2 paused"]);
@@ -80,7 +81,7 @@ async fn blocked_and_replaced_deliveries_are_named_and_not_awaited() {
     let incident = Incident::start(4).await;
     let path = incident.retry_all().await;
     for change in [
-        "update push_subscriptions set ordered = true",
+        "update subscriptions set ordered = true",
         "update deliveries set cycle_attempts = 1 where sequence = 1",
         "update deliveries set state = 'cancelled', completed_at = now(), replaced_by = 4
          where sequence = 2",

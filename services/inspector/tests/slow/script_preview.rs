@@ -10,7 +10,7 @@ async fn preview_takes_a_script_of_the_largest_size_and_rejects_invalid_requests
     use_inspector_for_scripts();
     let (app, ada) = open(&["paid"]).await;
     let id = subscribe(&app, &ada, "shop", "latest").await;
-    let path = format!("/api/push-subscriptions/{id}/preview");
+    let path = format!("/api/subscriptions/{id}/preview");
 
     for (body, status, field) in [
         (json!({}), 400, "transform"),
@@ -32,7 +32,7 @@ async fn preview_takes_a_script_of_the_largest_size_and_rejects_invalid_requests
     let page = page_text(
         &app.form(
             Some(&ada),
-            &format!("/push/{id}/preview"),
+            &format!("/subscriptions/{id}/preview"),
             &[("transform", &largest)],
         )
         .await,
@@ -43,7 +43,7 @@ async fn preview_takes_a_script_of_the_largest_size_and_rejects_invalid_requests
     );
 
     let stored = app
-        .get(As::Browser(&ada), &format!("/api/push-subscriptions/{id}"))
+        .get(As::Browser(&ada), &format!("/api/subscriptions/{id}"))
         .await
         .json();
     assert_eq!(stored["transform"], Value::Null);
@@ -54,7 +54,7 @@ async fn saving_warns_of_a_script_that_fails_for_a_matching_event() {
     use_inspector_for_scripts();
     let (app, ada) = open(&["broken", "paid"]).await;
     let id = subscribe(&app, &ada, "shop", "latest").await;
-    let path = format!("/api/push-subscriptions/{id}");
+    let path = format!("/api/subscriptions/{id}");
     let save = async |change| {
         app.call(As::Browser(&ada), "PATCH", &path, change)
             .await
@@ -75,8 +75,8 @@ async fn saving_warns_of_a_script_that_fails_for_a_matching_event() {
 
     let script = "function handler() { return process.env.KEY; }";
     for (path, name) in [
-        ("/push".to_owned(), "new"),
-        (format!("/push/{id}/change"), "shop"),
+        ("/subscriptions".to_owned(), "new"),
+        (format!("/subscriptions/{id}/change"), "shop"),
     ] {
         let form = [
             ("source", "alpha"),

@@ -480,7 +480,7 @@ async fn hints_come_only_from_sources_that_the_caller_may_see() {
         for path in [
             "/events?",
             "/api/events?",
-            "/events?source=alpha&push=failed&",
+            "/events?source=alpha&state=failures&",
         ] {
             let path = format!("{path}q={query}");
             let text = async |user| app.get(As::Browser(user), &path).await.text();

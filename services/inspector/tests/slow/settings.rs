@@ -17,7 +17,7 @@ async fn invalid_forms_keep_what_was_entered() {
 
     for (path, fields, kept) in [
         (
-            "/push",
+            "/subscriptions",
             subscription.as_slice(),
             "<option value=\"beta\" selected>",
         ),
@@ -53,9 +53,9 @@ async fn invalid_forms_keep_what_was_entered() {
     );
 }
 
-/// The settings `record_response`, `preserve_method` and `url` of the only subscription.
+/// The settings `recorded_response_bytes`, `preserve_method` and `url` of the only subscription.
 async fn switches_and_url(app: &TestApp) -> (i32, bool, String) {
-    let sql = "select record_response, preserve_method, url from push_subscriptions";
+    let sql = "select recorded_response_bytes, preserve_method, url from subscriptions";
     let row = app.db.query_one(sql, &[]).await;
     (row.get(0), row.get(1), row.get(2))
 }
@@ -70,19 +70,19 @@ async fn subscription_form_changes_switches_and_keeps_other_settings() {
         ("url", "http://127.0.0.1:9/?key=s3cret"),
         ("name", "shop"),
     ];
-    let created = app.form(Some(&ada), "/push", &fields).await;
+    let created = app.form(Some(&ada), "/subscriptions", &fields).await;
     assert_eq!(created.status, 200, "{}", created.text());
     let id: String = app
         .db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0);
-    let path = format!("/push/{id}/change");
+    let path = format!("/subscriptions/{id}/change");
 
     // As a browser sends them: the hidden field, then the checked box.
     let on = [
-        ("record_response", "0"),
-        ("record_response", "1024"),
+        ("recorded_response_bytes", "0"),
+        ("recorded_response_bytes", "1024"),
         ("preserve_method", "false"),
         ("preserve_method", "true"),
     ];
@@ -91,7 +91,7 @@ async fn subscription_form_changes_switches_and_keeps_other_settings() {
     assert_eq!(switches_and_url(&app).await, (1024, true, url.clone()));
 
     let off = [
-        ("record_response", "0"),
+        ("recorded_response_bytes", "0"),
         ("preserve_method", "false"),
         ("url", ""),
     ];
@@ -108,7 +108,7 @@ async fn subscription_form_changes_switches_and_keeps_other_settings() {
             .await;
         let row = app
             .db
-            .query_one("select success_statuses::text from push_subscriptions", &[])
+            .query_one("select success_statuses::text from subscriptions", &[])
             .await;
         assert_eq!(page.status == 303, is_valid);
         assert_eq!(row.get::<_, &str>(0), expected);
@@ -117,7 +117,7 @@ async fn subscription_form_changes_switches_and_keeps_other_settings() {
     let invalid = [
         ("max_in_flight", "5000"),
         ("rate", "7"),
-        ("record_response", "1024"),
+        ("recorded_response_bytes", "1024"),
     ];
     let page = app.form(Some(&ada), &path, &invalid).await;
     assert!(
@@ -125,8 +125,8 @@ async fn subscription_form_changes_switches_and_keeps_other_settings() {
         "{}",
         page.text()
     );
-    let (record_response, ..) = switches_and_url(&app).await;
-    assert_eq!(record_response, 0);
+    let (recorded_response_bytes, ..) = switches_and_url(&app).await;
+    assert_eq!(recorded_response_bytes, 0);
 }
 
 #[tokio::test]
@@ -150,17 +150,20 @@ async fn filter_is_tried_before_it_is_saved() {
         ("url", "http://127.0.0.1:9/"),
         ("name", "shop"),
     ];
-    assert_eq!(app.form(Some(&ada), "/push", &fields).await.status, 200);
+    assert_eq!(
+        app.form(Some(&ada), "/subscriptions", &fields).await.status,
+        200
+    );
     let id: String = app
         .db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0);
 
     let page = app
         .form(
             Some(&ada),
-            &format!("/push/{id}/try"),
+            &format!("/subscriptions/{id}/try"),
             &[("where", "amount>=8")],
         )
         .await;
@@ -181,7 +184,7 @@ async fn filter_is_tried_before_it_is_saved() {
     let page = app
         .form(
             Some(&ada),
-            &format!("/push/{id}/try"),
+            &format!("/subscriptions/{id}/try"),
             &[("where", "amount>=")],
         )
         .await;
@@ -191,7 +194,7 @@ async fn filter_is_tried_before_it_is_saved() {
 
     let saved = app
         .db
-        .query_one("select filter is null from push_subscriptions", &[])
+        .query_one("select filter is null from subscriptions", &[])
         .await;
     assert!(saved.get::<_, bool>(0));
 }
@@ -210,7 +213,10 @@ async fn event_page_and_api_name_the_filter_that_excludes_it() {
             ("start", "0"),
             ("where", filter),
         ];
-        assert_eq!(app.form(Some(&ada), "/push", &fields).await.status, 200);
+        assert_eq!(
+            app.form(Some(&ada), "/subscriptions", &fields).await.status,
+            200
+        );
     }
 
     let page = app
@@ -283,15 +289,15 @@ async fn audit_log_names_people_and_targets() {
         ("url", "http://127.0.0.1:9/"),
         ("name", "shop"),
     ];
-    let created = app.form(Some(&ada), "/push", &fields).await;
+    let created = app.form(Some(&ada), "/subscriptions", &fields).await;
     assert_eq!(created.status, 200, "{}", created.text());
     let id: String = app
         .db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0);
 
-    app.form(Some(&ada), &format!("/push/{id}/pause"), &[])
+    app.form(Some(&ada), &format!("/subscriptions/{id}/pause"), &[])
         .await;
     app.form(Some(&ada), "/events/alpha/1/replay", &[("to", "listeners")])
         .await;
@@ -319,7 +325,7 @@ async fn audit_log_names_people_and_targets() {
         assert!(text.contains(sentence), "{sentence}: {text}");
     }
     assert!(
-        page.contains(&format!("title=\"push.paused {id}\"")),
+        page.contains(&format!("title=\"subscription.pause {id}\"")),
         "{page}"
     );
 }
@@ -329,7 +335,7 @@ async fn retry_schedule_is_set_and_shown_on_the_pages() {
     let (app, ada) = crate::support::event_pages::open(&["a"]).await;
     let id = crate::support::event_pages::subscribe(&app, &ada, "warehouse", "latest").await;
     let page = async |end: &str| {
-        app.get(As::Browser(&ada), &format!("/push/{id}{end}"))
+        app.get(As::Browser(&ada), &format!("/subscriptions/{id}{end}"))
             .await
             .text()
     };
@@ -342,7 +348,7 @@ async fn retry_schedule_is_set_and_shown_on_the_pages() {
         let saved = app
             .form(
                 Some(&ada),
-                &format!("/push/{id}/change"),
+                &format!("/subscriptions/{id}/change"),
                 &[("retry.schedule", text)],
             )
             .await;
@@ -364,7 +370,7 @@ async fn only_an_update_that_changes_something_is_audited() {
     let id = crate::support::event_pages::subscribe(&app, &ada, "warehouse", "latest").await;
 
     for path in [
-        format!("/api/push-subscriptions/{id}"),
+        format!("/api/subscriptions/{id}"),
         format!("/api/users/{}", ada.user_id),
     ] {
         for _ in 0..2 {
@@ -373,14 +379,14 @@ async fn only_an_update_that_changes_something_is_audited() {
             assert_eq!(saved.status, 200, "{}", saved.text());
         }
     }
-    let path = format!("/push/{id}/change");
+    let path = format!("/subscriptions/{id}/change");
     let saved = app.form(Some(&ada), &path, &[("name", "renamed")]).await;
     assert_eq!(saved.status, 303);
 
     let audited = "select string_agg(action, ' ' order by id) from audit
-        where action in ('push.update', 'user.update')";
+        where action in ('subscription.update', 'user.update')";
     let actions: String = app.db.query_one(audited, &[]).await.get(0);
-    assert_eq!(actions, "push.update user.update");
+    assert_eq!(actions, "subscription.update user.update");
 }
 
 #[tokio::test]
@@ -389,17 +395,17 @@ async fn pages_hide_the_path_of_a_chat_webhook() {
     let id = crate::support::event_pages::subscribe(&app, &ada, "chat", "latest").await;
     app.db
         .execute(
-            "update push_subscriptions set url = 'https://hooks.slack.com/services/s3cret'",
+            "update subscriptions set url = 'https://hooks.slack.com/services/s3cret'",
             &[],
         )
         .await;
 
     for path in [
         "/",
-        "/push",
+        "/subscriptions",
         "/sources/alpha",
-        &format!("/push/{id}"),
-        &format!("/push/{id}/settings"),
+        &format!("/subscriptions/{id}"),
+        &format!("/subscriptions/{id}/settings"),
     ] {
         let page = app.get(As::Browser(&ada), path).await;
         assert!(

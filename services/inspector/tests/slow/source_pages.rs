@@ -162,7 +162,7 @@ async fn unchanged_settings_leave_no_audit_entry() {
     let form = [
         ("verifier", "stripe"),
         ("record_rejected", "true"),
-        ("resign", "true"),
+        ("renew_signatures", "true"),
         ("retention", "7d"),
     ];
 
@@ -481,7 +481,7 @@ async fn link_beside_the_secret_cancels_failed_pending_and_unreached_events() {
     let db = &ada.app.db;
     ada.add_stripe(SECRET).await;
     ada.post(
-        "/push",
+        "/subscriptions",
         &[
             ("source", "pay"),
             ("url", "http://127.0.0.1:9/"),

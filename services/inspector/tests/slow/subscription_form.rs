@@ -7,19 +7,14 @@ use serde_json::{Value, json};
 
 async fn create(app: &TestApp, ada: &Browser, settings: Value) -> String {
     let created = app
-        .call(
-            As::Browser(ada),
-            "POST",
-            "/api/push-subscriptions",
-            settings,
-        )
+        .call(As::Browser(ada), "POST", "/api/subscriptions", settings)
         .await;
     assert_eq!(created.status, 201, "{}", created.text());
     created.json()["id"].as_str().expect("an id").to_owned()
 }
 
 async fn stored(app: &TestApp, ada: &Browser, id: &str) -> Value {
-    let path = format!("/api/push-subscriptions/{id}");
+    let path = format!("/api/subscriptions/{id}");
     app.get(As::Browser(ada), &path).await.json()
 }
 
@@ -43,14 +38,14 @@ async fn filter_that_checkboxes_cannot_express_is_shown_as_text_and_kept() {
         let settings = json!({"source": "alpha", "url": URL, "where": filter});
         let id = create(&app, &ada, settings).await;
         let page = app
-            .get(As::Browser(&ada), &format!("/push/{id}/settings"))
+            .get(As::Browser(&ada), &format!("/subscriptions/{id}/settings"))
             .await
             .text();
         assert!(page.contains("value=\"all\" checked"), "{page}");
 
         let text = value_of(&page, "where");
         let fields = [("events", "all"), ("where", &text), ("rate", "7")];
-        app.form(Some(&ada), &format!("/push/{id}/change"), &fields)
+        app.form(Some(&ada), &format!("/subscriptions/{id}/change"), &fields)
             .await;
 
         let saved = stored(&app, &ada, &id).await;
@@ -69,7 +64,7 @@ async fn type_that_matches_nothing_is_never_reported_as_up_to_date() {
         ("type", "invoice.payed"),
     ];
 
-    let preview = page_text(&app.form(Some(&ada), "/push/new", &fields).await);
+    let preview = page_text(&app.form(Some(&ada), "/subscriptions/new", &fields).await);
     assert_order(
         &preview,
         &[
@@ -78,17 +73,17 @@ async fn type_that_matches_nothing_is_never_reported_as_up_to_date() {
         ],
     );
     app.db
-        .wait_for("select count(*) from push_subscriptions", "0")
+        .wait_for("select count(*) from subscriptions", "0")
         .await;
 
-    let created = page_text(&app.form(Some(&ada), "/push", &fields).await);
+    let created = page_text(&app.form(Some(&ada), "/subscriptions", &fields).await);
     assert!(
         created.contains("matches none of the newest 2"),
         "{created}"
     );
     assert!(!created.contains("Deliver this event"), "{created}");
 
-    for path in ["/", "/push", "/sources/alpha"] {
+    for path in ["/", "/subscriptions", "/sources/alpha"] {
         let page = page_text(&app.get(As::Browser(&ada), path).await);
         assert!(!page.contains("Up to date"), "{path}: {page}");
     }
@@ -106,9 +101,11 @@ async fn command_beside_the_form_masks_credentials() {
         ("transform.script", "const key = 'hunter2';"),
     ];
 
-    let page = page_text(&app.form(Some(&ada), "/push/new", &fields).await);
+    let page = page_text(&app.form(Some(&ada), "/subscriptions/new", &fields).await);
 
-    let (_, command) = page.split_once("hooksctl push add").expect("a command");
+    let (_, command) = page
+        .split_once("hooksctl subscriptions add")
+        .expect("a command");
     assert!(!command.contains("hunter2"), "{command}");
     for part in [
         "alpha 'https://example.com/in?***'",
@@ -137,7 +134,7 @@ async fn switch_sets_the_key_of_the_preset_and_a_typed_key_replaces_it() {
     ] {
         let mut fields = vec![("ordering_key", typed), ("allow_overtaking", "true")];
         fields.extend(switch.map(|value| ("preset_key", value)));
-        app.form(Some(&ada), &format!("/push/{id}/change"), &fields)
+        app.form(Some(&ada), &format!("/subscriptions/{id}/change"), &fields)
             .await;
 
         let key = match stored(&app, &ada, &id).await["ordering_key"].take() {
@@ -160,15 +157,15 @@ async fn late_retries_are_promised_only_where_the_signature_is_renewed() {
         on conflict (name) do update set renew_after = excluded.renew_after";
     app.db.execute(renewable, &[]).await;
 
-    let created = async |source: &str, resign: &str| {
-        let name = format!("{source}-{resign}");
+    let created = async |source: &str, renew_signatures: &str| {
+        let name = format!("{source}-{renew_signatures}");
         let fields = [
             ("source", source),
             ("url", URL),
             ("name", &name),
-            ("resign", resign),
+            ("renew_signatures", renew_signatures),
         ];
-        page_text(&app.form(Some(&ada), "/push", &fields).await)
+        page_text(&app.form(Some(&ada), "/subscriptions", &fields).await)
     };
 
     let renewed = created("stripe", "true").await;
@@ -215,7 +212,7 @@ async fn shown_request_names_a_forwarded_token_without_its_value() {
             ("name", &flag),
             ("forward_credentials", &flag),
         ];
-        let page = page_text(&app.form(Some(&ada), "/push", &fields).await);
+        let page = page_text(&app.form(Some(&ada), "/subscriptions", &fields).await);
 
         assert!(!page.contains("hunter2"), "{page}");
         let line = "X-Gitlab-Token: *** The provider’s token";
@@ -227,7 +224,10 @@ async fn shown_request_names_a_forwarded_token_without_its_value() {
 async fn only_types_that_a_filter_can_name_are_offered() {
     let (app, ada) = open(&["plain", "two words", "<img>", "a,b", "any*"]).await;
 
-    let page = app.get(As::Browser(&ada), "/push/new").await.text();
+    let page = app
+        .get(As::Browser(&ada), "/subscriptions/new")
+        .await
+        .text();
 
     let boxes = page.split("name=\"type\" value=\"").skip(1);
     let offered: Vec<_> = boxes.filter_map(|rest| rest.split('"').next()).collect();

@@ -42,18 +42,18 @@ async fn bulk_buttons_change_exactly_the_listed_deliveries() {
 
     let shop_only = format!("subscription={shop}");
     for (query, button_count) in [
-        ("push=failed".to_owned(), 2),
-        ("push=failed&source=alpha".to_owned(), 2),
-        (format!("push=failed&{period}"), 2),
-        (format!("push=failed&{shop_only}"), 2),
-        (format!("push=failed&{shop_only}&cause=503"), 1),
-        ("push=pending".to_owned(), 1),
-        (format!("push=pending&{period}"), 1),
-        (format!("push=pending&{shop_only}"), 1),
-        ("push=failed&type=a".to_owned(), 0),
-        ("push=pending&q=ch_18".to_owned(), 0),
-        ("push=delivered".to_owned(), 0),
-        ("push=cancelled".to_owned(), 0),
+        ("state=failures".to_owned(), 2),
+        ("state=failures&source=alpha".to_owned(), 2),
+        (format!("state=failures&{period}"), 2),
+        (format!("state=failures&{shop_only}"), 2),
+        (format!("state=failures&{shop_only}&cause=503"), 1),
+        ("state=waiting".to_owned(), 1),
+        (format!("state=waiting&{period}"), 1),
+        (format!("state=waiting&{shop_only}"), 1),
+        ("state=failures&type=a".to_owned(), 0),
+        ("state=waiting&q=ch_18".to_owned(), 0),
+        ("state=delivered".to_owned(), 0),
+        ("state=cancelled".to_owned(), 0),
     ] {
         let html = app
             .get(As::Browser(&ada), &format!("/events?{query}"))
@@ -116,7 +116,7 @@ async fn confirm(app: &TestApp, user: &Browser, path: &str) {
     let response = app.form(Some(user), &action, &fields).await;
     let location = response.header("location").unwrap_or_default();
     assert!(
-        location.starts_with("/events?") && location.contains("push="),
+        location.starts_with("/events?") && location.contains("state="),
         "{}",
         response.text()
     );
@@ -127,7 +127,7 @@ async fn pending_pages_through_the_backlog_of_a_paused_subscription() {
     let (app, ada) = open(&[]).await;
     app.store("alpha", "3 days", &[Stored::default(); 10]).await;
     let id = subscribe(&app, &ada, "shop", "latest").await;
-    app.form(Some(&ada), &format!("/push/{id}/pause"), &[])
+    app.form(Some(&ada), &format!("/subscriptions/{id}/pause"), &[])
         .await;
     app.store("alpha", "2 days", &[Stored::default(); 40]).await;
     app.store("alpha", "1 minute", &[Stored::default(); 30])
@@ -141,12 +141,12 @@ async fn pending_pages_through_the_backlog_of_a_paused_subscription() {
         .collect();
     expected.sort();
     assert_eq!(
-        all_listed(&app, &ada, "/events?push=pending").await,
+        all_listed(&app, &ada, "/events?state=waiting").await,
         expected
     );
 
     let html = app
-        .get(As::Browser(&ada), "/events?push=pending")
+        .get(As::Browser(&ada), "/events?state=waiting")
         .await
         .text();
     assert!(
@@ -169,12 +169,12 @@ async fn every_failure_is_reached_beyond_the_counted_ones() {
         ) given (state)";
     app.db.execute(history, &[&id]).await;
 
-    let mut rows = all_listed(&app, &ada, "/events?push=failed").await;
+    let mut rows = all_listed(&app, &ada, "/events?state=failures").await;
     assert_eq!(rows.len(), 1099 + 29);
     rows.dedup();
     assert_eq!(rows.len(), 1099 + 29);
 
-    let text = page_text(&app.get(As::Browser(&ada), "/events?push=failed").await);
+    let text = page_text(&app.get(As::Browser(&ada), "/events?state=failures").await);
     assert_order(
         &text,
         &[
@@ -209,7 +209,7 @@ async fn alerts_and_replays_from_other_sources_are_listed_within_the_permissions
         (&bob, &["beta"], 0),
     ] {
         let html = app
-            .get(As::Browser(user), "/events?push=failed")
+            .get(As::Browser(user), "/events?state=failures")
             .await
             .text();
 
@@ -314,7 +314,7 @@ async fn histogram_claims_no_count_for_times_before_its_bars() {
     for query in [
         format!("{from}&{until}"),
         format!("{from}&until={}T00:00:00Z", today - Duration::days(3)),
-        format!("{until}&push=delivered"),
+        format!("{until}&state=delivered"),
         format!("{until}&type=a&counts=1"),
         until,
     ] {
@@ -330,11 +330,11 @@ async fn histogram_claims_no_count_for_times_before_its_bars() {
 #[tokio::test]
 async fn retry_says_that_it_leaves_out_a_paused_subscription() {
     let Mixed { app, ada, shop } = mixed().await;
-    app.form(Some(&ada), &format!("/push/{shop}/pause"), &[])
+    app.form(Some(&ada), &format!("/subscriptions/{shop}/pause"), &[])
         .await;
 
     let plan = app
-        .get(As::Browser(&ada), "/deliveries/retry?push=failed")
+        .get(As::Browser(&ada), "/deliveries/retry?state=failures")
         .await;
     assert_order(
         &page_text(&plan),
@@ -348,7 +348,7 @@ async fn retry_says_that_it_leaves_out_a_paused_subscription() {
 #[tokio::test]
 async fn targets_of_shortcuts_say_what_they_are() {
     let Mixed { app, ada, shop } = mixed().await;
-    let path = format!("/events/alpha/1?push=failed&recipient={shop}");
+    let path = format!("/events/alpha/1?state=failures&recipient={shop}");
 
     let active = app.get(As::Browser(&ada), &path).await.text();
     let recipients = attributes(&active, " data-retry-for=\"", "");
@@ -356,7 +356,7 @@ async fn targets_of_shortcuts_say_what_they_are() {
     assert_eq!(recipients[0], shop);
     assert_eq!(attributes(&active, " data-key=\"", ""), ["1", "2", "3"]);
 
-    app.form(Some(&ada), &format!("/push/{shop}/pause"), &[])
+    app.form(Some(&ada), &format!("/subscriptions/{shop}/pause"), &[])
         .await;
     let paused = app.get(As::Browser(&ada), &path).await.text();
     assert_eq!(

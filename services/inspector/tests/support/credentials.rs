@@ -10,7 +10,7 @@ use hooks_testkit::relay::Program;
 use serde_json::{Value, json};
 
 pub const URL: &str = "https://127.0.0.1:9/in";
-pub const SUBSCRIPTIONS: &str = "/api/push-subscriptions";
+pub const SUBSCRIPTIONS: &str = "/api/subscriptions";
 pub const SCRIPT: &str = "function handler(webhook) { /* script-marker */ return webhook; }";
 
 /// The inspector as a process, so that it runs scripts and has a log, and an administrator's token.
@@ -76,7 +76,7 @@ impl InspectorProcess {
         let row = self
             .app
             .db
-            .query_one("select id, encrypted_settings from push_subscriptions", &[])
+            .query_one("select id, encrypted_settings from subscriptions", &[])
             .await;
         let keyring = Keyring::parse(&key.into()).expect("a key");
         json!(

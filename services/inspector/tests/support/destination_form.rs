@@ -16,7 +16,11 @@ const CREDENTIALS: [(&str, &str); 4] = [
 
 pub async fn create(app: &TestApp, ada: &Browser) -> String {
     let created = app
-        .form(Some(ada), "/push", &[&NEW[..], &CREDENTIALS].concat())
+        .form(
+            Some(ada),
+            "/subscriptions",
+            &[&NEW[..], &CREDENTIALS].concat(),
+        )
         .await;
     assert!(
         created.status == 200 && !created.text().contains("hunter2"),
@@ -25,7 +29,7 @@ pub async fn create(app: &TestApp, ada: &Browser) -> String {
     );
 
     app.db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0)
 }

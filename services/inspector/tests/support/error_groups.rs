@@ -41,7 +41,10 @@ impl Incident {
     }
 
     pub fn address(&self, path: &str, cause: &str) -> String {
-        format!("{path}?subscription={}&push=failed&cause={cause}", self.id)
+        format!(
+            "{path}?subscription={}&state=failures&cause={cause}",
+            self.id
+        )
     }
 
     pub async fn page(&self, path: &str, cause: &str) -> String {

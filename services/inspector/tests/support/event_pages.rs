@@ -67,14 +67,11 @@ pub async fn subscribe(app: &TestApp, ada: &Browser, name: &str, start: &str) ->
         ("name", name),
         ("start", start),
     ];
-    let created = app.form(Some(ada), "/push", &fields).await;
+    let created = app.form(Some(ada), "/subscriptions", &fields).await;
     assert_eq!(created.status, 200, "{}", created.text());
 
     app.db
-        .query_one(
-            "select id from push_subscriptions where name = $1",
-            &[&name],
-        )
+        .query_one("select id from subscriptions where name = $1", &[&name])
         .await
         .get(0)
 }

@@ -67,7 +67,7 @@ impl Outage {
     }
 
     pub fn path(&self) -> String {
-        format!("/api/push-subscriptions/{}/findings", self.id)
+        format!("/api/subscriptions/{}/findings", self.id)
     }
 
     pub async fn findings(&self) -> Vec<Value> {

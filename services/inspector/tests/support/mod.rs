@@ -2,6 +2,7 @@
 
 pub mod access;
 pub mod credentials;
+pub mod debounce_setting;
 pub mod delivery_pages;
 pub mod destination_form;
 pub mod error_groups;
@@ -12,7 +13,6 @@ pub mod first_visit;
 pub mod help;
 pub mod jump;
 pub mod laptops;
-pub mod latest_only_setting;
 pub mod live;
 pub mod managed_sources;
 pub mod operator_role;

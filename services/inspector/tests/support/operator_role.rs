@@ -19,7 +19,7 @@ pub struct Team {
 pub async fn subscribe(app: &TestApp, admin: &str, source: &str) -> String {
     let input = json!({"source": source, "url": "http://127.0.0.1:9/s3cret"});
     let created = app
-        .call(As::Token(admin), "POST", "/api/push-subscriptions", input)
+        .call(As::Token(admin), "POST", "/api/subscriptions", input)
         .await;
     created.json()["id"].as_str().expect("an id").to_owned()
 }

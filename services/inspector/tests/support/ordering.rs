@@ -4,7 +4,7 @@ use super::test_app::{As, Stored, TestApp};
 use serde_json::{Value, json};
 
 const LOOPBACK: &str = "push: {allow_destinations: [loopback]}";
-pub const SUBSCRIPTIONS: &str = "/api/push-subscriptions";
+pub const SUBSCRIPTIONS: &str = "/api/subscriptions";
 
 /// Starts an inspector with an event of `alpha` for each body. Also returns an administrator's
 /// token.

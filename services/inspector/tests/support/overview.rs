@@ -23,14 +23,14 @@ pub async fn subscribe(app: &TestApp, ada: &Browser, name: &str, state: &str) {
         ("url", "http://127.0.0.1:9/"),
         ("name", name),
     ];
-    assert_eq!(app.form(Some(ada), "/push", &fields).await.status, 200);
+    assert_eq!(
+        app.form(Some(ada), "/subscriptions", &fields).await.status,
+        200
+    );
 
     let id: String = app
         .db
-        .query_one(
-            "select id from push_subscriptions where name = $1",
-            &[&name],
-        )
+        .query_one("select id from subscriptions where name = $1", &[&name])
         .await
         .get(0);
     let sql = "insert into deliveries (id, subscription_id, source, sequence, received_at,
@@ -64,7 +64,7 @@ pub async fn add_process(app: &TestApp, service: &str, started: &str, silent: &s
 pub async fn subscribe_all(app: &TestApp, sources: &str, count: i32, state: &str) {
     let sql = format!(
         "with added as (
-             insert into push_subscriptions (id, name, source, url, secret, created_by)
+             insert into subscriptions (id, name, source, url, secret, created_by)
              select 'sub_' || source || n, source || '-' || n, source, 'https://receiver.example/',
                  '', 'ada'
              from ({sources}) as chosen (source), generate_series(1, $1) n

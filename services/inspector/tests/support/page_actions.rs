@@ -14,7 +14,7 @@ pub async fn subscribe_with_backlog(app: &TestApp, ada: &Browser, events: usize)
         ("url", "http://127.0.0.1:9/?key=s3cret"),
         ("name", "ci"),
     ];
-    let created = app.form(Some(ada), "/push", &fields).await;
+    let created = app.form(Some(ada), "/subscriptions", &fields).await;
     assert_eq!(created.status, 200, "{}", created.text());
 
     for n in 1..=events {
@@ -29,7 +29,7 @@ pub async fn subscribe_with_backlog(app: &TestApp, ada: &Browser, events: usize)
     }
 
     app.db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0)
 }

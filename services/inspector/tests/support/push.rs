@@ -9,7 +9,7 @@ pub async fn subscribe(app: &TestApp, token: &str, name: &str) -> Value {
     let input =
         json!({"source": "alpha", "url": "http://127.0.0.1:9/hook", "name": name, "start": 0});
     let created = app
-        .call(As::Token(token), "POST", "/api/push-subscriptions", input)
+        .call(As::Token(token), "POST", "/api/subscriptions", input)
         .await;
     assert_eq!(created.status, 201, "{}", created.text());
     created.json()

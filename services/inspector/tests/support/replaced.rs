@@ -19,9 +19,9 @@ impl Burst {
         }
 
         let admin = app.admin_token().await;
-        let new = json!({"source": "alpha", "url": "http://127.0.0.1:9/", "latest_only": "1h"});
+        let new = json!({"source": "alpha", "url": "http://127.0.0.1:9/", "debounce": "1h"});
         let created = app
-            .call(As::Token(&admin), "POST", "/api/push-subscriptions", new)
+            .call(As::Token(&admin), "POST", "/api/subscriptions", new)
             .await
             .json();
         let subscription = created["id"].as_str().expect("an id").to_owned();

@@ -12,7 +12,7 @@ pub async fn start(events: usize) -> (TestApp, Browser, String) {
 
     let input = json!({"source": "alpha", "name": "shop", "url": "http://127.0.0.1:9/"});
     let created = app
-        .call(As::Browser(&ada), "POST", "/api/push-subscriptions", input)
+        .call(As::Browser(&ada), "POST", "/api/subscriptions", input)
         .await;
     let id = created.json()["id"].as_str().expect("an id").to_owned();
     (app, ada, id)

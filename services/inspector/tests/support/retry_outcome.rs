@@ -4,7 +4,7 @@ use super::event_pages::page_text;
 use super::replay_results::start;
 use super::test_app::{As, Browser, TestApp};
 
-pub const FAILURES: &str = "/events?push=failed";
+pub const FAILURES: &str = "/events?state=failures";
 
 /// The subscription `shop`, which has given up on all of its events.
 pub struct Incident {

@@ -315,7 +315,7 @@ impl TestApp {
         for (n, event) in (0..).zip(events) {
             let event = NewEvent {
                 received_at: Some(first + time::Duration::milliseconds(n)),
-                delivery_id: event.id,
+                provider_id: event.id,
                 event_type: event.kind,
                 path_and_query: &format!("?token=s3cret&n={n}"),
                 headers: hooks_core::event::encode_headers(event.headers),

@@ -76,7 +76,7 @@ pub fn listed(html: &str) -> Vec<String> {
 pub async fn states(app: &TestApp) -> Vec<(String, String)> {
     let sql = "select format('%s/%s for %s', d.source, sequence, name),
             concat(state, next_attempt_at, cycle_attempts)
-        from deliveries d join push_subscriptions s on s.id = subscription_id order by 1";
+        from deliveries d join subscriptions s on s.id = subscription_id order by 1";
     let rows = app.db.query(sql, &[]).await;
     rows.iter().map(|row| (row.get(0), row.get(1))).collect()
 }

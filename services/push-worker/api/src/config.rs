@@ -43,8 +43,8 @@ pub struct PushSettings {
     pub max_lost_claims: u32,
     /// A subscription without a success for this long is disabled.
     pub disable_after: Duration,
-    /// The subscriptions that `hooksctl push apply` creates, with their variables unreplaced. See
-    /// [`super::declared`].
+    /// The subscriptions that `hooksctl subscriptions apply` creates, with their variables
+    /// unreplaced. See [`super::declared`].
     pub subscriptions: Option<Value>,
 }
 

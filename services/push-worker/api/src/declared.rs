@@ -1,6 +1,6 @@
-//! Reads the subscriptions in `hooks.yaml` (`push.subscriptions`). Only `hooksctl push apply`
-//! expands their variables and reads their files, so the services start without the receivers'
-//! credentials.
+//! Reads the subscriptions in `hooks.yaml` (`push.subscriptions`). Only `hooksctl subscriptions
+//! apply` expands their variables and reads their files, so the services start without the
+//! receivers' credentials.
 
 use crate::config::PushSettings;
 use crate::encrypted::MASK;

@@ -1,4 +1,4 @@
-//! Encrypts and decrypts the column `push_subscriptions.encrypted_settings`, which contains
+//! Encrypts and decrypts the column `subscriptions.encrypted_settings`, which contains
 //! [`EncryptedSettings`] as JSON.
 
 use crate::encrypted::EncryptedSettings;

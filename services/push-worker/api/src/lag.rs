@@ -16,7 +16,7 @@ pub struct Lag {
     /// Whether there may be fewer: a filter has yet to be applied, or over 10,000 deliveries are
     /// open.
     pub is_upper_bound: bool,
-    /// Seconds since the oldest of them arrived. With `latest_only`, since its period ended; null
+    /// Seconds since the oldest of them arrived. With `debounce`, since its period ended; null
     /// if all only wait for their period.
     pub oldest_seconds: Option<f64>,
     /// Set while the subscription is lagging: an event has waited 15 minutes for its first try.
@@ -25,7 +25,7 @@ pub struct Lag {
 }
 
 impl Lag {
-    /// For a subscription with `latest_only`: whether events are pending, but none is due or has a
+    /// For a subscription with `debounce`: whether events are pending, but none is due or has a
     /// failing key.
     pub fn only_waits_for_period(&self) -> bool {
         self.events > 0 && self.oldest_seconds.is_none()

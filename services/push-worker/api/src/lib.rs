@@ -4,11 +4,11 @@
 pub mod alerts;
 pub mod backlog;
 pub mod config;
+mod debounce;
 pub mod declared;
 pub mod encrypted;
 pub mod encrypted_settings;
 mod lag;
-mod latest_only;
 pub mod oauth2;
 mod ordering;
 pub mod rejection;
@@ -20,8 +20,8 @@ mod signing;
 mod states;
 pub mod timeout;
 
+pub use debounce::Debounce;
 pub use lag::{Lag, LagCause};
-pub use latest_only::LatestOnly;
 pub use ordering::{BlockedKey, KeyPreview, KeyRule, OrderingKey};
 pub use removed_credential::RemovedCredential;
 pub use retry::RetrySchedule;

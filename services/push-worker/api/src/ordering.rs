@@ -142,16 +142,16 @@ fn hash_value(subscription_id: &str, value: &str) -> Option<Uuid> {
 pub enum KeyRule {
     /// Each event has its key in the fields of `ordering_key`.
     Fields(OrderingKey),
-    /// With `latest_only` alone, all events have the same key.
+    /// With `debounce` alone, all events have the same key.
     SameForAll,
 }
 
 impl KeyRule {
     /// Returns the rule for these settings, or None if deliveries have no keys.
-    pub fn new(ordering_key: Option<OrderingKey>, is_latest_only: bool) -> Option<Self> {
+    pub fn new(ordering_key: Option<OrderingKey>, is_debounced: bool) -> Option<Self> {
         match ordering_key {
             Some(key) => Some(Self::Fields(key)),
-            None if is_latest_only => Some(Self::SameForAll),
+            None if is_debounced => Some(Self::SameForAll),
             None => None,
         }
     }
@@ -219,7 +219,7 @@ impl std::fmt::Display for KeyPreview {
     }
 }
 
-/// A failing delivery for which others with the same ordering key wait. With `latest_only`, also
+/// A failing delivery for which others with the same ordering key wait. With `debounce`, also
 /// one that has replaced a failing delivery, and may soon be replaced itself.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct BlockedKey {
@@ -229,7 +229,7 @@ pub struct BlockedKey {
     pub sequence: i64,
     /// Since when the delivery, or those that it has replaced, have been failing.
     pub failing_since: Timestamp,
-    /// The deliveries that wait for it, counted up to 1,000. Usually 0 with `latest_only`.
+    /// The deliveries that wait for it, counted up to 1,000. Usually 0 with `debounce`.
     pub waiting: i64,
     /// The value of the key, read from the event and shortened. Null if it is a credential, or if
     /// the event cannot be read.

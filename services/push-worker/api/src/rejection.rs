@@ -16,7 +16,8 @@ pub const COMMON_CAUSES: &str = "An application can reject a request because of 
 /// Says why a handler with the right secret can reject the provider's signature, and what to do.
 /// The last sentence has no full stop.
 ///
-/// A subscription that `is_declared` gets no `push update`, because `push apply` would undo it.
+/// A subscription that `is_declared` gets no `subscriptions update`, because `subscriptions apply`
+/// would undo it.
 pub fn signature_advice(
     verifier: &Value,
     signing: &SigningScheme,
@@ -32,11 +33,11 @@ pub fn signature_advice(
         let change = if is_declared {
             format!("set `signing: {preset}` in hooks.yaml and apply it")
         } else {
-            format!("run `hooksctl push update {id} --signing {preset}`")
+            format!("run `hooksctl subscriptions update {id} --signing {preset}`")
         };
         format!(
-            "paste the provider's secret into `hooksctl push set-secret {id} --now --secret-file -` \
-             and then {change}"
+            "paste the provider's secret into `hooksctl subscriptions set-secret {id} --now \
+             --secret-file -` and then {change}"
         )
     }))
 }

@@ -49,7 +49,7 @@ impl RemovedCredential {
     /// what to check instead. The last sentence has no full stop.
     ///
     /// The command has the id, because a name may need quotes. A subscription that `is_declared`
-    /// gets no command, because the next `push apply` would undo it.
+    /// gets no command, because the next `subscriptions apply` would undo it.
     pub fn advice(&self, id: &SubscriptionId, is_declared: bool) -> String {
         let credential = &self.0;
         if credential.expires {
@@ -63,7 +63,10 @@ impl RemovedCredential {
             let settings = credential.settings().join(": true` and `");
             format!("set `{settings}: true` in hooks.yaml and apply it")
         } else {
-            format!("run `hooksctl push update {id} {}`", credential.options())
+            format!(
+                "run `hooksctl subscriptions update {id} {}`",
+                credential.options()
+            )
         };
 
         format!(

@@ -1,12 +1,12 @@
 //! What operators set on a subscription. The same struct is read from `hooks.yaml` and the
-//! API, stored as columns of `push_subscriptions`, shown by the inspector, and used by the worker.
+//! API, stored as columns of `subscriptions`, shown by the inspector, and used by the worker.
 //!
 //! Code that must handle every setting names all fields, without `..`, so that a new setting breaks
 //! its build.
 
 use super::alerts::AlertFormat;
 use super::encrypted::{BasicAuth, EncryptedSetting, EncryptedSettings, Headers, OAuth2, Tls};
-use super::{LatestOnly, OrderingKey, RetrySchedule, Timeout};
+use super::{Debounce, OrderingKey, RetrySchedule, Timeout};
 use crate::{OnFailure, SigningScheme};
 use hooks_core::FieldError;
 use hooks_core::api::body;
@@ -43,7 +43,7 @@ pub struct SubscriptionSettings {
     pub signing: SigningScheme,
     /// Renew the provider's signature when it is too old for the provider's SDK. Only with
     /// `signing: hooks`.
-    pub resign: bool,
+    pub renew_signatures: bool,
     /// The most concurrent requests, 1 to 1,000. The relay starts with 10, and sends more only if
     /// the receiver keeps up.
     pub max_in_flight: i32,
@@ -63,9 +63,9 @@ pub struct SubscriptionSettings {
     /// it. Replaced events are not sent. Without `ordering_key`, all events have one key. Not with
     /// `ordered`.
     #[schema(value_type = Option<String>)]
-    pub latest_only: Option<LatestOnly>,
-    /// With `ordered`, `ordering_key` or `latest_only`, after a final failure: `park` continues
-    /// with the next event, `stop` disables the subscription.
+    pub debounce: Option<Debounce>,
+    /// With `ordered`, `ordering_key` or `debounce`, once a delivery is given up: `continue` sends
+    /// the next event, and `stop` disables the subscription.
     pub on_failure: OnFailure,
     /// Send the stored method instead of `POST`.
     pub preserve_method: bool,
@@ -76,7 +76,7 @@ pub struct SubscriptionSettings {
     /// `X-Forwarded-For`.
     pub keep_proxy_headers: bool,
     /// Bytes of each response to store, at most 1,024.
-    pub record_response: i32,
+    pub recorded_response_bytes: i32,
     /// Statuses that count as success besides 2xx, such as 302 for Google Apps Script. Redirects
     /// are never followed.
     #[serde(default)]
@@ -113,18 +113,18 @@ impl Default for SubscriptionSettings {
             url: String::new(),
             r#where: None,
             signing: SigningScheme::Hooks,
-            resign: true,
+            renew_signatures: true,
             max_in_flight: 256,
             rate: None,
             timeout: None,
             ordered: false,
             ordering_key: None,
-            latest_only: None,
-            on_failure: OnFailure::Park,
+            debounce: None,
+            on_failure: OnFailure::Continue,
             preserve_method: false,
             forward_credentials: false,
             keep_proxy_headers: false,
-            record_response: 0,
+            recorded_response_bytes: 0,
             success_statuses: Vec::new(),
             retry: None,
             preserve_path: false,
@@ -358,7 +358,7 @@ impl SubscriptionSettings {
 
     /// Whether its deliveries have keys: see [`crate::KeyRule`].
     pub fn has_keys(&self) -> bool {
-        self.ordering_key.is_some() || self.latest_only.is_some()
+        self.ordering_key.is_some() || self.debounce.is_some()
     }
 
     /// Returns everything that is invalid, except for addresses, the content of `tls` and the
@@ -371,16 +371,16 @@ impl SubscriptionSettings {
             signing,
             max_in_flight,
             timeout,
-            record_response,
+            recorded_response_bytes,
             success_statuses,
             retry,
             ordered,
             ordering_key,
-            latest_only,
+            debounce,
             // Checked by `has_valid_rate`.
             rate: _,
             // Every value is valid.
-            resign: _,
+            renew_signatures: _,
             on_failure: _,
             preserve_method: _,
             forward_credentials: _,
@@ -430,19 +430,22 @@ impl SubscriptionSettings {
             }
         }
 
-        if let Some(period) = latest_only {
+        if let Some(period) = debounce {
             if let Err(error) = period.check() {
-                reject("latest_only", error);
+                reject("debounce", error);
             }
             if *ordered {
                 let message = "cannot be combined with `ordered`: choose `ordered` to send every \
-                               event, or `latest_only` to send only the newest";
-                reject("latest_only", message.into());
+                               event, or `debounce` to send only the newest";
+                reject("debounce", message.into());
             }
         }
 
-        if !(0..=1024).contains(record_response) {
-            reject("record_response", "must be from 0 to 1024 bytes".into());
+        if !(0..=1024).contains(recorded_response_bytes) {
+            reject(
+                "recorded_response_bytes",
+                "must be from 0 to 1024 bytes".into(),
+            );
         }
         let is_status = |status: &u16| (200..600).contains(status);
         if success_statuses.len() > 32 || !success_statuses.iter().all(is_status) {
@@ -523,7 +526,7 @@ pub struct NewSubscription {
     #[schema(write_only)]
     #[debug(skip)]
     pub secret: Option<String>,
-    /// Set by `hooksctl push apply`, whose `--prune` deletes only such subscriptions.
+    /// Set by `hooksctl subscriptions apply`, whose `--prune` deletes only such subscriptions.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub declared: bool,
     /// The settings, which can be changed later.

@@ -30,7 +30,7 @@ text_enum! {
         /// There was no response. The error's kind says why.
         NetworkError = "network_error",
         /// The policy does not allow the destination.
-        Blocked = "blocked",
+        NotAllowed = "not_allowed",
         /// The relay could not build the request, or had an internal error.
         Unsendable = "unsendable",
     }
@@ -110,7 +110,7 @@ text_enum! {
     /// What an ordered subscription does after a delivery has failed permanently.
     OnFailure {
         /// Continue with the next event.
-        Park = "park",
+        Continue = "continue",
         /// Disable the subscription.
         Stop = "stop",
     }

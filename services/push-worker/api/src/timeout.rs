@@ -139,10 +139,14 @@ impl ShortLivedSignature {
     }
 
     /// Finds the short-lived signature that a subscription with these settings renews or creates.
-    pub fn find(source: Option<&Source>, signing: &SigningScheme, resign: bool) -> Option<Self> {
+    pub fn find(
+        source: Option<&Source>,
+        signing: &SigningScheme,
+        renew_signatures: bool,
+    ) -> Option<Self> {
         let lifetime = match (signing.preset(), source) {
             (Some(preset), _) => signature_lifetime(&preset.into())?,
-            (None, Some(source)) if resign && source.resign => {
+            (None, Some(source)) if renew_signatures && source.renew_signatures => {
                 signature_lifetime(&source.verifier)?
             }
             (None, _) => return None,

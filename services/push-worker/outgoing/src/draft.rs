@@ -214,8 +214,8 @@ impl Draft {
         set_relay_headers(&mut request, event, reason);
         describe_event(&mut request, event);
         if !plan.secrets.is_empty() {
-            let value =
-                hooks_signature(&plan.secrets, now.unix_timestamp(), event.id, &request.body);
+            let digest = event.digest_of(&request.body);
+            let value = hooks_signature(&plan.secrets, now.unix_timestamp(), event.id, &digest);
             request.set("X-Hooks-Signature", &value);
         }
 
@@ -275,7 +275,7 @@ fn should_send_header(name: &[u8], event: &OutgoingEvent<'_>, plan: &RequestPlan
 /// Sets the headers that identify the event and say why it is sent.
 fn set_relay_headers(request: &mut Request, event: &OutgoingEvent<'_>, reason: SendReason<'_>) {
     request.set("X-Hooks-Source", event.source);
-    request.set("X-Hooks-Delivery-Id", event.provider_id);
+    request.set("X-Hooks-Provider-Id", event.provider_id);
     request.set("X-Hooks-Event-Id", event.id);
     if !matches!(reason, SendReason::Test) {
         request.set("X-Hooks-Sequence", &event.sequence.to_string());
@@ -285,7 +285,7 @@ fn set_relay_headers(request: &mut Request, event: &OutgoingEvent<'_>, reason: S
         delivery, number, ..
     } = reason
     {
-        request.set("X-Hooks-Push-Id", delivery);
+        request.set("X-Hooks-Delivery", delivery);
         request.set("X-Hooks-Attempt", &number.to_string());
     }
     if reason.is_replay() {
@@ -409,6 +409,7 @@ mod tests {
             target: b"/ingest/render",
             headers: &headers,
             body: &"{}".into(),
+            body_sha256: &[],
             locations: &Locations::default(),
         };
 
@@ -498,15 +499,15 @@ mod tests {
         for (name, value) in [
             ("x-hooks-source", "render"),
             ("x-hooks-sequence", "7"),
-            ("x-hooks-delivery-id", "msg_1"),
+            ("x-hooks-provider-id", "msg_1"),
             ("x-hooks-event-id", "evt_1"),
-            ("x-hooks-push-id", "dlv_1"),
+            ("x-hooks-delivery", "dlv_1"),
             ("x-hooks-attempt", "2"),
         ] {
             assert_eq!(header_values(&request, name), [value]);
         }
         assert!(header_values(&request, "x-hooks-replay").is_empty());
-        assert!(header_values(&request, "x-hooks-signature")[0].starts_with("t=1778335200,v1="));
+        assert!(header_values(&request, "x-hooks-signature")[0].starts_with("t=1778335200,v3="));
     }
 
     #[test]

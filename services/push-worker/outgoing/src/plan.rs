@@ -3,6 +3,7 @@
 use crate::signing::Signing;
 use bytes::Bytes;
 use hooks_verify::{Header, Locations, Secret};
+use sha2::{Digest as _, Sha256};
 use url::Url;
 
 /// The headers that carry credentials whatever the source's scheme is. Scripts never see them.
@@ -39,8 +40,23 @@ pub struct OutgoingEvent<'a> {
     /// The body as received.
     #[debug(skip)]
     pub body: &'a Bytes,
+    /// The stored SHA-256 of `body`. Leave it empty if there is none, or if `body` was changed.
+    pub body_sha256: &'a [u8],
     /// Where its source has or had credentials and signatures.
     pub locations: &'a Locations,
+}
+
+impl OutgoingEvent<'_> {
+    /// The SHA-256 of the body that is sent for this event. Takes the stored digest if possible.
+    pub(crate) fn digest_of(&self, sent_body: &Bytes) -> [u8; 32] {
+        // `Bytes` are immutable, so whatever changes a body also puts it at another address.
+        let is_stored_body = std::ptr::eq::<[u8]>(&sent_body[..], &self.body[..]);
+        if is_stored_body && let Ok(stored_digest) = self.body_sha256.try_into() {
+            return stored_digest;
+        }
+
+        Sha256::digest(sent_body).into()
+    }
 }
 
 /// How events become requests. It has no defaults, so that every caller must decide about a new

@@ -109,61 +109,63 @@ pub fn apply_signature(request: &mut Request, url: &Url, signed: SigningChanges)
     }
 }
 
-/// The value of `X-Hooks-Signature`: the time and, for each secret, two signatures. `v1` signs
-/// `<t>.<body>`, and `v2` signs `<t>.<event id>.<body>`, because receivers use the event id to
-/// detect duplicates.
-pub fn hooks_signature(secrets: &[Secret], timestamp: i64, event_id: &str, body: &[u8]) -> String {
+/// The value of `X-Hooks-Signature`: the time and, for each secret, the HMAC of
+/// `<t>.<event id>.<hex SHA-256 of the body>`.
+///
+/// It covers the event id, because receivers use that to detect duplicates. Signing the digest
+/// saves a pass over the body for every subscription and attempt.
+pub fn hooks_signature(
+    secrets: &[Secret],
+    timestamp: i64,
+    event_id: &str,
+    body_sha256: &[u8; 32],
+) -> String {
+    let signed = format!("{timestamp}.{event_id}.{}", hex::encode(body_sha256));
+
     let mut value = format!("t={timestamp}");
     for secret in secrets {
-        let key = secret.expose_secret().as_bytes();
-        let v1 = hmac(key, &[format!("{timestamp}.").as_bytes(), body]);
-        let v2 = hmac(key, &[format!("{timestamp}.{event_id}.").as_bytes(), body]);
-        value.push_str(&format!(",v1={},v2={}", hex::encode(v1), hex::encode(v2)));
+        let signature = hmac(secret.expose_secret().as_bytes(), signed.as_bytes());
+        value.push_str(&format!(",v3={}", hex::encode(signature)));
     }
     value
 }
 
-fn hmac(key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
+fn hmac(key: &[u8], message: &[u8]) -> Vec<u8> {
     // This cannot fail, because HMAC accepts keys of every length.
     let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(key) else {
         return Vec::new();
     };
 
-    for part in parts {
-        mac.update(part);
-    }
+    mac.update(message);
     mac.finalize().into_bytes().to_vec()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sha2::Digest as _;
 
-    const BODY: &[u8] = br#"{"type":"deploy_ended","data":{"id":"evt-1"}}"#;
-
+    /// The test vector in `shared/docs/reference/push-request.md`.
     #[test]
-    fn v1_signature_has_the_expected_value() {
-        let value = hooks_signature(
-            &[Secret::from("s3cret-example")],
-            1_778_335_200,
-            "evt_x",
-            BODY,
-        );
+    fn signature_equals_the_test_vector() {
+        let secrets = [Secret::from("s3cret-example-of-16")];
+        let event_id = "evt_01kdy3v5g0c8w2m6q9t4x7z1bh";
+        let digest = Sha256::digest(br#"{"type":"order.paid"}"#).into();
 
-        let v1 = "v1=a5a9f490d6c7591d862f9911e7be4b5e95e03e0a4cff95544e3279d0bfe31d3e";
-        assert!(
-            value.starts_with(&format!("t=1778335200,{v1},v2=")),
-            "{value}"
+        assert_eq!(
+            hooks_signature(&secrets, 1_778_335_200, event_id, &digest),
+            "t=1778335200,v3=a5fabb9f8bfffda6bdf7ca13a5c63e1076982a505d3491c630059e40a5fe9538"
         );
     }
 
     #[test]
-    fn both_secrets_sign_during_a_rotation() {
-        let secrets = [Secret::from("new"), Secret::from("old")];
-        let value = hooks_signature(&secrets, 1, "evt_x", BODY);
+    fn each_secret_signs_once_during_a_rotation() {
+        let sign = |secrets: &[Secret]| hooks_signature(secrets, 1, "evt_x", &[0; 32]);
+        let (new, old) = (Secret::from("new"), Secret::from("old"));
 
-        assert_eq!(value.matches("v1=").count(), 2);
-        assert_eq!(value.matches("v2=").count(), 2);
+        let both = sign(&[new.clone(), old.clone()]);
+
+        assert_eq!(both, sign(&[new]) + &sign(&[old])["t=1".len()..]);
     }
 
     #[test]

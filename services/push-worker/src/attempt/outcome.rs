@@ -19,7 +19,7 @@ pub fn judge(
         Outcome::HttpError
         | Outcome::Timeout
         | Outcome::NetworkError
-        | Outcome::Blocked
+        | Outcome::NotAllowed
         | Outcome::Unsendable => match backoff::wait(schedule, attempts, retry_after) {
             Some((wait, reason)) => Verdict::Retry(wait, reason),
             None => Verdict::Failed(FailureReason::Exhausted),
@@ -58,7 +58,7 @@ mod tests {
         for outcome in [
             Outcome::HttpError,
             Outcome::Timeout,
-            Outcome::Blocked,
+            Outcome::NotAllowed,
             Outcome::Unsendable,
         ] {
             assert!(matches!(

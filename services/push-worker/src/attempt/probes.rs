@@ -98,7 +98,7 @@ async fn try_send(prober: &Prober, probe: &Probe) -> Result<bool, StoreError> {
     let result = request::probe(network, &subscription).await;
     let has_failed = match result.outcome {
         // No request was sent, so nothing new is known.
-        Outcome::Blocked | Outcome::Unsendable => probe.follows_failure,
+        Outcome::NotAllowed | Outcome::Unsendable => probe.follows_failure,
         _ => result.is_receiver_down(),
     };
 

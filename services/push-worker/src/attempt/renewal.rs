@@ -53,7 +53,8 @@ impl Renewal {
             .renew_after
             .as_object()
             .is_some_and(|schemes| !schemes.is_empty());
-        let wants_renewal = settings.resign && settings.signing.keeps_provider_signature();
+        let wants_renewal =
+            settings.renew_signatures && settings.signing.keeps_provider_signature();
         if !has_scheme || !wants_renewal {
             return None;
         }

@@ -79,7 +79,7 @@ fn resolve_failure(error: ResolveError) -> AttemptResult {
     let text = error.to_string();
     match error {
         ResolveError::Blocked(Blocked::Unreadable(_)) => AttemptResult::unsendable(text),
-        ResolveError::Blocked(_) => AttemptResult::unsent(Outcome::Blocked, text),
+        ResolveError::Blocked(_) => AttemptResult::unsent(Outcome::NotAllowed, text),
         ResolveError::Unresolved { .. } => AttemptResult::network_error(Some(ErrorKind::Dns), text),
     }
 }

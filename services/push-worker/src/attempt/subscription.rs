@@ -71,7 +71,7 @@ impl PreparedSubscription {
 
     /// How many bytes of a successful response an attempt stores.
     pub fn stored_success_bytes(&self) -> usize {
-        self.settings.record_response.max(0) as usize
+        self.settings.recorded_response_bytes.max(0) as usize
     }
 
     /// How many bytes of any other response an attempt stores.

@@ -78,7 +78,7 @@ hooks_core::statements! {
         "with expired_backlogs as (
              delete from hooks_relay.cancelled_backlogs
              where cancelled_at < now() - $retention_seconds::float8 * interval '1 second')
-         delete from hooks_relay.push_subscriptions subscription
+         delete from hooks_relay.subscriptions subscription
          where deleted_at < now() - $retention_seconds::float8 * interval '1 second'
              and not exists (
                  select from hooks_relay.deliveries delivery
@@ -136,5 +136,5 @@ hooks_core::statements! {
         "delete from hooks_relay.incidents
          where closed_at < now() - interval '1 day'
              or kind = 'subscription.failing'
-                 and subject not in (select id from hooks_relay.push_subscriptions)";
+                 and subject not in (select id from hooks_relay.subscriptions)";
 }

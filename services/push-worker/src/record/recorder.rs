@@ -329,7 +329,7 @@ impl Recorder {
         let outcome = record.result.outcome;
         self.metrics.attempt(outcome);
 
-        if !matches!(outcome, Outcome::Blocked | Outcome::Unsendable) {
+        if !matches!(outcome, Outcome::NotAllowed | Outcome::Unsendable) {
             let seconds = record.duration.as_secs_f64();
             self.metrics.attempt_seconds.observe(seconds);
         }

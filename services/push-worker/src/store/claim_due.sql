@@ -152,7 +152,7 @@ served_subscriptions as (
             (
                 select hooks_relay.rate_allowance(
                     subscription.rate, cursor_row.rate_left, cursor_row.rate_at)
-                from hooks_relay.push_subscriptions subscription
+                from hooks_relay.subscriptions subscription
                 where subscription.id = cursor_row.subscription_id
             ) - cardinality(due.ids),
             cursor_row.rate_left)

@@ -383,7 +383,7 @@ pub struct Replacements {
 #[derive(Debug)]
 pub struct TurnPass {
     subscription_ids: Vec<SubscriptionId>,
-    latest_only_ids: Vec<SubscriptionId>,
+    debounced_ids: Vec<SubscriptionId>,
 }
 
 impl TurnPass {
@@ -400,15 +400,15 @@ impl TurnPass {
             return Ok(None);
         }
 
-        let latest_only_ids = quotas
+        let debounced_ids = quotas
             .iter()
-            .filter(|quota| quota.subscription.is_latest_only)
+            .filter(|quota| quota.subscription.is_debounced)
             .map(|quota| quota.subscription.id.clone())
             .collect();
         connection.statement(PASS_TURNS).await?;
         Ok(Some(Self {
             subscription_ids,
-            latest_only_ids,
+            debounced_ids,
         }))
     }
 
@@ -422,7 +422,7 @@ impl TurnPass {
         let query = query!(PASS_TURNS {
             protocol,
             subscription_ids: self.subscription_ids,
-            latest_only_ids: self.latest_only_ids,
+            debounced_ids: self.debounced_ids,
         });
 
         // If the first pass takes a turn away, the second gives it to another delivery. Asking

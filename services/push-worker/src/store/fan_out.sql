@@ -105,7 +105,7 @@ moved_cursors as (
             (
                 select hooks_relay.rate_allowance(
                     subscription.rate, cursor_row.rate_left, cursor_row.rate_at)
-                from hooks_relay.push_subscriptions subscription
+                from hooks_relay.subscriptions subscription
                 where subscription.id = cursor_row.subscription_id
             ) - coalesce(cardinality(batch.sequences), 0),
             cursor_row.rate_left)

@@ -60,7 +60,7 @@ pub struct StoredFilter {
     pub subscription_id: SubscriptionId,
     pub filter: Option<String>,
     pub ordering_key: Option<Vec<String>>,
-    pub is_latest_only: bool,
+    pub is_debounced: bool,
 }
 
 /// Loads the filters and ordering keys of subscriptions.
@@ -252,7 +252,7 @@ pub struct MovedCursor {
     /// Whether some matching events did not fit.
     pub is_full: bool,
     /// How many deliveries the new ones have replaced (invariant "the newest event wins"). None
-    /// without `latest_only`.
+    /// without `debounce`.
     pub replaced: Option<i64>,
 }
 

@@ -1,7 +1,7 @@
 -- Measures the lag of active subscriptions, for the metrics. Returns at most 100, because each name
 -- becomes a time series: first those that are lagging, then those with the oldest events. Every row
 -- also has the sums over all subscriptions.
-select (select name from hooks_relay.push_subscriptions where id = subscription_id),
+select (select name from hooks_relay.subscriptions where id = subscription_id),
     events, limited_by,
     greatest(0, extract(epoch from now() - oldest_at))::bigint as seconds,
     all_events, all_claimable
@@ -13,7 +13,7 @@ from (
         select subscription_id, oldest_at, lagging_since, limited_by, claimable,
             -- A delivery that only waits for its period is pending, but no lag.
             case
-                when subscription_id in (select hooks_relay.latest_only_subscriptions()) then
+                when subscription_id in (select hooks_relay.debounced_subscriptions()) then
                     behind + (select count(*) from hooks_relay.overdue_deliveries(subscription_id))
                 else events
             end as events

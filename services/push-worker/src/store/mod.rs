@@ -107,9 +107,9 @@ hooks_core::statements! {
     FILTERS =
         "select cursor_row.filter_id, cursor_row.subscription_id,
              subscription.filter::text as filter, subscription.ordering_key,
-             subscription.latest_only is not null as is_latest_only
+             subscription.debounce is not null as is_debounced
          from hooks_relay.subscription_cursors cursor_row
-         join hooks_relay.push_subscriptions subscription
+         join hooks_relay.subscriptions subscription
              on subscription.id = cursor_row.subscription_id
          where cursor_row.subscription_id = any($subscriptions::text[]) and cursor_row.filter_id is not null";
     /// Finds the day of a source's next event, and the day's last sequence, which is null for the

@@ -1,5 +1,5 @@
 -- Moves cursors past the events to which the worker has applied the subscriptions' filters. Creates
--- deliveries for the events that match, due at once or after `latest_only`. Locks the cursor rows,
+-- deliveries for the events that match, due at once or after `debounce`. Locks the cursor rows,
 -- and skips locked ones.
 --
 -- Changes nothing for a subscription whose cursor or filter has changed since the worker read them.
@@ -9,14 +9,14 @@ with
 -- Locks the subscriptions whose cursor and filter are unchanged.
 locked as materialized (
     select cursor_row.subscription_id, cursor_row.source, cursor_row.filter_id,
-        subscription.name, subscription.latest_only, requested.new_cursor, requested.is_caught_up
+        subscription.name, subscription.debounce, requested.new_cursor, requested.is_caught_up
     from unnest(
         $subscription_ids::text[], $filter_ids::uuid[], $old_cursors::bigint[],
         $new_cursors::bigint[], $is_caught_up::bool[]
     ) as requested (subscription_id, filter_id, old_cursor, new_cursor, is_caught_up)
     join hooks_relay.subscription_cursors cursor_row
         on cursor_row.subscription_id = requested.subscription_id
-    join hooks_relay.push_subscriptions subscription on subscription.id = cursor_row.subscription_id
+    join hooks_relay.subscriptions subscription on subscription.id = cursor_row.subscription_id
     where cursor_row.filter_id = requested.filter_id
         and cursor_row.cursor = requested.old_cursor
         and cursor_row.state = 'active'
@@ -33,7 +33,7 @@ matching as materialized (
     select event.delivery_id, event.subscription_id, locked.source, locked.filter_id,
         event.sequence, event.received_at, event.key_hash,
         case
-            when event.key_hash is not null then clock_timestamp() + locked.latest_only
+            when event.key_hash is not null then clock_timestamp() + locked.debounce
         end as period_ends_at,
         row_number() over (partition by event.subscription_id order by event.sequence) as ordinal
     from unnest(
@@ -62,7 +62,7 @@ allowance as materialized (
     from (select distinct subscription_id from matching) subscription
 ),
 
--- The events that fit. With `latest_only`, `newer_sequence` is the last of them with the same key.
+-- The events that fit. With `debounce`, `newer_sequence` is the last of them with the same key.
 fitting as materialized (
     select matching.*,
         case when matching.period_ends_at is not null then nullif(

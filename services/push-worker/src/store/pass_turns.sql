@@ -20,7 +20,7 @@ key_changes as materialized (
     select changed_key.subscription_id,
         case
             when cardinality(queue.ids) > 1
-                and changed_key.subscription_id = any($latest_only_ids::text[])
+                and changed_key.subscription_id = any($debounced_ids::text[])
             then hooks_relay.replace_by_newest(changed_key.key_hash)
             else 0
         end as replaced,
@@ -62,7 +62,7 @@ changed_deliveries as (
 )
 
 select subscription_id,
-    (select name from hooks_relay.push_subscriptions where id = subscription_id),
+    (select name from hooks_relay.subscriptions where id = subscription_id),
     sum(replaced) as count
 from key_changes
 where replaced > 0

@@ -101,7 +101,7 @@ left join (
         locked.cursor, locked.newest, locked.has_due, locked.has_more, settings.has_script,
         locked.last_attempt_succeeded, locked.failing_since is not null as failing,
         locked.window_size, locked.window_reason, locked.window_version, settings.has_key,
-        settings.is_latest_only,
+        settings.is_debounced,
         locked.baseline_seconds, locked.baseline_failures, locked.backoff_seconds,
         extract(epoch from locked.baseline_until - statement_timestamp())::float8 as baseline_left,
         -- A delivery has lost its claim at least twice in a row, so it needs reclaim.sql.
@@ -129,7 +129,7 @@ left join (
         ) end as day
     from locked
     cross join lateral (
-        select id, source, version, max_in_flight, ordered, rate, read_at, has_key, is_latest_only,
+        select id, source, version, max_in_flight, ordered, rate, read_at, has_key, is_debounced,
             'transform' = any(encrypted_names) as has_script
         from hooks_relay.subscription_settings
         where id = locked.subscription_id

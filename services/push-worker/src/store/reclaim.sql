@@ -60,7 +60,7 @@ served_subscription as (
                 - 1,
             cursor_row.rate_left)
     from reclaimed
-    join hooks_relay.push_subscriptions subscription on subscription.id = reclaimed.subscription_id
+    join hooks_relay.subscriptions subscription on subscription.id = reclaimed.subscription_id
     where cursor_row.subscription_id = reclaimed.subscription_id and not reclaimed.failed
 )
 

@@ -80,9 +80,9 @@ pub struct LockedSubscription {
     pub version: String,
     pub max_in_flight: i32,
     pub ordered: bool,
-    /// Whether it has an ordering key or `latest_only`.
+    /// Whether it has an ordering key or `debounce`.
     pub has_key: bool,
-    pub is_latest_only: bool,
+    pub is_debounced: bool,
     pub has_script: bool,
     /// The rate limit, in requests per second.
     pub rate: Option<f32>,

@@ -196,7 +196,7 @@ async fn lost_claims_are_taken_over_within_the_usual_limits() {
     rig.advance(61.0).await;
     rig.db
         .execute(
-            "update push_subscriptions set max_in_flight = 5 where id = $1",
+            "update subscriptions set max_in_flight = 5 where id = $1",
             &[&id],
         )
         .await;
@@ -398,7 +398,7 @@ async fn subscription_at_its_limit_continues_while_another_always_has_work() {
 
     // Every claim for `busy` stores its next event, so the worker never waits.
     let endless = format!(
-        "update push_subscriptions set max_in_flight = case name when 'busy' then 200 else 1 end;
+        "update subscriptions set max_in_flight = case name when 'busy' then 200 else 1 end;
         create function one_more() returns trigger language plpgsql security definer
              set search_path from current as $$ begin
             update source_heads set last_sequence = new.sequence + 1 where source = new.source;

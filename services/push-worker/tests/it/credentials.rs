@@ -25,7 +25,7 @@ async fn headers_and_password_replace_those_of_the_sender_and_echoes_are_masked(
         "basic_auth": {"username": "shop", "password": "p:w"},
         "forward_credentials": true,
         // Ends inside the key.
-        "record_response": 30,
+        "recorded_response_bytes": 30,
     });
     let subscription = subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.event(
@@ -62,7 +62,7 @@ async fn echoed_signing_secret_and_forwarded_credential_are_masked() {
         Script::status(200).body(format!("{} {token}", authorization(request)))
     });
     let settings =
-        json!({"signing": "gitlab", "forward_credentials": true, "record_response": 100});
+        json!({"signing": "gitlab", "forward_credentials": true, "recorded_response_bytes": 100});
     subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.event(b"{}", &[("Authorization", "Bearer of-the-sender")])
         .await;
@@ -86,10 +86,7 @@ async fn nothing_is_sent_if_the_settings_cannot_be_decrypted() {
     )
     .await;
     rig.db
-        .execute(
-            "update push_subscriptions set encrypted_settings = secret",
-            &[],
-        )
+        .execute("update subscriptions set encrypted_settings = secret", &[])
         .await;
     rig.events(1).await;
 
@@ -122,7 +119,7 @@ async fn concurrent_attempts_share_one_token_until_an_edit() {
         &rig,
         "one",
         &receiver.url("/"),
-        json!({"oauth2": settings, "record_response": 99}),
+        json!({"oauth2": settings, "recorded_response_bytes": 99}),
     )
     .await;
     rig.many_events(50).await;

@@ -112,7 +112,7 @@ async fn response_that_arrives_after_the_erasure_is_not_stored() {
             Script::status(200),
         ],
     );
-    let settings = json!({"ordered": true, "on_failure": "stop", "record_response": 100});
+    let settings = json!({"ordered": true, "on_failure": "stop", "recorded_response_bytes": 100});
     subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.events(2).await;
 

@@ -6,7 +6,7 @@ use crate::support::filters::{delivered, set_filter, settle, subscribe};
 use crate::support::rig::{Rig, SOURCE, settings_context, tester};
 use hooks_actions::push::subscriptions;
 use hooks_core::db::PROTOCOL_VERSION;
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_push_worker::store::{self, CursorMove};
 use hooks_testkit::http::get;
 use hooks_testkit::receiver::Receiver;
@@ -157,7 +157,7 @@ async fn replay_respects_the_filter_even_if_it_is_unreadable() {
             .expect("replayed")
     };
 
-    let replayed = replay(PushTargets::All).await;
+    let replayed = replay(ReplayTargets::All).await;
     let left_out = replayed.iter().filter(|result| result.filtered_out == [1]);
     assert_eq!(Vec::from_iter(left_out.map(|result| &result.id)), [&other]);
     assert_eq!(delivered(&rig, &matching).await, BTreeSet::from([1]));
@@ -171,17 +171,17 @@ async fn replay_respects_the_filter_even_if_it_is_unreadable() {
     assert!(redelivered.get::<_, bool>(0));
     assert_eq!(delivered(&rig, &other).await, BTreeSet::new());
 
-    let replayed = replay(PushTargets::Only(vec![other.clone()])).await;
+    let replayed = replay(ReplayTargets::Only(vec![other.clone()])).await;
     assert_eq!(replayed[0].deliveries.len(), 0);
     assert_eq!(replayed[0].filtered_out, [1]);
 
     rig.db
         .execute(
-            r#"update push_subscriptions set filter = '{"$unknown": 1}'"#,
+            r#"update subscriptions set filter = '{"$unknown": 1}'"#,
             &[],
         )
         .await;
-    for result in replay(PushTargets::All).await {
+    for result in replay(ReplayTargets::All).await {
         assert_eq!(result.filtered_out, [1]);
     }
     assert_eq!(delivered(&rig, &other).await, BTreeSet::new());

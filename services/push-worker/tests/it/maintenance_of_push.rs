@@ -4,7 +4,7 @@ use crate::support::again;
 use crate::support::maintenance::{count, open, run, store};
 use crate::support::rig::{Rig, claim_up_to, record, success, tester};
 use hooks_actions::push::subscriptions;
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_push_api::settings::NewSubscription;
 
 #[tokio::test]
@@ -76,7 +76,7 @@ async fn event_stays_until_its_replay_to_another_source_has_ended() {
         &rig.operator().await,
         "render",
         1,
-        PushTargets::Only(vec![id]),
+        ReplayTargets::Only(vec![id]),
     )
     .await
     .expect("replayed");

@@ -1,5 +1,5 @@
 //! What the end of a receiver's outage does to waiting retries. The model checks it with keys and
-//! `latest_only`.
+//! `debounce`.
 
 use crate::support::outages::{DELIVERIES, end_outage_after};
 use crate::support::window::wait_for;

@@ -319,7 +319,7 @@ async fn success_statuses_neither_disable_nor_pause_the_subscription() {
     let settings = serde_json::json!({
         "success_statuses": [302, 410, 429],
         "ordered": true,
-        "record_response": 99,
+        "recorded_response_bytes": 99,
     });
     crate::support::credentials::subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.events(3).await;

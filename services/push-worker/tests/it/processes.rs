@@ -177,7 +177,7 @@ async fn ordered_subscription_receives_events_in_order_from_four_workers() {
     for _ in 0..4 {
         workers.push(rig.worker("").await);
     }
-    until(TIMEOUT, "39 delivered and one parked", async || {
+    until(TIMEOUT, "39 delivered and one given up", async || {
         let seen = (rig.count("delivered").await, rig.count("failed").await);
         if seen == (39, 1) { Ok(()) } else { Err(seen) }
     })

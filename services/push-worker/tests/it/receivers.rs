@@ -129,7 +129,7 @@ async fn large_body_is_sent_completely_and_response_is_recorded() {
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(200).body("y".repeat(5000)));
     let mut new = NewSubscription::new("one", SOURCE, &receiver.url("/"));
-    new.settings.record_response = 1024;
+    new.settings.recorded_response_bytes = 1024;
     let subscription = rig.subscribe_with(new).await;
     let body: Vec<u8> = (0..3_000_000u32).map(|n| (n % 251) as u8).collect();
     rig.event(&body, &[]).await;
@@ -262,7 +262,7 @@ async fn report_adds_the_error_to_a_failure_that_is_counted_already() {
 
     rig.run(
         r#"select append_system_event(id, 'delivery.failed', 'evt_1', '{"error": "no"}', 0)
-           from push_subscriptions"#,
+           from subscriptions"#,
     )
     .await;
 
@@ -279,7 +279,7 @@ async fn alert_that_waits_for_a_lock_holds_up_no_result() {
 
     let reporter = rig.db.client().await;
     let report = "select append_system_event(id, 'delivery.failed', 'evt_1', null, 0)
-        from push_subscriptions";
+        from subscriptions";
     let fail_another = async {
         let waiting = "select count(*) from pg_stat_activity
             where datname = current_database() and wait_event_type = 'Lock'";

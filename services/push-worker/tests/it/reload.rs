@@ -122,10 +122,7 @@ async fn sighup_applies_destinations_timeout_retry_schedule_and_proxy() {
 
     // Loopback never goes through the proxy, so the receiver needs another address.
     rig.db
-        .execute(
-            "update push_subscriptions set url = 'http://10.0.0.1/shop'",
-            &[],
-        )
+        .execute("update subscriptions set url = 'http://10.0.0.1/shop'", &[])
         .await;
     let proxied = rig
         .yaml(&format!("proxy: '{}'", proxy.url("")))

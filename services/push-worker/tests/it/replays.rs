@@ -12,7 +12,7 @@ use hooks_actions::push::{secrets, subscriptions};
 use hooks_core::ExposeSecret as _;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::store::audit::Actor;
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_api::{Outcome, RetrySchedule};
@@ -243,7 +243,7 @@ async fn bulk_replay_does_what_its_plan_shows() {
     assert_eq!(
         rig.audited(&subscription).await,
         [
-            ("push.create".to_owned(), 1),
+            ("subscription.create".to_owned(), 1),
             ("delivery.retry".to_owned(), 10)
         ]
     );
@@ -279,7 +279,7 @@ async fn replay_leaves_alone_what_the_subscription_gets_anyway() {
     let operator = rig.operator().await;
     let claimed = rig.one_claimed(&connection).await;
     let replay = async |id: &SubscriptionId| {
-        let push = PushTargets::Only(vec![id.clone()]);
+        let push = ReplayTargets::Only(vec![id.clone()]);
         let results = again::replay(&operator, SOURCE, 1, push).await;
         results.expect("a replay").remove(0)
     };
@@ -429,12 +429,12 @@ async fn operators_can_manage_a_subscription() {
         .map(|(action, _)| action)
         .collect();
     let expected = [
-        "push.create",
-        "push.update",
-        "push.rotate_secret",
-        "push.paused",
-        "push.active",
-        "push.delete",
+        "subscription.create",
+        "subscription.update",
+        "subscription.rotate_secret",
+        "subscription.pause",
+        "subscription.resume",
+        "subscription.delete",
     ];
     assert_eq!(actions, expected);
     rig.subscribe("one", "http://127.0.0.1:9/").await;

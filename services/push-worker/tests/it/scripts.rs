@@ -4,11 +4,10 @@
 use crate::support::rig::{LONG_WAIT, Rig, claim_up_to, settings_context};
 use crate::support::scripts::{WRAP, handler, start, unsent_reason, wait_for, with_script};
 use hooks_actions::push::subscriptions;
-use hooks_core::Secret;
-use hooks_outgoing::hooks_signature;
 use hooks_push_worker::store;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::receiver::Receiver;
+use hooks_testkit::sign::assert_signed_by_relay;
 use serde_json::json;
 
 #[tokio::test]
@@ -83,19 +82,7 @@ async fn output_is_signed_by_the_relay_and_the_script_sees_no_credentials() {
         assert_eq!(request.header(name), Some(value));
     }
 
-    let relay_signature = request.header("X-Hooks-Signature").expect("signed");
-    let unix = relay_signature["t=".len()..]
-        .split(',')
-        .next()
-        .expect("a time")
-        .parse()
-        .expect("a number");
-    let secrets = [Secret::from("s3cret-example-of-16")];
-    let id = request.header("X-Hooks-Event-Id").expect("an id");
-    assert_eq!(
-        relay_signature,
-        hooks_signature(&secrets, unix, id, &request.body)
-    );
+    assert_signed_by_relay(request, &["s3cret-example-of-16"]);
 
     let routed = &receiver.requests_to("/route/eu")[0];
     assert_eq!(routed.header("team"), Some("a"));

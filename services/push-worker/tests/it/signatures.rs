@@ -1,15 +1,19 @@
 //! The content and signatures of requests, and the rotation of signing secrets.
 
-use crate::support::rig::{Rig, SOURCE, settings_context};
+use crate::support::rig::{Rig, SOURCE, settings_context, tester};
+use crate::support::scripts::{start, with_script};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
-use hooks_actions::push::{secrets, subscriptions};
+use hooks_actions::push::{secrets, subscriptions, test_requests};
+use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_push_api::SigningScheme;
+use hooks_push_api::alerts::AlertFormat;
 use hooks_push_api::settings::NewSubscription;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::receiver::Receiver;
+use hooks_testkit::sign::assert_signed_by_relay;
 use sha2::Sha256;
 use std::time::Duration;
 
@@ -47,22 +51,8 @@ async fn request_has_the_stored_body_and_new_signatures() {
     assert_eq!(plain.header("cookie"), None);
     assert_eq!(plain.header("X-Hooks-Attempt"), Some("1"));
 
-    let signature = plain
-        .header("X-Hooks-Signature")
-        .expect("signed")
-        .to_owned();
+    assert_signed_by_relay(plain, &["s3cret-example-of-16"]);
     let event_id = plain.header("X-Hooks-Event-Id").expect("named").to_owned();
-    let unix: i64 = signature["t=".len()..]
-        .split(',')
-        .next()
-        .expect("a time")
-        .parse()
-        .expect("a number");
-    let secrets = [hooks_core::Secret::from("s3cret-example-of-16")];
-    assert_eq!(
-        signature,
-        hooks_outgoing::hooks_signature(&secrets, unix, &event_id, &body)
-    );
 
     let standard = &receiver.requests_to("/standard")[0];
     assert_eq!(standard.header("webhook-id"), Some(event_id.as_str()));
@@ -71,6 +61,75 @@ async fn request_has_the_stored_body_and_new_signatures() {
             .header("webhook-signature")
             .is_some_and(|value| value.starts_with("v1,"))
     );
+}
+
+const SECRET: &str = "s3cret-example-of-16";
+
+/// A stale digest would make receivers reject good events.
+#[tokio::test]
+async fn signature_covers_the_body_that_is_sent() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    let to = |name, source| NewSubscription::new(name, source, &receiver.url(&format!("/{name}")));
+
+    // The first script's body has the length of the stored one.
+    let changing = with_script(&receiver, "changing", "webhook.payload = {n: 1};");
+    let keeping = with_script(&receiver, "keeping", "webhook.headers.team = 'a';");
+    let mut mailgun = to("mailgun", SOURCE);
+    mailgun.settings.signing = SigningScheme::Preset("mailgun".into());
+    let mut chat = to("chat", SYSTEM_SOURCE);
+    chat.settings.format = AlertFormat::Slack;
+
+    for mut new in [changing, keeping, mailgun, chat, to("plain", SOURCE)] {
+        new.secret = Some(SECRET.into());
+        let id = rig.subscribe_with(new).await;
+        test_requests::request(&rig.operator().await, &tester(), &id)
+            .await
+            .expect("a test");
+    }
+    rig.events(1).await;
+    rig.run("select append_system_event('render', 'recovery.failed', 'evt_1', '{}')")
+        .await;
+
+    let _worker = start(&rig, "").await;
+    let requests = receiver.wait_for(10, TIMEOUT).await;
+
+    for request in &requests {
+        assert_signed_by_relay(request, &[SECRET]);
+    }
+    let body_of_event = |path| {
+        let mut all = receiver.requests_to(path).into_iter();
+        let event = all.find(|request| request.header("X-Hooks-Sequence").is_some());
+        String::from_utf8(event.expect(path).body).expect("text")
+    };
+    assert_eq!(body_of_event("/keeping"), r#"{"n":0}"#);
+    assert_eq!(body_of_event("/changing"), r#"{"n":1}"#);
+    assert!(body_of_event("/mailgun").contains("signature"));
+    assert!(body_of_event("/chat").starts_with(r#"{"text":"#));
+}
+
+#[tokio::test]
+async fn stored_digest_is_signed_only_if_it_has_32_bytes() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    let mut new = NewSubscription::new("one", SOURCE, &receiver.url("/"));
+    new.secret = Some(SECRET.into());
+    new.settings.ordered = true;
+    rig.subscribe_with(new).await;
+    rig.events(2).await;
+    rig.run("update events set body_sha256 = 'short' where sequence = 1")
+        .await;
+    rig.run("update events set body_sha256 = sha256('other') where sequence = 2")
+        .await;
+
+    let worker = rig.worker("").await;
+    let mut requests = receiver.wait_for(2, TIMEOUT).await;
+    worker.stop().await;
+
+    assert_signed_by_relay(&requests[0], &[SECRET]);
+    // The worker has not hashed this body.
+    requests[1].body = b"other".to_vec();
+    assert_signed_by_relay(&requests[1], &[SECRET]);
 }
 
 /// The value of GitHub's signature header.
@@ -121,7 +180,7 @@ async fn scheme_with_one_signature_uses_the_old_secret_until_the_overlap_ends() 
 
     rig.db
         .execute(
-            "update push_subscriptions set previous_secret_until = now()",
+            "update subscriptions set previous_secret_until = now()",
             &[],
         )
         .await;
@@ -163,19 +222,8 @@ async fn second_rotation_in_the_overlap_keeps_the_oldest_secret() {
     rig.events(1).await;
     let request = receiver.wait_for(1, TIMEOUT).await.remove(0);
 
-    let signature = request.header("X-Hooks-Signature").expect("signed");
-    let unix: i64 = signature["t=".len()..]
-        .split(',')
-        .next()
-        .expect("a time")
-        .parse()
-        .expect("a number");
-    let event_id = request.header("X-Hooks-Event-Id").expect("named");
-    let secrets = ["the-newest-secret-of-all", "what-the-receiver-has"].map(Secret::from);
-    assert_eq!(
-        signature,
-        hooks_outgoing::hooks_signature(&secrets, unix, event_id, &request.body)
-    );
+    let secrets = ["the-newest-secret-of-all", "what-the-receiver-has"];
+    assert_signed_by_relay(&request, &secrets);
     worker.stop().await;
 }
 

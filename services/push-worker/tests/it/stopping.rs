@@ -193,7 +193,7 @@ async fn subscription_that_cannot_be_read_fails_alone() {
             .await;
         rig.db
             .execute(
-                &format!("update push_subscriptions set {change} where id = $1"),
+                &format!("update subscriptions set {change} where id = $1"),
                 &[&id],
             )
             .await;

@@ -21,7 +21,8 @@ async fn echo_in_a_mix_of_encodings_is_not_stored() {
         "/",
         Script::status(200).body(r"SEKRET/a%2Bb%3Dc, SEKRET\/a%2bb\u003dc."),
     );
-    let settings = json!({"headers": {"X-Api-Key": "SEKRET/a+b=c"}, "record_response": 100});
+    let settings =
+        json!({"headers": {"X-Api-Key": "SEKRET/a+b=c"}, "recorded_response_bytes": 100});
     let subscription = subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.events(1).await;
 
@@ -48,7 +49,7 @@ async fn echoed_query_of_the_url_is_masked() {
         Script::status(200).body(format!("{} hunter/2", request.target()))
     });
     let url = receiver.url("/in?v=1.0&sig=hunter%2f2&without-name");
-    subscribe(&rig, "one", &url, json!({"record_response": 100})).await;
+    subscribe(&rig, "one", &url, json!({"recorded_response_bytes": 100})).await;
     rig.events(1).await;
 
     let _worker = rig.worker("").await;

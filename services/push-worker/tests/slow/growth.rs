@@ -164,7 +164,7 @@ async fn rows_read_by_pick(
 ) -> (usize, i64) {
     let connection = rig.claiming_session().await;
     let count = "select sum(idx_tup_fetch + seq_tup_read)::bigint from pg_stat_xact_user_tables
-        where relname in ('deliveries', 'subscription_cursors', 'push_subscriptions')";
+        where relname in ('deliveries', 'subscription_cursors', 'subscriptions')";
     connection.batch_execute("begin").await.expect("begin");
     let pick = PickRequest {
         excluded: &[],
@@ -193,7 +193,7 @@ async fn rows_read_by_pick(
 async fn claim_reads_nothing_of_subscriptions_that_are_idle_or_wait_for_a_retry() {
     let rig = Rig::new().await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
-    let others = "insert into push_subscriptions (id, name, source, url, secret, created_by)
+    let others = "insert into subscriptions (id, name, source, url, secret, created_by)
             select 'sub_' || n, n, 'other', 'http://127.0.0.1:9/', '', 'test'
                 from generate_series(1, 2000) n;
         insert into subscription_cursors (subscription_id, source, cursor)

@@ -37,7 +37,7 @@ async fn test_request_shows_the_error_of_a_long_debug_page() {
 
 #[tokio::test]
 async fn status_that_counts_as_success_has_no_key() {
-    let settings = json!({"record_response": 1024, "success_statuses": [409]});
+    let settings = json!({"recorded_response_bytes": 1024, "success_statuses": [409]});
 
     let attempt = attempt_with(Script::status(409).body(ERROR), settings).await;
 
@@ -63,7 +63,7 @@ async fn endless_or_slow_error_keeps_its_status_and_its_beginning() {
 #[tokio::test]
 async fn secret_that_straddles_a_limit_is_not_stored() {
     let secret = "SEKRET-of-the-billing-service";
-    let settings = json!({"record_response": 1024, "headers": {"X-Api-Key": secret}});
+    let settings = json!({"recorded_response_bytes": 1024, "headers": {"X-Api-Key": secret}});
 
     for (limit, opening, closing) in [
         (1024, "KeyError: wrong key\n", " "),

@@ -113,7 +113,7 @@ async fn due_retry_passes_a_backlog_that_has_deliveries() {
 }
 
 #[tokio::test]
-async fn bulk_retry_sees_newer_events_from_before_latest_only() {
+async fn bulk_retry_sees_newer_events_from_before_debounce() {
     let change = Act(Change(Order::Latest), Vec::new());
     play(
         1,

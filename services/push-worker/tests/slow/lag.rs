@@ -11,7 +11,7 @@ async fn incident_ends_only_below_five_minutes() {
     let (rig, id) = behind().await;
     assert_eq!(rig.troubles(&id).await, "lagging");
     let announce = "insert into incidents select 'subscription.lagging', id, now(), now()
-        from push_subscriptions";
+        from subscriptions";
     run(&rig, announce).await;
 
     // The events become six minutes old.
@@ -39,7 +39,7 @@ async fn cause_is_named_and_only_work_for_more_workers_is_claimable() {
         ),
     ] {
         let (rig, _) = behind().await;
-        run(&rig, &format!("update push_subscriptions set {settings}")).await;
+        run(&rig, &format!("update subscriptions set {settings}")).await;
 
         let connection = rig.connection().await;
         claim_up_to(&connection, slots).await;
@@ -64,7 +64,7 @@ async fn count_is_an_upper_bound_with_a_filter_or_very_many_deliveries() {
     for (change, expected) in [
         (format!("{replay} where sequence = 501"), (12_000, false)),
         (
-            r#"update push_subscriptions set filter = '"n=1"'"#.to_owned(),
+            r#"update subscriptions set filter = '"n=1"'"#.to_owned(),
             (12_000, true),
         ),
         (

@@ -11,7 +11,7 @@ use hooks_actions::push::error::OperatorError;
 use hooks_actions::push::{deliveries, subscriptions};
 use hooks_core::db::{ConnectionOptions, Target, connect};
 use hooks_core::event::delivery::DeliveryId;
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_push_api::LagCause;
 use hooks_push_worker::claim::batch::{self, ClaimRequest, Revisit};
 use hooks_push_worker::store;
@@ -173,7 +173,7 @@ async fn act(keyed: &KeyedSubscription, step: usize) {
         0 => assert_no_database_error(again::try_retry(operator, &delivery).await.err()),
         1 => assert_no_database_error(deliveries::cancel(operator, actor, &delivery).await.err()),
         2 | 3 => assert_no_database_error(
-            again::replay(operator, SOURCE, sequence, PushTargets::All)
+            again::replay(operator, SOURCE, sequence, ReplayTargets::All)
                 .await
                 .err(),
         ),
@@ -308,7 +308,7 @@ async fn wait_is_lagging_unless_it_is_behind_a_failing_delivery() {
     assert!(text.starts_with(expected), "{text}");
 
     let announce = "insert into incidents select 'subscription.blocked', id, now(), now()
-        from push_subscriptions";
+        from subscriptions";
     keyed.run(announce).await;
     again::retry(&keyed.operator, &second.id).await;
     assert_eq!(
@@ -327,7 +327,7 @@ async fn wait_is_lagging_unless_it_is_behind_a_failing_delivery() {
 async fn alert_text(keyed: &KeyedSubscription, event_type: &str) -> String {
     let sql = "select system_event_text($1, name, 1, alert_details($1, id, '{}')
             || jsonb_build_object('since', now() - interval '16 minutes'))
-        from push_subscriptions";
+        from subscriptions";
     keyed.rig.db.query_one(sql, &[&event_type]).await.get(0)
 }
 

@@ -1,4 +1,4 @@
-//! Lag and alerts of subscriptions with `latest_only`. `tests/suite/slow/problems` checks what
+//! Lag and alerts of subscriptions with `debounce`. `tests/suite/slow/problems` checks what
 //! users see of them.
 
 use crate::support::credentials::subscribe;
@@ -18,7 +18,7 @@ impl Scenario {
     /// Each of the `keys` has an event in the middle of its period.
     async fn new(keys: i64) -> Self {
         let rig = Rig::new().await;
-        let settings = json!({"ordering_key": "key", "latest_only": "1h"});
+        let settings = json!({"ordering_key": "key", "debounce": "1h"});
         let id = subscribe(&rig, "one", "http://127.0.0.1:9/", settings).await;
         let scenario = Self { rig, id };
 
@@ -38,7 +38,7 @@ impl Scenario {
              select 'dlv_' || lpad((total + key)::text, 26, '0'), id, source, total + key,
                  now() - interval '30 minutes', 'pending', now() + interval '30 minutes',
                  now() + interval '30 minutes', md5(key::text)::uuid
-             from push_subscriptions, generate_series(1, {keys}) key,
+             from subscriptions, generate_series(1, {keys}) key,
                  (select count(*) as total from deliveries) earlier"
         );
         self.rig.run(&sql).await;
@@ -116,7 +116,7 @@ async fn failing_key_stays_blocked_among_healthy_ones_until_it_succeeds() {
     assert_eq!(scenario.troubles().await, "blocked");
 
     let alert = "select system_event_text(type, name, 1, alert_details(type, id, '{}'))
-        from push_subscriptions, concat('subscription.blocked') type";
+        from subscriptions, concat('subscription.blocked') type";
     let text: String = scenario.rig.db.query_one(alert, &[]).await.get(0);
     assert!(
         text.contains("the key of render/3101") && !text.contains("waiting"),

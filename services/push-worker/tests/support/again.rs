@@ -10,7 +10,7 @@ use hooks_core::db::Connection;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_filter::Document;
 use hooks_inspector_api::bulk_replay::{BulkReplay, SubscriptionBatch};
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 
 /// Returns whether the delivery was retried.
 pub async fn try_retry(db: &Connection, id: &DeliveryId) -> Result<bool, OperatorError> {
@@ -34,7 +34,7 @@ pub async fn replay(
     db: &Connection,
     source: &str,
     sequence: i64,
-    push: PushTargets,
+    push: ReplayTargets,
 ) -> Result<Vec<SubscriptionBatch>, OperatorError> {
     let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await? else {
         return Ok(Vec::new());

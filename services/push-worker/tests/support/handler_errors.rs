@@ -18,7 +18,7 @@ pub fn debug_page() -> Script {
 }
 
 pub fn recording() -> Value {
-    json!({"record_response": 1024})
+    json!({"recorded_response_bytes": 1024})
 }
 
 #[derive(Debug)]

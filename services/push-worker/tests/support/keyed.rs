@@ -1,4 +1,4 @@
-//! Helpers of the tests of ordering keys and `latest_only`.
+//! Helpers of the tests of ordering keys and `debounce`.
 
 use super::credentials::subscribe;
 use super::rig::{Rig, SOURCE, claim_up_to, settings_context};
@@ -125,7 +125,7 @@ impl KeyedSubscription {
     }
 
     async fn key_rule(&self) -> KeyRule {
-        let settings = "select ordering_key, latest_only is not null from push_subscriptions";
+        let settings = "select ordering_key, debounce is not null from subscriptions";
         let row = self.rig.db.query_one(settings, &[]).await;
         let fields: Option<Vec<String>> = row.get(0);
         KeyRule::new(fields.map(OrderingKey::from), row.get(1)).expect("a subscription with keys")

@@ -569,8 +569,8 @@ pub fn result(claim: &ClaimedDelivery, outcome: Outcome, verdict: Verdict) -> At
 pub fn blocked(claim: &ClaimedDelivery, verdict: Verdict) -> AttemptRecord {
     let error = "10.0.0.1 is a private address";
     AttemptRecord {
-        result: AttemptResult::unsent(Outcome::Blocked, error),
-        ..result(claim, Outcome::Blocked, verdict)
+        result: AttemptResult::unsent(Outcome::NotAllowed, error),
+        ..result(claim, Outcome::NotAllowed, verdict)
     }
 }
 

@@ -23,7 +23,7 @@ const BY_REFERENCE: &str = "@ref";
 #[schema(as = Event)]
 pub struct StreamEvent<'a> {
     /// The provider's id, else `event_id`.
-    pub delivery_id: Cow<'a, str>,
+    pub provider_id: Cow<'a, str>,
     /// The time that the provider signed.
     pub provider_timestamp: Option<Timestamp>,
     /// When the relay stored the event.
@@ -78,7 +78,7 @@ impl StreamEvent<'_> {
         }
 
         StreamEvent {
-            delivery_id: owned(self.delivery_id),
+            provider_id: owned(self.provider_id),
             provider_timestamp: self.provider_timestamp,
             received_at: self.received_at,
             headers: JoinedHeaders(owned(self.headers.0)),
@@ -134,14 +134,14 @@ impl<'de> Deserialize<'de> for Body<'_> {
     }
 }
 
-/// An event with its push deliveries and its duplicates.
+/// An event with its deliveries and its duplicates.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct EventDetail {
     /// The event as a stream has it.
     #[serde(flatten)]
     pub event: StreamEvent<'static>,
     /// One entry for each subscription that delivers or delivered the event.
-    pub push: Vec<EventDelivery>,
+    pub deliveries: Vec<EventDelivery>,
     /// The duplicates that have arrived.
     pub duplicates: Duplicates,
 }
@@ -165,7 +165,7 @@ pub struct EventDelivery {
     pub completed_at: Option<Timestamp>,
     /// Only for a failed delivery.
     pub failure: Option<FailureReason>,
-    /// With `latest_only`: the sequence of the newer event for which the delivery was cancelled.
+    /// With `debounce`: the sequence of the newer event for which the delivery was cancelled.
     pub replaced_by: Option<i64>,
 }
 
@@ -173,7 +173,7 @@ pub struct EventDelivery {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct EventSummary {
     /// The provider's id, else `event_id`.
-    pub delivery_id: String,
+    pub provider_id: String,
     /// The time that the provider signed.
     pub provider_timestamp: Option<Timestamp>,
     /// When the relay stored the event.

@@ -40,7 +40,7 @@ pub struct ListQuery {
     pub until: Option<Timestamp>,
     /// The provider's id
     #[serde(deserialize_with = "text")]
-    pub delivery_id: Option<String>,
+    pub provider_id: Option<String>,
     /// The event's type
     #[serde(rename = "type", deserialize_with = "text")]
     pub event_type: Option<String>,

@@ -52,8 +52,8 @@ pub enum Comment {
     #[display("skipped {} stale events {}..{}", _0.count, _0.first, _0.last)]
     Skipped(MissedEvents),
     /// Retention deleted these events before the client reconnected.
-    #[display("gone {} events {}..{}", _0.count, _0.first, _0.last)]
-    Gone(MissedEvents),
+    #[display("expired {} events {}..{}", _0.count, _0.first, _0.last)]
+    Expired(MissedEvents),
     /// The client's cursor is beyond the newest event.
     #[display("ahead of log")]
     AheadOfLog,
@@ -66,7 +66,7 @@ impl Comment {
         match words[..] {
             ["keepalive"] => Some(Self::Keepalive),
             ["skipped", count, .., range] => MissedEvents::parse(count, range).map(Self::Skipped),
-            ["gone", count, .., range] => MissedEvents::parse(count, range).map(Self::Gone),
+            ["expired", count, .., range] => MissedEvents::parse(count, range).map(Self::Expired),
             ["ahead", "of", "log"] => Some(Self::AheadOfLog),
             _ => None,
         }
@@ -81,7 +81,7 @@ text_enum! {
         /// The first drain skipped events as stale.
         Skipped = "skipped",
         /// Retention deleted events before the client reconnected.
-        Gone = "gone",
+        Expired = "expired",
         /// The client's filter left out events since the last message.
         Filtered = "filtered",
         /// The client's cursor is beyond the newest event, as after a restore.
@@ -141,7 +141,7 @@ mod tests {
         for (comment, text) in [
             (Comment::Keepalive, "keepalive"),
             (Comment::Skipped(missed), "skipped 3 stale events 37..41"),
-            (Comment::Gone(missed), "gone 3 events 37..41"),
+            (Comment::Expired(missed), "expired 3 events 37..41"),
             (Comment::AheadOfLog, "ahead of log"),
         ] {
             assert_eq!(comment.to_string(), text);

@@ -15,7 +15,7 @@ pub struct Entry {
     pub sequence: i64,
     pub received_at: OffsetDateTime,
     pub provider_timestamp: Option<OffsetDateTime>,
-    pub delivery_id: Box<str>,
+    pub provider_id: Box<str>,
     /// The message with masked credentials, which all filters see. Empty if the event was erased,
     /// or read as stale.
     pub message: Bytes,
@@ -28,7 +28,7 @@ pub struct Entry {
     pub verdicts: Verdicts,
 }
 
-/// Approximate memory of an entry in addition to its message and delivery id.
+/// Approximate memory of an entry in addition to its message and provider id.
 const OVERHEAD_BYTES: usize = size_of::<Entry>() + 64;
 
 impl Entry {
@@ -52,7 +52,7 @@ impl Entry {
     /// Copies the entry without its messages, and marks it as erased.
     pub fn to_erased(&self) -> Arc<Self> {
         Arc::new(Self {
-            delivery_id: self.delivery_id.clone(),
+            provider_id: self.provider_id.clone(),
             message: Bytes::new(),
             with_credentials: None,
             is_erased: true,
@@ -71,7 +71,7 @@ impl Entry {
             sequence: event.sequence,
             received_at: event.received_at,
             provider_timestamp: event.provider_timestamp,
-            delivery_id: event.delivery_id().into(),
+            provider_id: event.provider_or_event_id().into(),
             is_large: is_large(stored.body_bytes, &event.headers, message.len()),
             message,
             with_credentials: stored.with_credentials().as_ref().and_then(serialise),
@@ -94,7 +94,7 @@ impl Entry {
 
     /// Approximate memory in bytes.
     pub fn weight(&self) -> usize {
-        self.message_bytes() + self.delivery_id.len() + OVERHEAD_BYTES
+        self.message_bytes() + self.provider_id.len() + OVERHEAD_BYTES
     }
 }
 
@@ -106,5 +106,5 @@ pub struct EntryPage {
     pub through: i64,
     /// Events that retention removed between the cursor and the first entry. Only set if the
     /// request has `resumes`.
-    pub gone: Option<MissedEvents>,
+    pub expired: Option<MissedEvents>,
 }

@@ -44,7 +44,7 @@ pub async fn page(connection: &Connection, request: &PageRequest) -> Result<Entr
         None => EntryPage {
             entries: Vec::new(),
             through: request.head.sequence.max(request.after),
-            gone: None,
+            expired: None,
         },
         Some(span) => {
             let through = span.last_sequence.unwrap_or(request.head.sequence);
@@ -58,7 +58,7 @@ pub async fn page(connection: &Connection, request: &PageRequest) -> Result<Entr
             None => page.through + 1,
         };
         if next > request.after + 1 {
-            page.gone =
+            page.expired =
                 store::count_between(connection, &request.source, request.after, next).await?;
         }
     }
@@ -104,7 +104,7 @@ pub async fn newest(
     let page = EntryPage {
         entries,
         through: head.sequence,
-        gone: None,
+        expired: None,
     };
     Ok(InitialPage { base, page })
 }
@@ -152,7 +152,7 @@ async fn read_day(
     Ok(EntryPage {
         entries,
         through,
-        gone: None,
+        expired: None,
     })
 }
 

@@ -122,7 +122,7 @@ mod tests {
             sequence: *sequence,
             received_at: OffsetDateTime::UNIX_EPOCH,
             provider_timestamp: None,
-            delivery_id: "".into(),
+            provider_id: "".into(),
             message: Bytes::from(vec![b'x'; 1000]),
             with_credentials: None,
             is_erased: false,
@@ -135,7 +135,7 @@ mod tests {
         EntryPage {
             entries: sequences.iter().map(entry).collect(),
             through,
-            gone: None,
+            expired: None,
         }
     }
 

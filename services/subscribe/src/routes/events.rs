@@ -187,7 +187,7 @@ fn large_json<T: Serialize>(
 
 fn summary(listed: ListedEvent, locations: &Locations) -> EventSummary {
     EventSummary {
-        delivery_id: listed
+        provider_id: listed
             .provider_id
             .unwrap_or_else(|| listed.event_id.clone()),
         provider_timestamp: listed.provider_timestamp.map(Timestamp),
@@ -220,7 +220,7 @@ pub(super) async fn count(
     Ok(Json(EventCount { count }))
 }
 
-/// Shows an event with its push deliveries and its duplicates.
+/// Shows an event with its deliveries and its duplicates.
 pub(super) async fn show(
     context: RequestContext,
     path: Path<EventPath>,
@@ -244,7 +244,7 @@ pub(super) async fn show(
 
     let detail = EventDetail {
         event: frame::to_api_event(&detail.event),
-        push: detail.push,
+        deliveries: detail.deliveries,
         duplicates: detail.duplicates,
     };
     large_json(&context, &token, &detail)
@@ -253,7 +253,7 @@ pub(super) async fn show(
 /// What the database has about one event.
 struct StoredDetail {
     event: StoredEvent,
-    push: Vec<EventDelivery>,
+    deliveries: Vec<EventDelivery>,
     duplicates: Duplicates,
 }
 
@@ -267,12 +267,12 @@ async fn read_detail(
     };
 
     let event = store::event(connection, source, sequence, day, MAX_INLINE_BODY_BYTES).await?;
-    let push = store::deliveries(connection, source, sequence).await?;
+    let deliveries = store::deliveries(connection, source, sequence).await?;
     let duplicates = duplicates::for_event(connection, source, sequence).await?;
 
     Ok(event.map(|event| StoredDetail {
         event,
-        push,
+        deliveries,
         duplicates,
     }))
 }

@@ -248,9 +248,9 @@ mod tests {
             Err("limit: must be a number from 1 to 500".to_owned())
         );
 
-        let unknown = parse("delivery%0A-id=x").expect_err("an unknown parameter");
+        let unknown = parse("provider%0A-id=x").expect_err("an unknown parameter");
         assert!(
-            unknown.starts_with("delivery-id: unknown field") && !unknown.contains('\n'),
+            unknown.starts_with("provider-id: unknown field") && !unknown.contains('\n'),
             "{unknown}"
         );
 

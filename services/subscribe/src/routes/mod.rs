@@ -83,7 +83,7 @@ pub fn table() -> [Route; 7] {
             "getEvent",
         )
         .about(
-            "Show an event, its push deliveries and its duplicates",
+            "Show an event, its deliveries and its duplicates",
             "The event has the same members as its message in the stream.",
         ),
         Route::get(

@@ -170,9 +170,9 @@ async fn list_day(
     let after = query.after.unwrap_or(0);
     let before = query.before.unwrap_or(i64::MAX);
 
-    // Clients see the event id as the delivery id where the provider sent none. It has no index, so
+    // Clients see the event id as the provider id where the provider sent none. It has no index, so
     // search for it only if the text looks like one.
-    let event_id = query.delivery_id.as_deref().filter(|id| is_event_id(id));
+    let event_id = query.provider_id.as_deref().filter(|id| is_event_id(id));
 
     match query.order() {
         Order::NewestFirst => {
@@ -183,7 +183,7 @@ async fn list_day(
                 from,
                 until,
                 max_rows,
-                provider_id: query.delivery_id,
+                provider_id: query.provider_id,
                 event_type: query.event_type,
                 event_id
             });
@@ -197,7 +197,7 @@ async fn list_day(
                 from,
                 until,
                 max_rows,
-                provider_id: query.delivery_id,
+                provider_id: query.provider_id,
                 event_type: query.event_type,
                 event_id
             });

@@ -1,13 +1,14 @@
 //! The SQL statements of this service and their typed functions. No other module contains SQL.
 
+mod deliveries;
 mod forward_results;
 mod list;
 mod listeners;
 mod log;
-mod push;
 mod replays;
 mod tokens;
 
+pub use deliveries::deliveries;
 pub use forward_results::record_forward_results;
 pub use hooks_subscribe_api::event_days::{day_after, day_containing};
 pub use list::{ListPage, ListedEvent, list};
@@ -16,7 +17,6 @@ pub use log::{
     DayQuery, EventKey, Head, PageRow, StoredEvent, body, count_after, count_between, erased_among,
     event, gone_among, heads, locations, newest, page, used_sources,
 };
-pub use push::deliveries;
 pub use replays::{ReplayRow, replay_head, replays};
 pub use tokens::{Token, find_token, record_token_use, valid_tokens};
 
@@ -33,7 +33,7 @@ pub fn statements() -> Vec<Sql> {
         list::STATEMENTS,
         listeners::STATEMENTS,
         log::STATEMENTS,
-        push::STATEMENTS,
+        deliveries::STATEMENTS,
         replays::STATEMENTS,
         tokens::STATEMENTS,
         hooks_subscribe_api::duplicates::STATEMENTS,

@@ -142,7 +142,7 @@ async fn backfill_case_09_a_skip_is_logged_without_body_or_signature() {
     let relay = relay_at_noon(&["case-nine"]).await;
     let event = NewEvent {
         source: "case-nine",
-        delivery_id: Some("msg_logged"),
+        provider_id: Some("msg_logged"),
         headers: b"webhook-signature:v1,c2VjcmV0LXNpZ25hdHVyZQ==\n".to_vec(),
         body: b"a body that is never logged".to_vec(),
         ..signed(STALE)

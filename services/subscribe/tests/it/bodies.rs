@@ -111,10 +111,10 @@ fn keys(json: &serde_json::Value) -> Option<Vec<String>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fetched_event_includes_push_deliveries_and_duplicates() {
+async fn fetched_event_includes_deliveries_and_duplicates() {
     let relay = TestApp::start().await;
     let event = NewEvent {
-        delivery_id: Some("msg_1"),
+        provider_id: Some("msg_1"),
         ..signed_event(Some(crate::support::now() - time::Duration::days(3)))
     };
     relay.writer.append_quietly(&event).await;
@@ -123,7 +123,7 @@ async fn fetched_event_includes_push_deliveries_and_duplicates() {
         .client()
         .await
         .batch_execute(
-            "insert into push_subscriptions (id, name, source, url, secret, created_by)
+            "insert into subscriptions (id, name, source, url, secret, created_by)
                  values ('sub_1', 'billing', 'render', 'https://example.com/', '', 'test');
              select record_duplicate('render', 1, null);
              insert into deliveries (id, subscription_id, source, sequence, received_at, state,
@@ -139,12 +139,12 @@ async fn fetched_event_includes_push_deliveries_and_duplicates() {
     assert_eq!(response.header("content-type"), Some("application/json"));
 
     let mut fetched = response.json();
-    let push = fetched
+    let deliveries = fetched
         .as_object_mut()
-        .and_then(|members| members.shift_remove("push"))
-        .expect("push");
+        .and_then(|members| members.shift_remove("deliveries"))
+        .expect("deliveries");
     assert_eq!(
-        push,
+        deliveries,
         serde_json::json!([{
             "id": "dlv_1", "subscription_id": "sub_1", "subscription": "billing",
             "state": "pending", "attempts": 2, "next_attempt_at": "2026-05-09T12:00:00Z",
@@ -170,6 +170,6 @@ async fn fetched_event_includes_push_deliveries_and_duplicates() {
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     let streamed = stream.next_message(TIMEOUT).await.json();
     assert_eq!(keys(&fetched), keys(&streamed));
-    assert_eq!(fetched["delivery_id"], "msg_1");
+    assert_eq!(fetched["provider_id"], "msg_1");
     assert_eq!(fetched["sequence"], 1);
 }

@@ -84,7 +84,7 @@ async fn nothing_is_sent_from_memory_while_erasures_cannot_be_checked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn erased_events_are_neither_gone_nor_skipped_nor_listed() {
+async fn erased_events_are_neither_expired_nor_skipped_nor_listed() {
     let relay = Setup {
         settings: POLLING,
         ..Setup::default()

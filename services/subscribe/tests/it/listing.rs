@@ -112,7 +112,7 @@ async fn filters_select_matching_events() {
         &relay,
         2,
         &NewEvent {
-            delivery_id: Some("msg_a"),
+            provider_id: Some("msg_a"),
             ..signed_event(None)
         },
     )
@@ -130,7 +130,7 @@ async fn filters_select_matching_events() {
         &relay,
         0,
         &NewEvent {
-            delivery_id: Some("msg_a"),
+            provider_id: Some("msg_a"),
             event_type: Some("push"),
             ..signed_event(None)
         },
@@ -142,9 +142,9 @@ async fn filters_select_matching_events() {
             .await
             .0
     };
-    assert_eq!(list("delivery_id=msg_a").await, [3, 1]);
-    assert_eq!(list("delivery_id=msg_a&type=push").await, [3]);
-    assert_eq!(list("delivery_id=nowhere").await, Vec::<i64>::new());
+    assert_eq!(list("provider_id=msg_a").await, [3, 1]);
+    assert_eq!(list("provider_id=msg_a&type=push").await, [3]);
+    assert_eq!(list("provider_id=nowhere").await, Vec::<i64>::new());
 
     let yesterday = (now() - time::Duration::days(1)).date();
     let today = now().date();
@@ -157,7 +157,7 @@ async fn filters_select_matching_events() {
     );
     assert_eq!(list(&format!("until={yesterday}T00:00:00Z")).await, [1]);
 
-    // Where the provider sent no id, clients see the event id as the delivery id.
+    // Where the provider sent no id, clients see the event id as the provider id.
     let event_id = format!("evt_{:0>26}", 7);
     relay
         .db
@@ -166,14 +166,14 @@ async fn filters_select_matching_events() {
             &[&event_id],
         )
         .await;
-    assert_eq!(list(&format!("delivery_id={event_id}")).await, [2]);
+    assert_eq!(list(&format!("provider_id={event_id}")).await, [2]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn list_item_omits_headers_and_body() {
     let relay = TestApp::start().await;
     let event = NewEvent {
-        delivery_id: Some("msg_1"),
+        provider_id: Some("msg_1"),
         event_type: Some("ping"),
         body: vec![0; 5],
         ..fresh_event()
@@ -186,7 +186,7 @@ async fn list_item_omits_headers_and_body() {
     let item = &json["items"][0];
     let keys: Vec<&String> = item.as_object().expect("an item").keys().collect();
     let expected = [
-        "delivery_id",
+        "provider_id",
         "provider_timestamp",
         "received_at",
         "event_id",
@@ -219,7 +219,7 @@ async fn invalid_parameters_are_rejected_by_name() {
         (
             "deliveryid=x",
             "invalid query: deliveryid: unknown field `deliveryid`, expected one of `after`, \
-             `before`, `from`, `until`, `delivery_id`, `type`, `where`, `q`, `limit`, `order`\n",
+             `before`, `from`, `until`, `provider_id`, `type`, `where`, `q`, `limit`, `order`\n",
         ),
         (
             "from=yesterday",

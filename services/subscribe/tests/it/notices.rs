@@ -184,14 +184,14 @@ async fn removed_events_are_reported_before_the_first_event() {
     let mut stream = relay.listen("/subscribe/render?since=2").await;
     assert_eq!(
         next(&mut stream, 4).await,
-        ["gone 3 events 3..5", "6", "7", "keepalive"]
+        ["expired 3 events 3..5", "6", "7", "keepalive"]
     );
 
     let mut stream = relay.listen(&format!("{NOTICES}&since=2")).await;
     let expected = [
         notice(2, "start", 0, None),
-        "gone 3 events 3..5".to_owned(),
-        notice(5, "gone", 3, Some((3, 5))),
+        "expired 3 events 3..5".to_owned(),
+        notice(5, "expired", 3, Some((3, 5))),
         "6".to_owned(),
     ];
     assert_eq!(next(&mut stream, 4).await, expected);
@@ -217,7 +217,7 @@ async fn removed_events_are_reported_when_the_log_is_empty() {
     let mut stream = relay.listen("/subscribe/render?since=2").await;
     assert_eq!(
         next(&mut stream, 2).await,
-        ["gone 3 events 3..5", "keepalive"]
+        ["expired 3 events 3..5", "keepalive"]
     );
 
     relay.writer.append(&fresh_event()).await;
@@ -236,7 +236,7 @@ async fn event_retained_for_push_does_not_hide_removed_ones() {
         .await;
 
     let mut stream = relay.listen("/subscribe/render?since=3").await;
-    assert_eq!(next(&mut stream, 2).await, ["gone 2 events 4..5", "6"]);
+    assert_eq!(next(&mut stream, 2).await, ["expired 2 events 4..5", "6"]);
 }
 
 /// After a failover ingest skips a million sequences. They were never assigned, so no event is

@@ -104,7 +104,7 @@ async fn waiting_replay_survives_a_new_server_unless_that_lacks_its_event() {
     cluster.restore(&snapshot).await;
     relay.writer = Writer::new(&relay.db).await;
     let other_event = NewEvent {
-        delivery_id: Some("after-restore"),
+        provider_id: Some("after-restore"),
         ..fresh_event()
     };
     assert_eq!(relay.writer.append(&other_event).await, 2);
@@ -124,7 +124,7 @@ async fn waiting_replay_survives_a_new_server_unless_that_lacks_its_event() {
         "{replay}"
     );
     let event = stream.next_message(TIMEOUT).await.json();
-    assert_eq!(event["delivery_id"], "after-restore", "{event}");
+    assert_eq!(event["provider_id"], "after-restore", "{event}");
     relay.writer.append(&fresh_event()).await;
     assert_eq!(sequences(&mut stream, 1).await, [3]);
 }

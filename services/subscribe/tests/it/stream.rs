@@ -15,7 +15,7 @@ async fn message_has_the_exact_format_in_one_chunk() {
     let relay = TestApp::start().await;
     let signed = now().replace_nanosecond(0).expect("whole seconds");
     let event = NewEvent {
-        delivery_id: Some("evt-0001"),
+        provider_id: Some("evt-0001"),
         event_type: Some("deploy_ended"),
         headers: b"webhook-id:evt-0001\nX-Tag:a\nx-tag:b\nX-Raw:\x80\n".to_vec(),
         body: br#"{"type":"deploy_ended"}"#.to_vec(),
@@ -35,7 +35,7 @@ async fn message_has_the_exact_format_in_one_chunk() {
         .await;
     let expected = format!(
         concat!(
-            "id:1\nevent:render\ndata:{{\"delivery_id\":\"evt-0001\",",
+            "id:1\nevent:render\ndata:{{\"provider_id\":\"evt-0001\",",
             "\"provider_timestamp\":\"{}\",\"received_at\":\"{}\",",
             "\"headers\":{{\"Webhook-Id\":\"evt-0001\",\"X-Tag\":\"a, b\",\"X-Raw\":\"\\ufffd\"}},",
             "\"body\":\"eyJ0eXBlIjoiZGVwbG95X2VuZGVkIn0=\",",

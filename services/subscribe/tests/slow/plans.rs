@@ -81,7 +81,7 @@ async fn no_statement_plans_more_than_two_of_four_hundred_partitions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn delivery_id_filter_uses_the_index() {
+async fn provider_id_filter_uses_the_index() {
     let db = TestDb::create().await;
     db.append_copies(&NewEvent::of("render"), 5_000).await;
     db.execute("update events set provider_id = 'msg_' || sequence", &[])

@@ -57,7 +57,7 @@ async fn promoted_standby_is_not_used() {
     app.standby.promote().await;
     let promoted = app.standby.superuser_client(app.relay.db.name()).await;
     let foreign = NewEvent {
-        delivery_id: Some("foreign"),
+        provider_id: Some("foreign"),
         ..fresh_event()
     };
     for _ in 0..3 {

@@ -163,11 +163,11 @@ pub struct Source {
     /// The token that the provider must present in its handshake.
     pub verify_token: Option<Secret>,
     /// The senders that may pass the CloudEvents handshake.
-    pub allowed_origins: Vec<String>,
+    pub cloudevents_origins: Vec<String>,
     /// Whether events are only stored, and not yet passed to streams and subscriptions.
     pub paused: bool,
     /// Whether push-workers and hooksctl may renew the provider's signatures.
-    pub resign: bool,
+    pub renew_signatures: bool,
     /// A longer time without an event is reported as `source.silent`.
     pub expect_every: Option<Duration>,
     /// Whether published data is stored inside `{"type", "timestamp", "data"}`.
@@ -219,7 +219,7 @@ impl Source {
             public_url_is_editable: self.managed.is_some() && self.public_url.is_some(),
             base_url: config.public_url.clone(),
             verify_token: self.verify_token.clone(),
-            allowed_origins: self.allowed_origins.clone(),
+            cloudevents_origins: self.cloudevents_origins.clone(),
             // As in YAML, null means not set.
             ack: self.ack.clone().filter(|ack| !ack.is_null()),
             reject: self.reject.clone().filter(|reject| !reject.is_null()),
@@ -287,9 +287,9 @@ impl SourceReader<'_> {
             verifier,
             public_url: table.parsed("public_url", super::values::absolute_url),
             verify_token,
-            allowed_origins: table.texts("allowed_origins").unwrap_or_default(),
+            cloudevents_origins: table.texts("cloudevents_origins").unwrap_or_default(),
             paused: table.flag("paused").unwrap_or(false),
-            resign: table.flag("resign").unwrap_or(true),
+            renew_signatures: table.flag("renew_signatures").unwrap_or(true),
             expect_every: table.duration("expect_every"),
             envelope: table.flag("envelope").unwrap_or(false),
             ack: table.value("ack"),

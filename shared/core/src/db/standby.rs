@@ -95,6 +95,7 @@ pub struct Standby {
 
 crate::metrics! {
     StandbyMetrics in "hooks_standby" {
+        #[unstable]
         "1 if events are read from the standby, 0 if the primary replaces it"
         in_use: Gauge;
     }

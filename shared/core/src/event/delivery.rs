@@ -41,8 +41,7 @@ id! {
 }
 
 id! {
-    /// The id of the delivery of one event to one subscription: `dlv_…`. It is not the
-    /// provider's `delivery_id`.
+    /// The id of the delivery of one event to one subscription: `dlv_…`.
     DeliveryId
 }
 

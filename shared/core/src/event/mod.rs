@@ -53,9 +53,8 @@ pub struct Event {
 }
 
 impl Event {
-    /// The id that clients see as the delivery id: the provider's or, if there is none, the
-    /// relay's.
-    pub fn delivery_id(&self) -> &str {
+    /// What clients see as `provider_id`: the provider's id or, if there is none, the relay's.
+    pub fn provider_or_event_id(&self) -> &str {
         self.provider_id.as_deref().unwrap_or(&self.event_id)
     }
 }

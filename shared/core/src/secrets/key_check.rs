@@ -28,7 +28,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 crate::statements! {
     SUBSCRIPTION_SECRETS =
-        "select id, secret from hooks_relay.push_subscriptions where deleted_at is null";
+        "select id, secret from hooks_relay.subscriptions where deleted_at is null";
     SOURCE_SECRETS = include_str!("source_secrets.sql");
 }
 

@@ -61,10 +61,13 @@ const UNREAD_TIMEOUT: Duration = Duration::from_secs(60);
 crate::metrics! {
     /// The metrics of the public port of ingest, subscribe and the inspector.
     ServerMetrics in "hooks_http" {
+        #[unstable]
         "Open connections"
         connections: Gauge;
+        #[unstable]
         "Connections without a verified request that were closed to make room for newer ones"
         connections_dropped: Counter;
+        #[unstable]
         "Connections that were closed because the head of a request took too long"
         slow_heads: Counter;
     }

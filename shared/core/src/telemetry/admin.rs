@@ -22,7 +22,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 /// Defines a struct of metrics. Each is registered under the name of its field, with the help text
-/// before it. A metric starts with `Default`, or with the value after `=`.
+/// before it. A metric starts with `Default`, or with the value after `=`. Put `#[unstable]` before
+/// the help text unless a dashboard, an alert rule or a guide names the metric.
 ///
 /// Also defines the test that keeps these metrics current in `shared/docs/reference/metrics.md`.
 #[macro_export]
@@ -31,7 +32,9 @@ macro_rules! metrics {
     (@new $new:expr) => { $new };
     (
         $(#[$about:meta])*
-        $name:ident in $prefix:literal { $($help:literal $field:ident: $kind:ty $(= $new:expr)?;)* }
+        $name:ident in $prefix:literal {
+            $($(#[$mark:ident])? $help:literal $field:ident: $kind:ty $(= $new:expr)?;)*
+        }
     ) => {
         $(#[$about])*
         #[derive(Debug, Clone)]
@@ -59,7 +62,8 @@ macro_rules! metrics {
             let mut text = String::new();
             prometheus_client::encoding::text::encode(&mut text, &registry.lock())
                 .expect("encode metrics");
-            assert_section_current("metrics.md", $prefix, &metrics_table(&text));
+            let is_stable = [$(stringify!($($mark)?) != "unstable"),*];
+            assert_section_current("metrics.md", $prefix, &metrics_table(&text, &is_stable));
         }
     };
 }

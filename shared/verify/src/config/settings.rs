@@ -45,7 +45,7 @@ pub struct VerifierSettings {
     /// The token that the provider must send in an echo handshake (Meta).
     pub verify_token: Option<Secret>,
     /// Origins that may subscribe through the CloudEvents handshake. `*` allows any.
-    pub allowed_origins: Vec<String>,
+    pub cloudevents_origins: Vec<String>,
     /// Networks that a verifier of type `ip` accepts requests from.
     pub allow: Vec<IpNet>,
     /// Overrides the scheme's response to a stored event: `{status, content_type, body}`.

@@ -34,13 +34,13 @@ pub(crate) struct Challenge {
     pub(crate) needs_no_secret: bool,
     /// Where the request contains a secret that the relay must store.
     pub(crate) store_secret: Option<Selector>,
-    /// Whether the request's origin must be in `allowed_origins`.
+    /// Whether the request's origin must be in `cloudevents_origins`.
     allow_origin: bool,
     respond: ResponseTemplate,
     /// See [`ChallengeResponse::kind`].
     pub(crate) kind: &'static str,
     verify_token: Option<Secret>,
-    allowed_origins: Vec<String>,
+    cloudevents_origins: Vec<String>,
     /// The source's first secret, used as text. Signs responses that prove possession of it.
     key: Option<MacKey>,
 }
@@ -96,9 +96,9 @@ pub(crate) fn read(
         .text("verify_token")
         .map(Secret::from)
         .or_else(|| settings.verify_token.clone());
-    let mut allowed_origins = fields.owned_texts("allowed_origins");
-    if allowed_origins.is_empty() {
-        allowed_origins.clone_from(&settings.allowed_origins);
+    let mut cloudevents_origins = fields.owned_texts("allowed_origins");
+    if cloudevents_origins.is_empty() {
+        cloudevents_origins.clone_from(&settings.cloudevents_origins);
     }
 
     let mut challenges = Vec::new();
@@ -113,7 +113,7 @@ pub(crate) fn read(
             &table,
             secrets,
             &verify_token,
-            &allowed_origins,
+            &cloudevents_origins,
         ));
         table.finish();
     }
@@ -125,7 +125,7 @@ impl Challenge {
         table: &Fields<'_>,
         secrets: &[Secret],
         verify_token: &Option<Secret>,
-        allowed_origins: &[String],
+        cloudevents_origins: &[String],
     ) -> Option<Self> {
         let when = Trigger::read(table);
         let respond = ResponseTemplate::read(table)?;
@@ -149,10 +149,10 @@ impl Challenge {
                 .report
                 .warn("verify_token is not set, so the provider's handshake will be rejected");
         }
-        if allow_origin && allowed_origins.is_empty() {
+        if allow_origin && cloudevents_origins.is_empty() {
             table
                 .report
-                .warn("allowed_origins is empty, so no CloudEvents sender can subscribe");
+                .warn("cloudevents_origins is empty, so no CloudEvents sender can subscribe");
         }
 
         let kind = if store_secret.is_some() {
@@ -182,7 +182,7 @@ impl Challenge {
             respond,
             kind,
             verify_token: verify_token.clone(),
-            allowed_origins: allowed_origins.to_vec(),
+            cloudevents_origins: cloudevents_origins.to_vec(),
             key,
         })
     }
@@ -235,7 +235,7 @@ impl Challenge {
         }
     }
 
-    /// Checks the request's values against `accept`, `verify_token` and `allowed_origins`.
+    /// Checks the request's values against `accept`, `verify_token` and `cloudevents_origins`.
     fn check_request(&self, view: &RequestView<'_>) -> Result<(), Rejection> {
         for AcceptRule {
             selector, pattern, ..
@@ -256,8 +256,11 @@ impl Challenge {
         if self.allow_origin {
             let origin = view.header("WebHook-Request-Origin")?.unwrap_or_default();
             let is_allowed = |allowed: &String| allowed == "*" || allowed.as_bytes() == &*origin;
-            let has_allowed_origin = self.allowed_origins.iter().any(is_allowed);
-            Rejection::check(has_allowed_origin, "the origin is not in allowed_origins")?;
+            let has_allowed_origin = self.cloudevents_origins.iter().any(is_allowed);
+            Rejection::check(
+                has_allowed_origin,
+                "the origin is not in cloudevents_origins",
+            )?;
         }
         Ok(())
     }

@@ -92,7 +92,7 @@ impl SourceCredential {
         }
     }
 
-    /// [`Self::settings`] as options of `hooksctl push`.
+    /// [`Self::settings`] as options of `hooksctl subscriptions`.
     pub fn options(&self) -> String {
         let option = |setting: &&str| format!("--{}", setting.replace('_', "-"));
         let options: Vec<String> = self.settings().iter().map(option).collect();

@@ -3,7 +3,7 @@
 //!
 //! - The request: `method`, `url`, `headers` (a list of pairs), `body_base64` and `remote_addr`.
 //! - The settings: `provider` or `config`, `secret` or `secrets`, `tolerance`, `max_future`,
-//!   `public_key`, `verify_token`, `cert_pem`, `allowed_origins` and `allow`.
+//!   `public_key`, `verify_token`, `cert_pem`, `cloudevents_origins` and `allow`.
 //! - The time to verify at: `now`.
 
 use super::{Header, address};
@@ -60,9 +60,9 @@ pub struct RecordedRequest {
     pub verify_token: Option<String>,
     /// The provider's certificate, so that none is fetched (SNS, PayPal).
     pub cert_pem: Option<String>,
-    /// See [`VerifierSettings::allowed_origins`].
+    /// See [`VerifierSettings::cloudevents_origins`].
     #[serde(default)]
-    pub allowed_origins: Vec<String>,
+    pub cloudevents_origins: Vec<String>,
     /// Addresses and networks; see [`VerifierSettings::allow`].
     #[serde(default)]
     pub allow: Vec<String>,
@@ -152,7 +152,7 @@ impl RecordedRequest {
             if Self::deserialize(json!({key: value})).is_err() {
                 let expected = match key.as_str() {
                     "headers" => "a list of pairs of texts, [[name, value], …]",
-                    "secrets" | "allowed_origins" | "allow" => "a list of strings",
+                    "secrets" | "cloudevents_origins" | "allow" => "a list of strings",
                     "now" => "a number of seconds since 1970",
                     _ => "a string",
                 };
@@ -219,7 +219,7 @@ impl RecordedRequest {
                 .filter(|url| url.contains("://") && !url.starts_with('/'))
                 .map(str::to_owned),
             verify_token: self.verify_token.as_deref().map(Secret::from),
-            allowed_origins: self.allowed_origins.clone(),
+            cloudevents_origins: self.cloudevents_origins.clone(),
             allow: self
                 .allow
                 .iter()

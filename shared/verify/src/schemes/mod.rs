@@ -408,7 +408,7 @@ impl Scheme {
     ) -> VerifiedEvent {
         let event_type = self.event_type(view);
         let ids = self.ids(view);
-        let delivery_id = if ids.is_empty() {
+        let provider_id = if ids.is_empty() {
             None
         } else {
             Some(ids.join("/"))
@@ -423,7 +423,7 @@ impl Scheme {
         let scheme = self.renewable().map(|scheme| scheme.id);
         VerifiedEvent {
             timestamp,
-            delivery_id,
+            provider_id,
             event_type,
             dedupe,
             min_dedupe_window: None,

@@ -167,7 +167,7 @@ fn id_type_and_time_come_from_the_token_and_not_from_the_body() {
 
     let event = store.accepted(&padded.to_string(), NOW);
 
-    assert_eq!(event.delivery_id.as_deref(), Some("002e14d5"));
+    assert_eq!(event.provider_id.as_deref(), Some("002e14d5"));
     assert_eq!(event.event_type.as_deref(), Some("DID_RENEW"));
     assert_eq!(event.timestamp, Some(NOW));
 }

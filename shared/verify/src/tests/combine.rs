@@ -50,7 +50,7 @@ fn all_needs_every_part_and_takes_the_id_from_the_first() {
     let Verdict::Ok(verified) = verdict(&all, &good) else {
         panic!("rejected")
     };
-    assert_eq!(verified.delivery_id.as_deref(), Some("a"));
+    assert_eq!(verified.provider_id.as_deref(), Some("a"));
 
     assert_eq!(
         rejection_reason(verdict(&all, &[("A", "one"), ("B", "x")])),
@@ -89,7 +89,7 @@ fn any_needs_one_part_and_takes_the_id_from_it() {
         let Verdict::Ok(verified) = verdict(&any, headers) else {
             panic!("rejected: {headers:?}")
         };
-        assert_eq!(verified.delivery_id.as_deref(), Some(id), "{headers:?}");
+        assert_eq!(verified.provider_id.as_deref(), Some(id), "{headers:?}");
     }
 
     // A wrong signature is reported rather than a missing one.

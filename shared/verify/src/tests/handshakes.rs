@@ -36,7 +36,7 @@ fn settings(verifier: Value, secrets: &[&str]) -> VerifierSettings {
         verifier,
         secrets: secrets.iter().map(|secret| Secret::from(*secret)).collect(),
         verify_token: Some("verify-me".into()),
-        allowed_origins: vec!["sender.example".into()],
+        cloudevents_origins: vec!["sender.example".into()],
         ..VerifierSettings::default()
     }
 }
@@ -476,7 +476,7 @@ fn cloud_events_senders_are_accepted_by_origin() {
         Reason::MissingHeader
     );
 
-    settings.allowed_origins = vec!["*".into()];
+    settings.cloudevents_origins = vec!["*".into()];
     assert_eq!(
         response(&settings, &ask(&["WebHook-Request-Origin: anyone.example"])).status,
         200

@@ -79,12 +79,12 @@ async fn start_debouncing(stack: &Stack) -> u64 {
     newest
 }
 
-/// Checks that the newest event still waits, and that removing `latest_only` sends only that one.
+/// Checks that the newest event still waits, and that removing `debounce` sends only that one.
 async fn end_debouncing(stack: &Stack, newest: u64) {
     until_debounced_is(stack, newest, "pending").await;
 
     stack
-        .operate(&["push", "update", "debounced", "--unset=latest_only"])
+        .operate(&["subscriptions", "update", "debounced", "--unset=debounce"])
         .await;
     until_debounced_is(stack, newest, "delivered").await;
 

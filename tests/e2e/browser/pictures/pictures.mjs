@@ -64,7 +64,7 @@ async function firstProvider(page, relay) {
 
 /** Lets deliveries to `accounting` fail, with two causes. */
 async function outage(page, relay, accounting) {
-  await page.goto("/push");
+  await page.goto("/subscriptions");
   const subscription = await page
     .getByRole("link", { name: "accounting" })
     .first()
@@ -88,9 +88,9 @@ async function outage(page, relay, accounting) {
 }
 
 async function newSubscription(page) {
-  await page.goto("/push/new?source=stripe&where=type%3Dinvoice.paid");
+  await page.goto("/subscriptions/new?source=stripe&where=type%3Dinvoice.paid");
   await page.getByLabel("To this URL").fill("https://billing.example.com/webhooks");
-  await see(page, "hooksctl push add");
+  await see(page, "hooksctl subscriptions add");
   await saveForGuide(page, "new-subscription", 720, TASK_WIDTH);
 }
 

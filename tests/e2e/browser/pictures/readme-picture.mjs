@@ -65,14 +65,14 @@ test("the README's picture is saved", async ({ page, relay, newReceiver }) => {
 
   const accounting = await newReceiver((body) => (body.includes('"jpy"') ? 500 : 200));
   accounting.text = "TypeError: Cannot read properties of undefined (reading 'rate')";
-  const options = ["--record-response", "1024", "--retry", "5s,1h"];
+  const options = ["--recorded-response-bytes", "1024", "--retry", "5s,1h"];
   const subscription = await relay.subscribe("accounting", "stripe", accounting.url, ...options);
 
   const shop = await newReceiver(200);
   await relay.subscribe("shop", "stripe", shop.url);
   await sendInvoices(relay);
 
-  await page.goto(`/events?subscription=${subscription}&push=failed`);
+  await page.goto(`/events?subscription=${subscription}&state=failures`);
   await page.goto(await rows(page).nth(1).getAttribute("href"));
   await expect(page.locator(".suspect")).toBeVisible();
   await isLive(page);

@@ -5,7 +5,7 @@ export const PAST_DELIVERIES = `
   insert into deliveries (id, subscription_id, source, sequence, received_at, created_at, completed_at, state, failure, attempts)
   select 'dlv_00past' || (9000 - hour * 100 - n), id, source, -hour * 100 - n, at, at, at,
     case hour when 22 then 'failed' else 'delivered' end, case hour when 22 then 'exhausted' end, 1
-  from push_subscriptions, generate_series(3, 22) hour, generate_series(1, 7 + hour * 7 % 11) n,
+  from subscriptions, generate_series(3, 22) hour, generate_series(1, 7 + hour * 7 % 11) n,
     lateral (select now() - make_interval(hours => hour, mins => 30) as at) t
   where name = 'fulfilment';
   insert into attempt_totals
@@ -24,7 +24,7 @@ export const PAST_SAMPLES = `
   union all select 'total', unnest(array['pending', 'lag_seconds']), t, greatest(0, round((90 * sin(n / 230.0))::numeric)) from day
   union all select 'total', 'rejected', t, greatest(0, round((9 * sin(n / 40.0) - 6)::numeric)) from day
   union all select 'alive', 'push-worker', t, case when n between 700 and 730 then 0 else 1 end from day
-  union all select 'pending', s.id, t, greatest(0, round((90 * sin(n / 230.0))::numeric)) from day, push_subscriptions s
-  union all select 'lag_seconds', s.id, t, greatest(0, 400 * sin(n / 230.0)) from day, push_subscriptions s
+  union all select 'pending', s.id, t, greatest(0, round((90 * sin(n / 230.0))::numeric)) from day, subscriptions s
+  union all select 'lag_seconds', s.id, t, greatest(0, 400 * sin(n / 230.0)) from day, subscriptions s
   on conflict do nothing;
-  update push_subscriptions set created_at = created_at - interval '1 day'`;
+  update subscriptions set created_at = created_at - interval '1 day'`;

@@ -104,8 +104,8 @@ export class Relay {
 
   /** Adds a subscription, and returns its id. */
   async subscribe(name, source, url, ...flags) {
-    await this.run("push", "add", source, url, "--name", name, ...flags);
-    return this.sql(`select id from push_subscriptions where name = '${name}'`);
+    await this.run("subscriptions", "add", source, url, "--name", name, ...flags);
+    return this.sql(`select id from subscriptions where name = '${name}'`);
   }
 
   /** Starts `hooksctl forward` with a token of the user who has this e-mail address. */

@@ -5,7 +5,7 @@
 with batch as not materialized (
     -- What all the events have in common, and their number.
     select $source::text as source, $received_at::timestamptz as received_at,
-        $signed_at::timestamptz as signed_at, $delivery_id::text as delivery_id,
+        $signed_at::timestamptz as signed_at, $provider_id::text as provider_id,
         $event_type::text as event_type, $target::bytea as target, $headers::bytea as headers,
         $remote_addr::inet as remote_addr, $copies::bigint as copies,
         cardinality($bodies::bytea[]) * $copies as total
@@ -43,7 +43,7 @@ with batch as not materialized (
         body_sha256)
     select batch.source, sequence, head.last_received_at,
         'evt_' || upper(left(md5(batch.source), 6)) || lpad(sequence::text, 20, '0'),
-        sha256(convert_to(batch.source || '/' || sequence, 'UTF8')), delivery_id, event_type,
+        sha256(convert_to(batch.source || '/' || sequence, 'UTF8')), provider_id, event_type,
         signed_at, 'POST', target, headers, true, remote_addr, body, sha256(body)
     from head, batch, numbered_bodies
 )

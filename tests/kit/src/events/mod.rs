@@ -22,7 +22,7 @@ pub struct NewEvent<'a> {
     /// The time in the provider's signature.
     pub signed_at: Option<OffsetDateTime>,
     /// The provider's id.
-    pub delivery_id: Option<&'a str>,
+    pub provider_id: Option<&'a str>,
     /// The provider's type.
     pub event_type: Option<&'a str>,
     /// What follows `/ingest/<source>` in the request.
@@ -42,7 +42,7 @@ impl<'a> NewEvent<'a> {
             source,
             received_at: None,
             signed_at: None,
-            delivery_id: None,
+            provider_id: None,
             event_type: None,
             path_and_query: "",
             headers: b"Content-Type:application/json\n".to_vec(),
@@ -73,7 +73,7 @@ impl<'a> NewEvent<'a> {
             ("source", &self.source),
             ("received_at", &self.received_at),
             ("signed_at", &self.signed_at),
-            ("delivery_id", &self.delivery_id),
+            ("provider_id", &self.provider_id),
             ("event_type", &self.event_type),
             ("target", &target),
             ("headers", &self.headers),

@@ -106,9 +106,15 @@ impl Relay {
     }
 
     /// Subscribes the receiver's path `/<name>` to a source.
-    pub async fn push_add(&self, source: &str, name: &str, options: &[&str]) -> Output {
+    pub async fn add_subscription(&self, source: &str, name: &str, options: &[&str]) -> Output {
         let url = self.receiver.url(&format!("/{name}"));
-        self.ctl(&[&["push", "add", source, &url, "--name", name], options].concat())
-            .await
+        self.ctl(
+            &[
+                &["subscriptions", "add", source, &url, "--name", name],
+                options,
+            ]
+            .concat(),
+        )
+        .await
     }
 }

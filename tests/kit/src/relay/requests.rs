@@ -9,10 +9,11 @@ use crate::sse::Stream;
 use crate::tokens::NewToken;
 
 /// The body of `POST /api/events/replay` for one event, such as `shop/2`.
-pub fn replay_request(event: &str, push: Value) -> Value {
+pub fn replay_request(event: &str, subscriptions: Value) -> Value {
     let (source, number) = event.split_once('/').expect("an event such as shop/2");
     let sequence: i64 = number.parse().expect("an event's number");
-    json!({"source": source, "ranges": [{"first": sequence, "last": sequence}], "push": push})
+    let ranges = json!([{"first": sequence, "last": sequence}]);
+    json!({"source": source, "ranges": ranges, "subscriptions": subscriptions})
 }
 
 impl Relay {

@@ -14,9 +14,9 @@ async fn each_service_shows_the_test_and_a_long_hostile_alert() {
 
     for format in FORMATS {
         relay
-            .push_add(SYSTEM_SOURCE, format, &["--format", format])
+            .add_subscription(SYSTEM_SOURCE, format, &["--format", format])
             .await;
-        let stdout = relay.ctl(&["push", "test", format]).await.stdout;
+        let stdout = relay.ctl(&["subscriptions", "test", format]).await.stdout;
         assert_eq!(
             stdout.contains("Teams responds before"),
             format == "teams",

@@ -8,18 +8,22 @@ use hooks_testkit::receiver::Certificate;
 #[tokio::test]
 async fn alerts_have_counts_and_dates() {
     let mut relay = broken_shop().await;
-    let pause = [Run("push pause NAME"), Store(3, "PRIVATE"), AGE_PAUSES];
+    let pause = [
+        Run("subscriptions pause NAME"),
+        Store(3, "PRIVATE"),
+        AGE_PAUSES,
+    ];
     run(&mut relay, &pause).await;
     let alerts = system_events(&relay, "problem.opened").await;
     assert_text(
         &alerts[0],
         "Subscription shop has been paused for 2 hours. 3 events are in the backlog. Run \
-         `hooksctl push resume shop` to send them. (",
+         `hooksctl subscriptions resume shop` to send them. (",
     );
 
     let certificate = Certificate::expired(&["localhost"]);
     relay.config.add_file("expired.pem", certificate.pem());
-    let add = Run("push add NAME https://localhost:9 --name tls --cacert DIR/expired.pem");
+    let add = Run("subscriptions add NAME https://localhost:9 --name tls --cacert DIR/expired.pem");
     run(&mut relay, &[add]).await;
     let alerts = system_events(&relay, "problem.opened problem.opened").await;
     let text = alerts[1]["text"].to_string();

@@ -8,7 +8,7 @@ use hooks_testkit::{TIMEOUT, until};
 #[tokio::test]
 async fn inspector_and_push_worker_apply_a_changed_configuration_in_place() {
     let relay = github_relay("drain: 2s").start(&PUSHING).await;
-    relay.push_add("one", "hook", &[]).await;
+    relay.add_subscription("one", "hook", &[]).await;
     let hash = "select count(distinct config_hash) from service_instances
         where service in ('inspector', 'push-worker')";
 
@@ -46,7 +46,7 @@ async fn inspector_and_push_worker_apply_a_changed_configuration_in_place() {
 #[tokio::test]
 async fn reload_with_an_unusable_url_leaves_the_service_running() {
     let relay = github_relay("drain: 2s").start(&PUSHING).await;
-    relay.push_add("one", "hook", &[]).await;
+    relay.add_subscription("one", "hook", &[]).await;
 
     for (service, setting, key) in [
         (
@@ -92,7 +92,7 @@ async fn inspector_restarts_only_for_settings_of_its_connections() {
 
     let new = serde_json::json!({"source": "two", "url": relay.receiver.url("/")});
     let blocked = relay
-        .call(ADMIN, "POST", "/api/push-subscriptions", new)
+        .call(ADMIN, "POST", "/api/subscriptions", new)
         .await
         .text();
     assert!(blocked.contains("allow_destinations"), "{blocked}");

@@ -62,7 +62,7 @@ async fn commits_stay_durable_if_the_server_turns_that_off_while_services_run() 
         .await
         .get(0);
     let relay = shop_relay().database(db).start(&Program::ALL).await;
-    relay.push_add("shop", "app", &[]).await;
+    relay.add_subscription("shop", "app", &[]).await;
 
     reload_with(&relay.db, "off").await;
 
@@ -72,7 +72,7 @@ async fn commits_stay_durable_if_the_server_turns_that_off_while_services_run() 
     relay.receiver.wait_for(2, TIMEOUT).await;
     relay.ctl(&["events", "erase", "-y", "shop/1"]).await;
     relay.ctl(&["tokens", "revoke", &leaked]).await;
-    relay.ctl(&["push", "pause", "app"]).await;
+    relay.ctl(&["subscriptions", "pause", "app"]).await;
 
     let levels = "select string_agg(distinct change || ' ' || level, ', ') from public.levels";
     assert_eq!(

@@ -166,7 +166,7 @@ async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
     let readiness = get(relay.worker().admin().await, "/readyz", &[]).await;
     assert_eq!(readiness.text(), "ready\n");
 
-    relay.push_add("door", "app", &[]).await;
+    relay.add_subscription("door", "app", &[]).await;
     store_event(&relay, "door", &[], b"1").await;
     relay.receiver.wait_for(1, TIMEOUT).await;
 

@@ -27,11 +27,11 @@ async fn restore(relay: Relay) -> Relay {
         .await
         .expect("restored");
 
-    let doctor = relay
-        .try_ctl_on_database(&["doctor", "--after-restore"])
+    let output = relay
+        .try_ctl_on_database(&["admin", "after-restore"])
         .await
         .expect_success();
-    assert!(doctor.stdout.contains("revoked"), "{}", doctor.stdout);
+    assert!(output.stderr.contains("revoked"), "{}", output.stderr);
 
     relay.restart(&with_sources(BOTH)).await
 }
@@ -40,7 +40,9 @@ async fn restore(relay: Relay) -> Relay {
 async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
     let relay = whole_relay(OLD).await;
     assert_eq!(store_event(&relay, "old", &[], b"{}").await, 1);
-    relay.push_add("old", "shop", &["--after", "0"]).await;
+    relay
+        .add_subscription("old", "shop", &["--after", "0"])
+        .await;
     relay
         .db
         .wait_for(
@@ -48,7 +50,7 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
             "1",
         )
         .await;
-    relay.ctl(&["push", "pause", "shop"]).await;
+    relay.ctl(&["subscriptions", "pause", "shop"]).await;
 
     let mut relay = relay.restart(&with_sources(BOTH)).await;
     let mut cursors = [1, store_event(&relay, "new", &[], b"{}").await];
@@ -75,7 +77,7 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
         }
     }
 
-    let subscriptions = relay.get(ADMIN, "/api/push-subscriptions").await.json();
+    let subscriptions = relay.get(ADMIN, "/api/subscriptions").await.json();
     let count = |name: &str| subscriptions["items"][0][name].as_i64().expect("a count");
     assert_eq!(count("behind") + count("open"), 1);
 
@@ -107,7 +109,7 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
     .await;
     assert_eq!(count.json()["count"], 2);
 
-    relay.ctl(&["push", "resume", "shop"]).await;
+    relay.ctl(&["subscriptions", "resume", "shop"]).await;
     relay
         .db
         .wait_for(

@@ -16,9 +16,9 @@ async fn replay_selects_by_state_and_search() {
     assert!(all.stderr.contains("7 delivered, 2 given up"), "{all:?}");
 
     for (selection, events) in [
-        ("shop --state failed", "2,7"),
+        ("shop --state given-up", "2,7"),
         ("shop/1..5 --state undelivered", "2"),
-        ("shop/1 --state failed", ""),
+        ("shop/1 --state given-up", ""),
         ("shop --search 7", "7"),
         (
             "shop --since 1h --state delivered --search body.n>6",
@@ -33,8 +33,8 @@ async fn replay_selects_by_state_and_search() {
 
     for options in [
         "--since 1h --where cus_7 --subscription ledger",
-        "--state failed --to 3000",
-        "--state failed --subscription ledger --subscription other",
+        "--state given-up --to 3000",
+        "--state given-up --subscription ledger --subscription other",
         "--search= --subscription ledger",
     ] {
         let output = run(&relay, &format!("replay shop --yes {options}")).await;
@@ -43,7 +43,7 @@ async fn replay_selects_by_state_and_search() {
 
     relay.receiver.respond("/ledger", Script::status(200));
     relay.receiver.clear();
-    expect_success(&replay(&relay, "shop --state failed")).await;
+    expect_success(&replay(&relay, "shop --state given-up")).await;
     let mut numbers = received(&relay);
     numbers.sort_unstable();
     assert_eq!(numbers, [2, 7]);

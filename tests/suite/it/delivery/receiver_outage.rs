@@ -13,9 +13,9 @@ use serde_json::json;
 #[tokio::test]
 async fn old_signature_is_renewed_with_its_own_secret_and_a_young_one_stays() {
     let relay = push_relay(STRIPE).await;
-    relay.push_add("pay", "shop", &["--ordered"]).await;
+    relay.add_subscription("pay", "shop", &["--ordered"]).await;
     relay
-        .push_add("pay", "off", &["--ordered", "--resign", "false"])
+        .add_subscription("pay", "off", &["--ordered", "--renew-signatures", "false"])
         .await;
 
     let old = pay(&relay, "test-secret", "old", 200).await;
@@ -46,7 +46,7 @@ async fn old_signature_is_renewed_with_its_own_secret_and_a_young_one_stays() {
         .stdout;
     assert!(stdout.contains("signature renewed"), "{stdout}");
 
-    relay.ctl(&["push", "rm", "shop", "--yes"]).await;
+    relay.ctl(&["subscriptions", "rm", "shop", "--yes"]).await;
     relay
         .db
         .wait_for("select count(for_renewal) from source_secrets", "0")
@@ -60,10 +60,11 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
     fail(&relay, 3, &[]).await;
 
     let doctor = relay.ctl(&["doctor"]).await;
-    let command = "hooksctl push add hooks.system URL --name alerts --ordering-key subject";
+    let command =
+        "hooksctl subscriptions add hooks.system URL --name alerts --ordering-key subject";
     assert!(doctor.stdout.contains(command), "{doctor:?}");
 
-    relay.push_add("hooks.system", "chat", &[]).await;
+    relay.add_subscription("hooks.system", "chat", &[]).await;
     let give_up = "update deliveries
         set state = 'failed', failure = 'exhausted', completed_at = now()
         where sequence = 1";
@@ -95,7 +96,7 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
     .await;
 
     relay.receiver.respond("/shop", Script::status(200));
-    relay.ctl(&["push", "test", "shop"]).await;
+    relay.ctl(&["subscriptions", "test", "shop"]).await;
     relay
         .db
         .wait_for(
@@ -124,7 +125,7 @@ async fn receiver_learns_the_type_and_the_path_without_credentials() {
     let door = "  door: {verifier: {type: token, from: 'query:auth', event_type: 'json:/kind'}, \
         secret: KEY}";
     let relay = whole_relay(door).await;
-    relay.push_add("door", "shop", &["--ordered"]).await;
+    relay.add_subscription("door", "shop", &["--ordered"]).await;
     let forged = [
         ("X-Hooks-Event-Type", "forged"),
         ("X-Hooks-Original-Path", "/forged"),

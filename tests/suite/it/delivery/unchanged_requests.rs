@@ -39,7 +39,7 @@ fn header_value(value: &Value) -> Vec<u8> {
 
 fn assert_same(nasty: &Nasty, data: &Value, body: &[u8]) {
     let name = nasty.name;
-    assert_eq!(data["delivery_id"], format!("nasty {name}"));
+    assert_eq!(data["provider_id"], format!("nasty {name}"));
     assert_eq!(data["method"], nasty.method, "{name}");
     assert_eq!(
         data["path"].as_str().map(str::as_bytes),
@@ -104,7 +104,7 @@ async fn nasty_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
 
         let mut item = get(subscribe, &path, &bearer).await.json();
         let members = item.as_object_mut().expect("an object");
-        members.retain(|name, _| name != "push" && name != "duplicates");
+        members.retain(|name, _| name != "deliveries" && name != "duplicates");
         assert_eq!(item, data, "{}: the fetch route", nasty.name);
     }
 
@@ -129,7 +129,7 @@ async fn nasty_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
 async fn nasty_requests_are_pushed_unchanged() {
     let relay = github_relay("").start(&PUSHING).await;
     relay
-        .push_add(
+        .add_subscription(
             "one",
             "hook",
             &["--preserve-method", "--forward-credentials"],
@@ -192,7 +192,7 @@ fn names_without_the_relays(request: &Request) -> String {
 #[tokio::test]
 async fn headers_of_the_connection_and_forged_ones_are_removed() {
     let relay = shop_relay().start(&Program::ALL).await;
-    relay.push_add("shop", "app", &[]).await;
+    relay.add_subscription("shop", "app", &[]).await;
 
     let headers = [
         ("X-Api-Key", KEY),

@@ -26,7 +26,7 @@ async fn start_traced(receiver: &Receiver, collector: &str) -> Relay {
         .start(&PUSHING)
         .await;
     relay
-        .ctl(&["push", "add", "one", &receiver.url("/hook")])
+        .ctl(&["subscriptions", "add", "one", &receiver.url("/hook")])
         .await;
     relay
 }

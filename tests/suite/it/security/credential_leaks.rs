@@ -24,9 +24,9 @@ async fn headers_of_proxies_are_left_out_or_masked() {
          secret: KEY}",
     )
     .await;
-    relay.push_add("door", "plain", &[]).await;
+    relay.add_subscription("door", "plain", &[]).await;
     relay
-        .push_add("door", "kept", &["--keep-proxy-headers"])
+        .add_subscription("door", "kept", &["--keep-proxy-headers"])
         .await;
 
     let headers = [&PROXIED[..], &[("Cf-Webhook-Auth", "read-by-the-scheme")]].concat();
@@ -101,7 +101,7 @@ async fn copy_of_a_credential_header_is_masked_everywhere() {
         Script::status(404).body("Cannot POST /path-secret"),
     );
     relay
-        .push_add("lab", "path-secret", &["--record-response", "200"])
+        .add_subscription("lab", "path-secret", &["--recorded-response-bytes", "200"])
         .await;
 
     store_event(

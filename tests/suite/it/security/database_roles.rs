@@ -16,8 +16,8 @@ const MAY_WRITE: [(&str, &str, &str); 16] = [
     ("push_worker", "INSERT", "deliveries"),
     ("push_worker", "UPDATE", "deliveries"),
     ("push_worker", "INSERT", "attempts"),
-    ("inspector", "INSERT", "push_subscriptions"),
-    ("inspector", "UPDATE", "push_subscriptions"),
+    ("inspector", "INSERT", "subscriptions"),
+    ("inspector", "UPDATE", "subscriptions"),
     ("inspector", "INSERT", "subscription_cursors"),
     ("inspector", "UPDATE", "subscription_cursors"),
     ("inspector", "INSERT", "deliveries"),
@@ -34,7 +34,7 @@ const TABLES: [&str; 11] = [
     "event_days",
     "log_state",
     "tokens",
-    "push_subscriptions",
+    "subscriptions",
     "subscription_cursors",
     "deliveries",
     "attempts",
@@ -193,7 +193,7 @@ async fn roles_cannot_read_tables_that_they_do_not_need() {
 
     for (role, table) in [
         ("ingest", "tokens"),
-        ("ingest", "push_subscriptions"),
+        ("ingest", "subscriptions"),
         ("ingest", "deliveries"),
         ("ingest", "audit"),
         ("push_worker", "tokens"),
@@ -201,7 +201,7 @@ async fn roles_cannot_read_tables_that_they_do_not_need() {
         ("push_worker", "log_state"),
         ("subscribe", "audit"),
         ("subscribe", "attempts"),
-        ("subscribe", "push_subscriptions"),
+        ("subscribe", "subscriptions"),
         ("subscribe", "tokens"),
         ("subscribe", "source_secrets"),
         ("subscribe", "subscription_settings"),
@@ -235,7 +235,7 @@ async fn reports_read_events_and_deliveries_but_no_secrets() {
     for sql in [
         "select source, event_type, count(*) from events group by source, event_type",
         "select s.name, d.state, count(*) from deliveries d
-         join push_subscriptions s on s.id = d.subscription_id
+         join subscriptions s on s.id = d.subscription_id
             group by s.name, d.state",
         "select outcome, status, avg(duration_ms) from attempts group by outcome, status",
         "select source, verdict, count(*) from rejected_requests group by source, verdict",

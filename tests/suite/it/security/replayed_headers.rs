@@ -94,7 +94,7 @@ async fn repost_cannot_override_the_method_or_the_url() {
         "--header",
         "X-Own-Key: key-of-the-receiver",
     ];
-    relay.push_add("hub", "pushed", &options).await;
+    relay.add_subscription("hub", "pushed", &options).await;
 
     let overrides = [
         ("X-HTTP-Method-Override", "DELETE"),

@@ -238,10 +238,10 @@ async fn weak_signature_reaches_receivers_but_no_reader() {
             .receiver
             .respond(&path, Script::status(200).body(format!("got {value}")));
         relay
-            .push_add(
+            .add_subscription(
                 source,
                 source,
-                &["--record-response", "500", "--transform", &script],
+                &["--recorded-response-bytes", "500", "--transform", &script],
             )
             .await;
         assert_eq!(relay.post(source, &headers, body).await.status / 100, 2);

@@ -22,7 +22,7 @@ async fn log_of_everything(level: &str) -> String {
         .env("HOOKS_LOG_LEVEL", level)
         .start(&Program::ALL)
         .await;
-    relay.push_add("one", "hook", &[]).await;
+    relay.add_subscription("one", "hook", &[]).await;
     make_token(&relay.db).await;
     let mut stream = relay.listen(TOKEN, "one?since=0").await;
 

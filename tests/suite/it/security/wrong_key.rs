@@ -14,7 +14,7 @@ const PROGRAMS: [Program; 3] = [Program::Ingest, Program::PushWorker, Program::I
 async fn stopped_relay() -> Relay {
     let relay = push_relay("  shop: {verifier: generic_api_key, secret: KEY}").await;
     add_managed_source(&relay, "billing").await;
-    relay.push_add("shop", "orders", &[]).await;
+    relay.add_subscription("shop", "orders", &[]).await;
     relay.stop().await;
     relay
 }
@@ -55,7 +55,7 @@ async fn wrong_key_makes_no_service_ready_and_costs_no_attempt() {
     let url = relay.receiver.url("/new");
     let add = relay
         .hooksctl(ADMIN)
-        .run(&["push", "add", "shop", &url])
+        .run(&["subscriptions", "add", "shop", &url])
         .await;
     assert!(add.stderr.contains("restore the key `k1`"), "{add:?}");
 
@@ -83,7 +83,7 @@ async fn lost_key_can_be_accepted_and_the_secrets_set_again() {
     for program in PROGRAMS {
         relay.service(program).wait_ready(TIMEOUT).await;
     }
-    for [command, name] in [["push", "orders"], ["sources", "billing"]] {
+    for [command, name] in [["subscriptions", "orders"], ["sources", "billing"]] {
         let set_secret = [command, "set-secret", name, "--generate-secret", "--now"];
         relay.ctl(&set_secret).await;
     }
@@ -102,11 +102,11 @@ async fn one_damaged_secret_does_not_stop_the_others() {
     let mut relay = push_relay("  shop: {verifier: generic_api_key, secret: KEY}").await;
     for name in ["damaged", "sound"] {
         add_managed_source(&relay, name).await;
-        relay.push_add("shop", name, &[]).await;
+        relay.add_subscription("shop", name, &[]).await;
     }
     relay.stop().await;
     for damage in [
-        "update push_subscriptions set secret = secret || 'x' where name = 'damaged'",
+        "update subscriptions set secret = secret || 'x' where name = 'damaged'",
         "update source_secrets set signing[1] = signing[1] || 'x' where source = 'damaged'",
     ] {
         relay.db.execute(damage, &[]).await;
@@ -123,7 +123,7 @@ async fn one_damaged_secret_does_not_stop_the_others() {
 #[tokio::test]
 async fn ingest_that_needs_no_stored_secret_is_ready_but_replaces_none() {
     let mut relay = push_relay("  pay: {verifier: stripe, secret: whsec_KEY}").await;
-    relay.push_add("pay", "payments", &[]).await;
+    relay.add_subscription("pay", "payments", &[]).await;
     let handed_over = "select count(for_renewal) from source_secrets";
     relay.db.wait_for(handed_over, "1").await;
     let hash = "select md5(for_renewal) from source_secrets";

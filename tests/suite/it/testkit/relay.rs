@@ -10,7 +10,7 @@ push: {allow_destinations: [loopback]}
 sources: {shop: {verifier: generic_api_key, secret: key-of-the-shop}}";
     let programs = [Program::Ingest, Program::Inspector, Program::PushWorker];
     let relay = Relay::builder(yaml).with_admin().start(&programs).await;
-    relay.push_add("shop", "app", &[]).await;
+    relay.add_subscription("shop", "app", &[]).await;
 
     let key = ("X-Api-Key", "key-of-the-shop");
     relay.post("shop", &[key], b"paid").await;

@@ -30,7 +30,7 @@ impl TlsSetup {
         let source = "  demo: {verifier: generic_api_key, secret: KEY}\n";
         let (relay, files) = tokio::join!(whole_relay(source), Files::create());
         store_event(&relay, "demo", &[], b"{}").await;
-        relay.push_add("hooks.system", "bank", &[]).await;
+        relay.add_subscription("hooks.system", "bank", &[]).await;
         Self { relay, files }
     }
 
@@ -77,7 +77,13 @@ impl TlsSetup {
     async fn update(&self, option: &str, file: &str) -> Output {
         self.relay
             .try_ctl_with(
-                &["push", "update", "bank", option, &self.files.path(file)],
+                &[
+                    "subscriptions",
+                    "update",
+                    "bank",
+                    option,
+                    &self.files.path(file),
+                ],
                 &[],
             )
             .await
@@ -86,7 +92,7 @@ impl TlsSetup {
     async fn push(&self, port: u16, ca: &str) -> Output {
         self.relay
             .ctl(&[
-                "push",
+                "subscriptions",
                 "update",
                 "bank",
                 "--url",
@@ -96,7 +102,7 @@ impl TlsSetup {
             ])
             .await;
         self.relay
-            .try_ctl_with(&["push", "test", "bank"], &[])
+            .try_ctl_with(&["subscriptions", "test", "bank"], &[])
             .await
     }
 
@@ -277,18 +283,13 @@ async fn one_file_can_hold_certificate_and_key_and_other_formats_name_their_conv
     let id: String = setup
         .relay
         .db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0);
     let change = json!({"tls": {"ca": read("ca.pem"), "cert": read("v1rsa.pem"), "key": "***"}});
     let saved = setup
         .relay
-        .call(
-            ADMIN,
-            "PATCH",
-            &format!("/api/push-subscriptions/{id}"),
-            change,
-        )
+        .call(ADMIN, "PATCH", &format!("/api/subscriptions/{id}"), change)
         .await
         .json();
     assert_eq!(

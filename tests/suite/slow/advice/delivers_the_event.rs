@@ -16,11 +16,13 @@ const JSON: [(&str, &str); 1] = [("Content-Type", "application/json")];
 async fn redirect_to_a_sign_in_page_is_never_offered_as_a_success() {
     let relay = push_relay(SHOP).await;
     relay.receiver.respond("/app", Script::redirect("/login"));
-    relay.push_add("shop", "app", &["--retry", "1h"]).await;
+    relay
+        .add_subscription("shop", "app", &["--retry", "1h"])
+        .await;
     store_event(&relay, "shop", &JSON, b"{}").await;
 
     let test = relay
-        .try_ctl_with(&["push", "test", "app"], &[])
+        .try_ctl_with(&["subscriptions", "test", "app"], &[])
         .await
         .stdout;
     let test = test.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -33,7 +35,7 @@ async fn redirect_to_a_sign_in_page_is_never_offered_as_a_success() {
     // A new URL sends the backlog.
     let exempt = relay.receiver.url("/public");
     relay
-        .ctl(&["push", "update", "app", "--url", &exempt])
+        .ctl(&["subscriptions", "update", "app", "--url", &exempt])
         .await;
     arrivals(&relay, "/public", 1).await;
 }
@@ -44,7 +46,9 @@ async fn retrying_comes_before_cancelling_which_says_what_it_costs() {
     relay
         .receiver
         .respond_in_turn("/app", [500, 200].map(Script::status));
-    relay.push_add("shop", "app", &["--retry", "1h"]).await;
+    relay
+        .add_subscription("shop", "app", &["--retry", "1h"])
+        .await;
     store_event(&relay, "shop", &JSON, b"1").await;
     relay
         .db
@@ -78,11 +82,11 @@ async fn signature_that_is_removed_or_expires_is_not_promised_to_the_handler() {
         ("sms", "forwarded", &forwarded[..], true),
         ("rooms", "expiring", &forwarded[..], false),
     ] {
-        let advice = relay.push_add(source, name, options).await.stderr;
-        assert_eq!(advice.contains("keeps the secret"), is_kept, "{advice}");
+        let advice = relay.add_subscription(source, name, options).await.stderr;
+        assert_eq!(advice.contains("Not needed"), is_kept, "{advice}");
     }
 
-    let advice = relay.push_add("rooms", "own", &[]).await.stderr;
+    let advice = relay.add_subscription("rooms", "own", &[]).await.stderr;
     assert!(advice.contains("The token expires"), "{advice}");
 }
 
@@ -102,9 +106,9 @@ async fn new_subscription_leaves_the_handler_its_secret_and_suggests_a_check_tha
     let relay = push_relay(&format!("{sources}\n{SHOP}")).await;
     relay.receiver.respond_with("/ci", github_handler);
 
-    let github = relay.push_add("hub", "ci", &[]).await.stderr;
+    let github = relay.add_subscription("hub", "ci", &[]).await.stderr;
     assert!(
-        github.contains("keeps the secret") && !github.contains("push test"),
+        github.contains("Not needed") && !github.contains("subscriptions test"),
         "{github}"
     );
     let headers = sign::github(KEY, "1", "push", b"{}");
@@ -114,13 +118,13 @@ async fn new_subscription_leaves_the_handler_its_secret_and_suggests_a_check_tha
     assert!(listed.stdout.contains("hub/1"), "{listed:?}");
 
     // Stripe's signature is renewed, so a test has it.
-    let stripe = relay.push_add("pay", "billing", &[]).await.stderr;
+    let stripe = relay.add_subscription("pay", "billing", &[]).await.stderr;
     assert!(
-        stripe.contains("signature of Stripe") && stripe.contains("push test"),
+        stripe.contains("signature of Stripe") && stripe.contains("subscriptions test"),
         "{stripe}"
     );
 
-    let own = relay.push_add("shop", "app", &[]).await.stderr;
+    let own = relay.add_subscription("shop", "app", &[]).await.stderr;
     assert!(own.contains("for your receiver to verify"), "{own}");
 
     for (source, is_optional) in [("hub", true), ("pay", true), ("shop", false)] {
@@ -128,7 +132,7 @@ async fn new_subscription_leaves_the_handler_its_secret_and_suggests_a_check_tha
             "source={source}&name={source}&url={}",
             relay.receiver.url("/form")
         );
-        let page = submit(&relay, "/push", &form).await;
+        let page = submit(&relay, "/subscriptions", &form).await;
         assert_eq!(
             page.contains("The relay’s own secret"),
             is_optional,
@@ -200,7 +204,7 @@ async fn filter_by_type_on_events_without_one_names_the_field_of_the_body() {
 
     let filter = format!("{}=failure", code(&tried.stderr, "body.type"));
     let added = relay
-        .push_add("shop", "app", &["--where", &filter, "--after", "0"])
+        .add_subscription("shop", "app", &["--where", &filter, "--after", "0"])
         .await;
     assert!(!added.stderr.contains("no type"), "{added:?}");
     arrivals(&relay, "/app", 1).await;
@@ -216,7 +220,7 @@ async fn status_410_for_single_events_does_not_keep_the_others_from_arriving() {
             200
         })
     });
-    relay.push_add("shop", "app", &["--ordered"]).await;
+    relay.add_subscription("shop", "app", &["--ordered"]).await;
 
     for _ in 0..2 {
         for body in ["unknown", "unknown", "unknown", "unknown", "known"] {
@@ -292,12 +296,19 @@ async fn search_filter_and_form_suggest_the_same_field() {
 
         let listed = relay.ctl(&["events", "list", "shop", &filter]).await;
         let wrong = format!("wrong-{name}");
-        let added = relay.push_add("shop", &wrong, &["--where", &filter]).await;
+        let added = relay
+            .add_subscription("shop", &wrong, &["--where", &filter])
+            .await;
         for output in [listed, added] {
             assert_eq!(code(&output.stderr, field), advice);
         }
 
-        let form = submit(&relay, "/push/new", &format!("source=shop&where={filter}")).await;
+        let form = submit(
+            &relay,
+            "/subscriptions/new",
+            &format!("source=shop&where={filter}"),
+        )
+        .await;
         let list = relay.get(ADMIN, &format!("/events?q={filter}")).await;
         for page in [form, list.text()] {
             assert!(page.contains(&format!("<code>{advice}</code>")), "{page}");
@@ -305,7 +316,7 @@ async fn search_filter_and_form_suggest_the_same_field() {
 
         let better = format!("{}=card", advice.trim_end_matches("=card"));
         relay
-            .push_add("shop", name, &["--where", &better, "--after", "0"])
+            .add_subscription("shop", name, &["--where", &better, "--after", "0"])
             .await;
         arrivals(&relay, &format!("/{name}"), 1).await;
     }
@@ -347,7 +358,9 @@ async fn removed_password_is_named_and_its_advice_delivers_the_event() {
         let is_known = request.header("authorization") == Some(PASSWORD);
         Script::status(if is_known { 200 } else { 400 })
     });
-    relay.push_add("hub", "app", &["--retry", "1h"]).await;
+    relay
+        .add_subscription("hub", "app", &["--retry", "1h"])
+        .await;
 
     let signed = sign::github(KEY, "1", "push", b"{}");
     let mut headers = sign::borrowed(&signed);
@@ -361,7 +374,7 @@ async fn removed_password_is_named_and_its_advice_delivers_the_event() {
         assert!(text.contains("--basic-auth"), "{text}");
     }
 
-    let update = ["push", "update", "app", "--basic-auth", "a:b"];
+    let update = ["subscriptions", "update", "app", "--basic-auth", "a:b"];
     relay.ctl(&update).await;
     relay.ctl(&["deliveries", "retry", "hub/1"]).await;
     expect_states(&relay, "delivered").await;
@@ -378,19 +391,23 @@ async fn signing_is_advised_until_it_is_set_and_a_given_secret_is_not_printed() 
 
     for name in ["twilio", "mailgun"] {
         let option = format!("--signing {name}");
-        let plain = relay.push_add(name, &format!("plain-{name}"), &[]).await;
+        let plain = relay
+            .add_subscription(name, &format!("plain-{name}"), &[])
+            .await;
         assert!(plain.stderr.contains(&option), "{plain:?}");
 
         let options = ["--signing", name, "--secret-file", path];
-        let signed = relay.push_add(name, name, &options).await;
+        let signed = relay.add_subscription(name, name, &options).await;
         assert_eq!(signed.stdout, "");
-        for unwanted in [KEY, option.as_str(), "push test"] {
+        for unwanted in [KEY, option.as_str(), "subscriptions test"] {
             assert!(!signed.stderr.contains(unwanted), "{signed:?}");
         }
     }
 
     relay.receiver.respond("/twilio", Script::status(403));
-    let test = relay.try_ctl_with(&["push", "test", "twilio"], &[]).await;
+    let test = relay
+        .try_ctl_with(&["subscriptions", "test", "twilio"], &[])
+        .await;
     assert!(test.stdout.contains("A test request is JSON"), "{test:?}");
 }
 

@@ -199,7 +199,7 @@ async fn preflight_is_explained_only_to_operators() {
 #[tokio::test]
 async fn words_of_the_console_and_of_other_tools_lead_to_our_commands() {
     let relay = shop_relay().start(&SERVICES).await;
-    relay.push_add("shop", "billing", &[]).await;
+    relay.add_subscription("shop", "billing", &[]).await;
 
     let listed = relay.try_ctl_with(&["subscriptions", "list"], &[]).await;
     assert!(listed.stdout.contains("billing"), "{listed:?}");
@@ -262,21 +262,26 @@ async fn path_into_a_string_with_json_gets_a_filter_that_matches() {
     let other = try_filter("Subject.a=1").await.stderr;
     assert!(other.contains("has no field `Subject.a`"), "{other}");
 
-    let added = relay.push_add("ses", "wrong", &["--where", path]).await;
+    let added = relay
+        .add_subscription("ses", "wrong", &["--where", path])
+        .await;
     let advice = code(&added.stderr, "body.Message*=");
     relay
-        .push_add("ses", "right", &["--where", advice, "--after", "0"])
+        .add_subscription("ses", "right", &["--where", advice, "--after", "0"])
         .await;
     let requests = relay.receiver.wait_for(1, TIMEOUT).await;
     assert!(String::from_utf8_lossy(&requests[0].body).contains("Permanent"));
 
-    let shown: Vec<Value> = relay.hooksctl(ADMIN).json(&["push", "show", "wrong"]).await;
+    let shown: Vec<Value> = relay
+        .hooksctl(ADMIN)
+        .json(&["subscriptions", "show", "wrong"])
+        .await;
     let id = shown[0]["id"].as_str().expect("an id");
-    let tried = submit(&relay, &format!("/push/{id}/try"), "").await;
+    let tried = submit(&relay, &format!("/subscriptions/{id}/try"), "").await;
     let url = relay.receiver.url("/form");
     let created = submit(
         &relay,
-        "/push",
+        "/subscriptions",
         &format!("source=ses&name=form&url={url}&where={path}"),
     )
     .await;

@@ -35,13 +35,18 @@ async fn firing(relay: &Relay, requests: usize) -> BTreeSet<String> {
 async fn incidents_that_open_in_one_message_resolve_alone_or_together() {
     let mut relay = push_relay("  shop: {verifier: generic_api_key, secret: KEY}").await;
     for number in 1..=12 {
-        relay.push_add("shop", &format!("app-{number}"), &[]).await;
+        relay
+            .add_subscription("shop", &format!("app-{number}"), &[])
+            .await;
     }
     relay.config.add_file("alertmanager.js", SCRIPT);
 
     // One statement changes all of them, so that one evaluation sees that.
     let steps = [
-        Run("push add hooks.system URL --name am --ordered --transform DIR/alertmanager.js"),
+        Run(
+            "subscriptions add hooks.system URL --name am --ordered --transform \
+             DIR/alertmanager.js",
+        ),
         Sql("update subscription_cursors set state = 'paused' where source = 'NAME'"),
         Store(1, "cus_fine"),
         AGE_PAUSES,
@@ -52,7 +57,7 @@ async fn incidents_that_open_in_one_message_resolve_alone_or_together() {
     assert!(text.contains(" and 2 more. For example: "), "{text}");
     assert_eq!(firing(&relay, 1).await.len(), 12);
 
-    run(&mut relay, &[Run("push rm app-12 --yes")]).await;
+    run(&mut relay, &[Run("subscriptions rm app-12 --yes")]).await;
     system_events(&relay, "problem.opened problem.ended").await;
     assert_eq!(firing(&relay, 2).await.len(), 11);
 

@@ -10,7 +10,7 @@ use serde_json::json;
 
 /// Tests the subscription `chat`, and returns the request that arrives.
 async fn send_test(relay: &Relay) -> Request {
-    relay.ctl(&["push", "test", "chat"]).await;
+    relay.ctl(&["subscriptions", "test", "chat"]).await;
     relay.receiver.requests().pop().expect("a test")
 }
 
@@ -18,12 +18,14 @@ async fn send_test(relay: &Relay) -> Request {
 async fn format_follows_the_url_and_is_never_ignored() {
     let relay = whole_relay(SOURCE).await;
 
-    let added = relay.push_add(SYSTEM_SOURCE, "chat", &[]).await;
+    let added = relay.add_subscription(SYSTEM_SOURCE, "chat", &[]).await;
     assert!(added.stderr.contains("--format slack"));
     assert_eq!(send_test(&relay).await.json()["type"], "hooks.test");
 
     let url = relay.receiver.url("/api/v1/external/slack_incoming");
-    relay.ctl(&["push", "update", "chat", "--url", &url]).await;
+    relay
+        .ctl(&["subscriptions", "update", "chat", "--url", &url])
+        .await;
     assert!(displayed_text("slack", &send_test(&relay).await).is_some());
 
     let entry = json!({"source": SYSTEM_SOURCE, "url": url, "format": "json"});
@@ -31,10 +33,10 @@ async fn format_follows_the_url_and_is_never_ignored() {
         &json!({"sources": {}, "push": {"subscriptions": {"chat": entry}}}).to_string(),
     );
     let path = file.path().display().to_string();
-    relay.ctl(&["push", "apply", &path, "--yes"]).await;
+    relay.ctl(&["subscriptions", "apply", &path, "--yes"]).await;
     assert_eq!(send_test(&relay).await.json()["type"], "hooks.test");
 
-    let subscriptions_path = "/api/push-subscriptions";
+    let subscriptions_path = "/api/subscriptions";
     let other_source = relay
         .call(
             ADMIN,
@@ -53,7 +55,7 @@ async fn format_follows_the_url_and_is_never_ignored() {
 
     let id: String = relay
         .db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0);
     let script = json!({"transform": "function handler(webhook) { return webhook; }"});
@@ -98,14 +100,14 @@ async fn overview_and_doctor_say_when_alerts_do_not_arrive() {
     let relay = whole_relay(SOURCE).await;
 
     relay
-        .push_add(SYSTEM_SOURCE, "chat", &["--format", "slack"])
+        .add_subscription(SYSTEM_SOURCE, "chat", &["--format", "slack"])
         .await;
 
-    relay.ctl(&["push", "pause", "chat"]).await;
+    relay.ctl(&["subscriptions", "pause", "chat"]).await;
     let paused = "do not arrive: the subscription is paused";
     expect_warning(&relay, paused, Warning::Present).await;
 
-    relay.ctl(&["push", "resume", "chat"]).await;
+    relay.ctl(&["subscriptions", "resume", "chat"]).await;
     expect_warning(&relay, "do not arrive", Warning::Absent).await;
 
     relay.receiver.respond("/chat", Script::status(404));

@@ -10,11 +10,11 @@ use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, until};
 
 const FAIL_TWICE_FOR_GOOD: &[Step] = &[
-    Run("push update NAME --retry none"),
+    Run("subscriptions update NAME --retry none"),
     Store(2, "PRIVATE"),
     Await("select count(*) = 2 from deliveries where state = 'failed'"),
 ];
-const RETRY_FAILED: Step = Run("deliveries retry --subscription NAME --state failed --yes");
+const RETRY_FAILED: Step = Run("deliveries retry --subscription NAME --state given-up --yes");
 
 /// Waits for these alerts, and checks the reason in the last one.
 async fn assert_ends(relay: &Relay, types: &str, reason: &str) {
@@ -55,11 +55,11 @@ async fn partly_cancelled_failures_are_not_repaired() {
 async fn retry_is_no_repair_until_it_succeeds() {
     let mut relay = with_failed_deliveries().await;
 
-    run(&mut relay, &[Run("push pause NAME"), RETRY_FAILED]).await;
+    run(&mut relay, &[Run("subscriptions pause NAME"), RETRY_FAILED]).await;
     assert_only(&relay, "delivery.failed").await;
 
     respond(&relay, 200);
-    run(&mut relay, &[Run("push resume NAME")]).await;
+    run(&mut relay, &[Run("subscriptions resume NAME")]).await;
     assert_ends(&relay, "delivery.failed problem.ended", "repaired").await;
 }
 
@@ -94,25 +94,29 @@ async fn failure_with_a_slow_commit_is_announced_after_the_end_of_earlier_ones()
 #[tokio::test]
 async fn pausing_a_disabled_subscription_is_no_repair() {
     let mut relay = broken_shop().await;
-    let disable = Sql("select disable_subscription(id, 'failing') from push_subscriptions");
+    let disable = Sql("select disable_subscription(id, 'failing') from subscriptions");
     let announce = Sql(
         "select append_system_event(id, 'subscription.disabled', 'evt_1', null, 0)
-        from push_subscriptions",
+        from subscriptions",
     );
     run(&mut relay, &[disable, announce]).await;
     assert_only(&relay, "subscription.disabled").await;
 
-    run(&mut relay, &[Run("push pause NAME")]).await;
+    run(&mut relay, &[Run("subscriptions pause NAME")]).await;
     assert_only(&relay, "subscription.disabled").await;
 
-    run(&mut relay, &[Run("push resume NAME")]).await;
+    run(&mut relay, &[Run("subscriptions resume NAME")]).await;
     assert_ends(&relay, "subscription.disabled problem.ended", "repaired").await;
 }
 
 #[tokio::test]
 async fn cancelling_the_backlog_of_a_pause_is_no_repair() {
     let mut relay = broken_shop().await;
-    let pause = [Run("push pause NAME"), Store(1, "PRIVATE"), AGE_PAUSES];
+    let pause = [
+        Run("subscriptions pause NAME"),
+        Store(1, "PRIVATE"),
+        AGE_PAUSES,
+    ];
     run(&mut relay, &pause).await;
     system_events(&relay, "problem.opened").await;
 

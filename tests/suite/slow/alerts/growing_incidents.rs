@@ -57,7 +57,11 @@ async fn shop_with_a_bad_event() -> Relay {
 async fn quiet_shop_with_a_reported_event() -> Relay {
     let mut relay = broken_shop().await;
     reject_one_customer(&relay, 500);
-    run(&mut relay, &[Run("push update NAME --retry 1h,1h,1h")]).await;
+    run(
+        &mut relay,
+        &[Run("subscriptions update NAME --retry 1h,1h,1h")],
+    )
+    .await;
     run(&mut relay, &FAIL_FOR_SIX_MINUTES[..3]).await;
 
     let another_succeeds = [Store(1, "cus_fine"), UNTIL_HEALTHY, SIX_MINUTES_LATER];

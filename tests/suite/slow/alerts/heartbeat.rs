@@ -23,8 +23,8 @@ async fn heartbeat_stops_only_if_no_alert_would_arrive_or_nothing_is_stored() {
 
     let other_problems = [
         SET_UP_ALERTS,
-        Run("push add hooks.system URL/other --name other"),
-        Run("push pause other"),
+        Run("subscriptions add hooks.system URL/other --name other"),
+        Run("subscriptions pause other"),
         Respond(400),
         Subscribe("--retry none"),
         Store(1, "cus_1"),

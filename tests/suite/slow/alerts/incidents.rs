@@ -18,12 +18,12 @@ async fn pause_is_no_recovery() {
 
     run(
         &mut relay,
-        &[Run("push pause NAME --reason PRIVATE"), AGE_PAUSES],
+        &[Run("subscriptions pause NAME --reason PRIVATE"), AGE_PAUSES],
     )
     .await;
     assert_only(&relay, "subscription.failing problem.opened").await;
 
-    run(&mut relay, &[Run("push resume NAME")]).await;
+    run(&mut relay, &[Run("subscriptions resume NAME")]).await;
     assert_only(&relay, "subscription.failing problem.opened problem.ended").await;
 }
 
@@ -86,9 +86,9 @@ async fn broken_chats_do_not_feed_each_other() {
         &mut relay,
         &[
             Respond(400),
-            Run("push add hooks.system URL --name one --retry none"),
-            Run("push add hooks.system URL --name two --retry 1h"),
-            Run("push pause NAME"),
+            Run("subscriptions add hooks.system URL --name one --retry none"),
+            Run("subscriptions add hooks.system URL --name two --retry 1h"),
+            Run("subscriptions pause NAME"),
             Store(1, "PRIVATE"),
             AGE_PAUSES,
         ],
@@ -158,12 +158,12 @@ async fn chat_of_the_form_gets_an_end_only_after_its_beginning() {
     let mut relay = broken_shop().await;
     relay.receiver.respond("/chat", Script::status(200));
     let form = format!("url={}&format=json", relay.receiver.url("/chat"));
-    submit(&relay, "/push?alerts", &form).await;
+    submit(&relay, "/subscriptions?alerts", &form).await;
     arrivals(&relay, "/chat", 1).await;
 
     relay.receiver.respond("/chat", Script::status(500));
     let announce = Sql("select store_system_event(id, type, type, '{}', 1, null)
-        from push_subscriptions, unnest('{subscription.failing, subscription.recovered}'::text[]) type
+        from subscriptions, unnest('{subscription.failing, subscription.recovered}'::text[]) type
         where name = 'shop';
         select store_system_event('shop', 'source.silent', 'other', '{\"source\": \"shop\"}', 1, null)");
     let tries = "select string_agg(sequence || ':' || (attempts > 0), ' ' order by sequence)

@@ -44,8 +44,12 @@ async fn migrate_as_owner(db: &TestDb) {
 async fn install(db: TestDb) -> Relay {
     migrate_as_owner(&db).await;
     let relay = start_installation(db, PREFIX, PASSWORD).await;
-    relay.push_add("one", "a", &["--where=customer=a"]).await;
-    relay.push_add("one", "b", &["--where=customer=b"]).await;
+    relay
+        .add_subscription("one", "a", &["--where=customer=a"])
+        .await;
+    relay
+        .add_subscription("one", "b", &["--where=customer=b"])
+        .await;
     relay
 }
 
@@ -74,7 +78,7 @@ async fn deliver(relay: &Relay, ids: &[&str]) {
 async fn expect_events(listener: &mut Stream, ids: &[&str]) {
     for id in ids {
         let message = listener.next_message(TIMEOUT).await;
-        assert_eq!(message.json()["delivery_id"], *id);
+        assert_eq!(message.json()["provider_id"], *id);
     }
 }
 
@@ -118,19 +122,19 @@ async fn assert_no_failover_was_seen(db: &TestDb) {
     assert_eq!((floor, count_warnings(db).await), (0, 0));
 }
 
-async fn doctor(relay: &Relay, option: &str) -> Output {
+async fn as_customer(relay: &Relay, args: &[&str]) -> Output {
     let url = url(&relay.db, "customer", "customer");
     relay
-        .try_ctl_with(&["doctor", option], &[("HOOKS_DATABASE_URL", &url)])
+        .try_ctl_with(args, &[("HOOKS_DATABASE_URL", &url)])
         .await
 }
 
 #[tokio::test]
-async fn restore_on_aurora_keeps_the_routing_and_listeners_continue_after_doctor() {
+async fn restore_on_aurora_keeps_the_routing_and_listeners_continue_after_the_command() {
     let relay = install(aurora().await).await;
     let mut listener = relay.listen(ADMIN, "one?since=0").await;
-    let report = doctor(&relay, "--json").await.stdout;
-    assert!(report.contains("doctor --after-restore"), "{report}");
+    let report = as_customer(&relay, &["doctor", "--json"]).await.stdout;
+    assert!(report.contains("admin after-restore"), "{report}");
     assert!(report.contains("fsync is off"), "{report}");
 
     let snapshot = relay.db.cluster().snapshot().await;
@@ -138,7 +142,9 @@ async fn restore_on_aurora_keeps_the_routing_and_listeners_continue_after_doctor
 
     // Without the command, the next event would be the first again, and the listener would skip it.
     relay.db.cluster().restore(&snapshot).await;
-    doctor(&relay, "--after-restore").await.expect_success();
+    as_customer(&relay, &["admin", "after-restore"])
+        .await
+        .expect_success();
     deliver(&relay, &["b-4"]).await;
     expect_events(&mut listener, &["b-4"]).await;
 }
@@ -147,7 +153,7 @@ async fn restore_on_aurora_keeps_the_routing_and_listeners_continue_after_doctor
 async fn restore_on_neon_is_noticed_without_a_manual_step() {
     let relay = install(neon().await).await;
     let mut listener = relay.listen(ADMIN, "one?since=0").await;
-    let report = doctor(&relay, "--json").await.stdout;
+    let report = as_customer(&relay, &["doctor", "--json"]).await.stdout;
     assert!(report.contains("as remembered"), "{report}");
     assert!(!report.contains("fsync"), "{report}");
 

@@ -12,7 +12,9 @@ use hooks_testkit::relay::{ADMIN, Program};
 #[tokio::test]
 async fn caches_forget_the_events_that_the_log_has_lost() {
     let relay = whole_relay(OLD).await;
-    relay.push_add("old", "first", &["--where", "n?"]).await;
+    relay
+        .add_subscription("old", "first", &["--where", "n?"])
+        .await;
     let mut stream = relay.listen(ADMIN, "old").await;
 
     for body in [r#"{"n": 1}"#, r#"{"n": 2}"#] {
@@ -62,10 +64,10 @@ async fn caches_forget_the_events_that_the_log_has_lost() {
     assert_eq!(stream.next_message(TIMEOUT).await.json()["replay"], true);
 
     relay
-        .push_add("old", "second", &["--where", "n?", "--after", "0"])
+        .add_subscription("old", "second", &["--where", "n?", "--after", "0"])
         .await;
     let created = "select array_agg(sequence order by sequence) from deliveries d
-        join push_subscriptions s on s.id = subscription_id where name = 'second'";
+        join subscriptions s on s.id = subscription_id where name = 'second'";
     relay.db.wait_for(created, &format!("{{1,{next}}}")).await;
 }
 
@@ -97,13 +99,15 @@ async fn migrate_raises_the_sequences_that_logical_replication_leaves_behind() {
         .database(TestDb::on(&cluster).await)
         .start(&[Program::Ingest, Program::Inspector])
         .await;
-    relay.push_add("one", "first", &[]).await;
-    relay.push_add("one", "second", &[]).await;
+    relay.add_subscription("one", "first", &[]).await;
+    relay.add_subscription("one", "second", &[]).await;
 
     let as_in_a_copy = "alter sequence audit_id_seq restart";
     relay.db.execute(as_in_a_copy, &[]).await;
 
-    let pause = relay.try_ctl_with(&["push", "pause", "first"], &[]).await;
+    let pause = relay
+        .try_ctl_with(&["subscriptions", "pause", "first"], &[])
+        .await;
     assert!(
         pause.code() != 0 && !pause.stderr.contains("request contains"),
         "{pause:?}"
@@ -120,7 +124,7 @@ async fn migrate_raises_the_sequences_that_logical_replication_leaves_behind() {
         1,
         "{migrate:?}"
     );
-    relay.ctl(&["push", "pause", "first"]).await;
+    relay.ctl(&["subscriptions", "pause", "first"]).await;
     relay
         .try_ctl_on_database(&["migrate", "--check"])
         .await

@@ -122,12 +122,12 @@ async fn lock_on_a_past_day_delays_neither_ingest_nor_push() {
     // The sources have been quiet since that day.
     store_old(&relay.db, "door", 1).await;
     store_old(&relay.db, "own", 1).await;
-    relay.push_add("door", "plain", &[]).await;
+    relay.add_subscription("door", "plain", &[]).await;
     relay
-        .push_add("door", "filtered", &["--where", "id=1"])
+        .add_subscription("door", "filtered", &["--where", "id=1"])
         .await;
     relay
-        .push_add("door", "keyed", &["--ordering-key", "id"])
+        .add_subscription("door", "keyed", &["--ordering-key", "id"])
         .await;
 
     let name = "select tableoid::regclass::text from events where source = 'door'";
@@ -163,7 +163,7 @@ async fn day_is_not_compacted_while_a_subscription_sends_its_events() {
         .with_admin()
         .start(&[Program::Ingest, Program::Inspector])
         .await;
-    relay.push_add("door", "app", &[]).await;
+    relay.add_subscription("door", "app", &[]).await;
     store_old(&relay.db, "door", 1).await;
     store_old(&relay.db, "brief", 6000).await;
 
@@ -174,7 +174,7 @@ async fn day_is_not_compacted_while_a_subscription_sends_its_events() {
         "{output:?}"
     );
 
-    relay.ctl(&["push", "pause", "app"]).await;
+    relay.ctl(&["subscriptions", "pause", "app"]).await;
     until(TIMEOUT, "the compaction", async || {
         // On a busy machine, it can reach its time limit.
         relay

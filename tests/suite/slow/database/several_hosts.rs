@@ -63,7 +63,7 @@ async fn programs_start_although_the_first_hosts_drop_packets_or_say_nothing() {
         .with_admin()
         .start(&Program::ALL)
         .await;
-    relay.push_add("shop", "app", &[]).await;
+    relay.add_subscription("shop", "app", &[]).await;
 
     let url = route(&relay.db.url());
     let (doctor, ()) = tokio::join!(
@@ -92,7 +92,7 @@ async fn programs_leave_a_host_that_freezes_under_traffic() {
         .with_admin()
         .start(&Program::ALL)
         .await;
-    relay.push_add("shop", "app", &[]).await;
+    relay.add_subscription("shop", "app", &[]).await;
     let mut stream = relay.listen(ADMIN, "shop?since=0").await;
 
     let sent = Cell::new(0);

@@ -21,11 +21,11 @@ async fn services_fit_into_15_connections_under_load() {
     let Relay { db, receiver, .. } = &relay;
 
     relay
-        .ctl(&["push", "add", "one", &receiver.url("/all")])
+        .ctl(&["subscriptions", "add", "one", &receiver.url("/all")])
         .await;
     relay
         .ctl(&[
-            "push",
+            "subscriptions",
             "add",
             "two",
             &receiver.url("/some"),
@@ -235,8 +235,10 @@ async fn database_with_another_prefix_sends_nothing_until_it_is_resumed() {
         .await
         .expect_success();
     let production = start_installation(db, "production", "first-password").await;
-    production.push_add("one", "shop", &[]).await;
-    production.push_add("hooks.system", "alerts", &[]).await;
+    production.add_subscription("one", "shop", &[]).await;
+    production
+        .add_subscription("hooks.system", "alerts", &[])
+        .await;
     production.stop().await;
     let Relay { db, receiver, .. } = production;
 
@@ -245,7 +247,7 @@ async fn database_with_another_prefix_sends_nothing_until_it_is_resumed() {
     let warnings = output.expect_success().stderr;
     for expected in [
         "paused 2 subscriptions",
-        "push resume NAME",
+        "subscriptions resume NAME",
         "heartbeat_url",
         "recover",
     ] {
@@ -261,9 +263,9 @@ async fn database_with_another_prefix_sends_nothing_until_it_is_resumed() {
     assert_eq!(sent.status, 200);
     let url = staging.receiver.url("/staging");
     staging
-        .ctl(&["push", "update", "shop", "--url", &url])
+        .ctl(&["subscriptions", "update", "shop", "--url", &url])
         .await;
-    staging.ctl(&["push", "resume", "shop"]).await;
+    staging.ctl(&["subscriptions", "resume", "shop"]).await;
     staging.receiver.wait_for(1, TIMEOUT).await;
     assert!(receiver.requests().is_empty());
 

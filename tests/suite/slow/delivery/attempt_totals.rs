@@ -35,7 +35,7 @@ async fn stop(worker: &Service) {
 
 /// Asserts that the overview and each subscription plot the stored attempts, in every period.
 async fn assert_plots_equal_attempts(relay: &Relay) {
-    let sql = "select coalesce('/push/' || subscription_id, '/'),
+    let sql = "select coalesce('/subscriptions/' || subscription_id, '/'),
             format('Attempts: %s succeeded %s failed',
                 count(*) filter (where outcome = 'succeeded'),
                 count(*) filter (where outcome <> 'succeeded'))
@@ -65,7 +65,9 @@ async fn totals_equal_the_attempts_at_any_size() {
         Script::status(if fails { 400 } else { 200 })
     });
     for name in ["a", "b", "c", "d"] {
-        relay.push_add("shop", name, &["--retry", "1s"]).await;
+        relay
+            .add_subscription("shop", name, &["--retry", "1s"])
+            .await;
     }
 
     let launch = async || relay.launch(Program::PushWorker).start_ready(TIMEOUT).await;
@@ -91,7 +93,7 @@ async fn batch_with_an_unknown_outcome_counts_once() {
         .database_via(db, |url| proxy.url(url))
         .start(&PUSHING)
         .await;
-    relay.push_add("shop", "app", &[]).await;
+    relay.add_subscription("shop", "app", &[]).await;
 
     for cut in [Cut::Before, Cut::AfterResponse] {
         let trip = proxy.cut_when(At::statement("store::ADD_TOTALS"), cut);
@@ -108,7 +110,7 @@ async fn batch_with_an_unknown_outcome_counts_once() {
 #[tokio::test]
 async fn locked_totals_delay_no_delivery() {
     let relay = shop_relay().start(&PUSHING).await;
-    relay.push_add("shop", "app", &[]).await;
+    relay.add_subscription("shop", "app", &[]).await;
     let blocker = relay.db.client().await;
     blocker
         .batch_execute("begin; lock attempt_totals")
@@ -130,12 +132,12 @@ async fn locked_totals_delay_no_delivery() {
 #[tokio::test]
 async fn bar_leads_to_its_event_behind_thousands_of_newer_deliveries() {
     let relay = shop_relay().start(&PUSHING).await;
-    relay.push_add("shop", "app", &[]).await;
+    relay.add_subscription("shop", "app", &[]).await;
     store(&relay, 1).await;
     wait_for_finished(&relay, 1).await;
     stop(relay.worker()).await;
 
-    let sql = "select '/push/' || subscription_id from deliveries";
+    let sql = "select '/subscriptions/' || subscription_id from deliveries";
     let row = relay.db.query_one(sql, &[]).await;
     let newer = "insert into deliveries
             (id, subscription_id, source, sequence, received_at, state, completed_at)

@@ -168,7 +168,7 @@ async fn keys_keep_their_order_and_a_blocked_one_stalls_nothing() {
 #[tokio::test]
 async fn paused_subscription_stops_the_replay_and_pending_events_are_left_alone() {
     let relay = start(TestDb::create().await, 600, &[]).await;
-    relay.ctl(&["push", "pause", "ledger"]).await;
+    relay.ctl(&["subscriptions", "pause", "ledger"]).await;
     store_event(&relay, "shop", &[], b"{}").await;
 
     for plan in [
@@ -202,7 +202,7 @@ async fn ignoring_the_filter_also_sends_excluded_events_that_are_not_reached() {
 
 #[tokio::test]
 async fn ignoring_the_filter_fails_if_an_excluded_event_would_overtake_others() {
-    for order in ["--ordered", "--ordering-key=key", "--latest-only=1s"] {
+    for order in ["--ordered", "--ordering-key=key", "--debounce=1s"] {
         let relay = start(TestDb::create().await, 1, &["--where", "n=3", order]).await;
         store_event(&relay, "shop", &[], br#"{"n":2}"#).await;
 
@@ -219,7 +219,7 @@ async fn events_that_are_reached_during_a_replay_are_not_sent_twice() {
     let mut relay = start(TestDb::create().await, BATCH + 1, &[]).await;
     store_event(&relay, "shop", &[], br#"{"key":1}"#).await;
     let path = "/api/events/replay";
-    let mut request = json!({"source": "shop", "push": "all", "q": "body.key=1"});
+    let mut request = json!({"source": "shop", "subscriptions": "all", "q": "body.key=1"});
     let first = relay.call(ADMIN, "POST", path, request.clone()).await;
     request["cursor"] = first.json()["cursor"].clone();
 
@@ -242,7 +242,7 @@ async fn forged_cursor_selects_nothing_more_and_new_events_go_first() {
             json!({"after": after, "last": 10, "newest": newest, "reached": {}}).to_string();
         let request = json!({
             "source": "shop",
-            "push": "all",
+            "subscriptions": "all",
             "ranges": [{"first": 3, "last": 4}],
             "cursor": URL_SAFE_NO_PAD.encode(cursor),
         });
@@ -268,7 +268,9 @@ async fn subscription_starts_at_a_time_and_retry_suggests_a_replay() {
         from events where source = 'shop' and sequence = 3";
     let since: String = relay.db.query_one(third, &[]).await.get(0);
 
-    relay.push_add("shop", "late", &["--since", &since]).await;
+    relay
+        .add_subscription("shop", "late", &["--since", &since])
+        .await;
     relay
         .db
         .wait_for("select sum(cursor) from subscription_cursors", "4")
@@ -325,7 +327,7 @@ async fn replay_into_a_failing_handler_stops_and_its_advice_delivers_everything(
 
     let untried = "select count(*) from deliveries where attempts = 0";
     relay.db.wait_for(untried, "0").await;
-    let list = follow_advice(&relay, &messages, "push show", &[]).await;
+    let list = follow_advice(&relay, &messages, "subscriptions show", &[]).await;
     assert!(list.contains("500 Internal Server Error"), "{list}");
 
     relay.receiver.respond("/ledger", Script::status(200));
@@ -357,7 +359,7 @@ async fn retry_and_replay_report_a_failed_attempt_in_the_same_way_for_one_as_for
             assert!(output.stderr.contains(&part), "{output:?}");
         }
 
-        let list = follow_advice(&relay, &output.stderr, "push show", &[]).await;
+        let list = follow_advice(&relay, &output.stderr, "subscriptions show", &[]).await;
         assert!(list.contains("500 Internal Server Error"), "{list}");
     }
 
@@ -485,7 +487,7 @@ async fn cancelling_a_replay_leaves_a_delivered_event_delivered() {
     }
     let in_state = async |state: &str| {
         let list = relay
-            .get(ADMIN, &format!("/api/events?source=shop&push={state}"))
+            .get(ADMIN, &format!("/api/events?source=shop&state={state}"))
             .await;
         let events = list.json()["items"].as_array().cloned().expect("items");
         events

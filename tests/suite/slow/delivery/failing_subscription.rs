@@ -22,10 +22,10 @@ async fn relay_without_worker() -> Relay {
 /// Adds a subscription that the claim serves, and one that needs the filter task.
 async fn add_pair(relay: &Relay, source: &str, prefix: &str) {
     relay
-        .push_add(source, &format!("{prefix}-plain"), &[])
+        .add_subscription(source, &format!("{prefix}-plain"), &[])
         .await;
     relay
-        .push_add(source, &format!("{prefix}-keyed"), KEYED)
+        .add_subscription(source, &format!("{prefix}-keyed"), KEYED)
         .await;
 }
 
@@ -74,11 +74,11 @@ async fn locked_partition_stops_only_the_subscriptions_that_need_it() {
     relay.db.append_copies(&old_event, 1).await;
 
     // The event of a due delivery is loaded after the claim's commit.
-    relay.push_add("archive", "due", &[]).await;
+    relay.add_subscription("archive", "due", &[]).await;
     let add_due_delivery = "insert into deliveries
             (id, subscription_id, source, sequence, received_at, state, next_attempt_at)
         select new_delivery_id(), subscription.id, source, sequence, received_at, 'pending', now()
-        from push_subscriptions subscription join events using (source)
+        from subscriptions subscription join events using (source)
         where subscription.name = 'due'";
     relay.db.execute(add_due_delivery, &[]).await;
 
@@ -98,12 +98,12 @@ async fn locked_partition_stops_only_the_subscriptions_that_need_it() {
     store(&relay, "shop").await;
     let delivered_to_others = "select count(*) from deliveries
         where state = 'delivered'
-            and subscription_id in (select id from push_subscriptions where name like '%-source-%')";
+            and subscription_id in (select id from subscriptions where name like '%-source-%')";
     relay.db.wait_for(delivered_to_others, "6").await;
 
-    let page_of_due = "select '/push/' || id from push_subscriptions where name = 'due'";
+    let page_of_due = "select '/subscriptions/' || id from subscriptions where name = 'due'";
     let page: String = relay.db.query_one(page_of_due, &[]).await.get(0);
-    for path in ["/", "/push", "/sources/archive", page.as_str()] {
+    for path in ["/", "/subscriptions", "/sources/archive", page.as_str()] {
         until(TIMEOUT, path, async || {
             relay.get(ADMIN, path).await.text().contains("Set aside")
         })
@@ -119,7 +119,7 @@ async fn locked_partition_stops_only_the_subscriptions_that_need_it() {
 async fn failing_statement_stops_no_subscription_at_the_same_position() {
     let mut relay = relay_without_worker().await;
     add_pair(&relay, "shop", "bad").await;
-    let list_ids = "select string_agg(quote_literal(id), ', ') from push_subscriptions";
+    let list_ids = "select string_agg(quote_literal(id), ', ') from subscriptions";
     let ids: String = relay.db.query_one(list_ids, &[]).await.get(0);
     let reject =
         format!("alter table deliveries add constraint bad check (subscription_id not in ({ids}))");

@@ -16,7 +16,7 @@ async fn start(status: u16) -> Relay {
     .await;
     relay.receiver.respond("/acme", Script::status(status));
     relay
-        .push_add("shop", "acme", &["--where", "tenant=acme", "--retry", "1h"])
+        .add_subscription("shop", "acme", &["--where", "tenant=acme", "--retry", "1h"])
         .await;
 
     for tenant in ["acme", "globex", "initech"] {
@@ -114,15 +114,15 @@ async fn replay_shows_its_plan_and_sends_only_what_the_filter_matches() {
 
     let id: String = relay
         .db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0);
-    for (event, push) in [
+    for (event, subscriptions) in [
         ("shop/2", json!("all")),
         ("shop/2", json!([id])),
         ("door/1", json!([id])),
     ] {
-        let request = replay_request(event, push);
+        let request = replay_request(event, subscriptions);
         let response = relay
             .call(ADMIN, "POST", "/api/events/replay", request)
             .await;
@@ -134,7 +134,7 @@ async fn replay_shows_its_plan_and_sends_only_what_the_filter_matches() {
         );
     }
 
-    let everybody = json!({"source": "shop", "push": "all", "ignore_filter": true});
+    let everybody = json!({"source": "shop", "subscriptions": "all", "ignore_filter": true});
     let response = relay
         .call(ADMIN, "POST", "/api/events/replay", everybody)
         .await;
@@ -181,7 +181,7 @@ async fn redelivery_needs_a_match_of_the_current_filter() {
     expect(&relay, "shop/1:2 shop/2:1").await;
 
     relay
-        .ctl(&["push", "update", "acme", "--where", "tenant=hooli"])
+        .ctl(&["subscriptions", "update", "acme", "--where", "tenant=hooli"])
         .await;
     relay.db.execute("delete from duplicates", &[]).await;
     assert!(relay.db.query_one(redeliver, &[]).await.get::<_, bool>(0));
@@ -195,7 +195,7 @@ async fn retry_resume_and_recovery_send_only_existing_deliveries() {
     assert_output(&relay, "deliveries retry shop/2", 3, "no deliveries").await;
 
     relay
-        .ctl(&["push", "update", "acme", "--where", "tenant=hooli"])
+        .ctl(&["subscriptions", "update", "acme", "--where", "tenant=hooli"])
         .await;
     assert_output(
         &relay,
@@ -206,8 +206,8 @@ async fn retry_resume_and_recovery_send_only_existing_deliveries() {
     .await;
     expect(&relay, "shop/1:2").await;
 
-    relay.ctl(&["push", "pause", "acme"]).await;
-    relay.ctl(&["push", "resume", "acme"]).await;
+    relay.ctl(&["subscriptions", "pause", "acme"]).await;
+    relay.ctl(&["subscriptions", "resume", "acme"]).await;
     expect(&relay, "shop/1:3").await;
 
     assert_output(&relay, "deliveries retry shop/1", 1, "500 Internal").await;

@@ -31,7 +31,7 @@ async fn secret_of_the_source_never_signs_the_output_of_a_script() {
         let script = format!("function handler(webhook) {{ {statement}; return webhook; }}");
         let file = folder.add_file(&format!("{name}.js"), script);
         relay
-            .push_add(
+            .add_subscription(
                 "pay",
                 name,
                 &["--transform", file.to_str().expect("a path")],
@@ -42,8 +42,8 @@ async fn secret_of_the_source_never_signs_the_output_of_a_script() {
     pay(&relay, "live-secret", "old", 200).await;
     arrivals(&relay, "/body", 1).await;
     arrivals(&relay, "/header", 1).await;
-    relay.ctl(&["push", "test", "body"]).await;
-    relay.ctl(&["push", "test", "header"]).await;
+    relay.ctl(&["subscriptions", "test", "body"]).await;
+    relay.ctl(&["subscriptions", "test", "header"]).await;
 
     for changed in arrivals(&relay, "/body", 2).await {
         assert_eq!(changed.json()["id"], json!("forged"));
@@ -90,7 +90,9 @@ async fn events_of_another_verifier_or_source_keep_their_signature() {
         .restart(&with_sources(&format!("{STRIPE}\n{other}")))
         .await;
 
-    relay.push_add("pay", "shop", &["--after", "0"]).await;
+    relay
+        .add_subscription("pay", "shop", &["--after", "0"])
+        .await;
     assert_eq!(
         arrivals(&relay, "/shop", 1).await[0].header("stripe-signature"),
         Some(forged.as_str())
@@ -100,7 +102,7 @@ async fn events_of_another_verifier_or_source_keep_their_signature() {
     store_event(&relay, "other", &borrowed(&headers), b"{}").await;
     let id: String = relay
         .db
-        .query_one("select id from push_subscriptions", &[])
+        .query_one("select id from subscriptions", &[])
         .await
         .get(0);
 
@@ -130,7 +132,7 @@ async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
         .await;
     relay.adopt(Program::Ingest, ingest_without_keys).await;
 
-    relay.push_add("pay", "shop", &[]).await;
+    relay.add_subscription("pay", "shop", &[]).await;
     let old = pay(&relay, "live-secret", "old", 200).await;
     relay
         .db
@@ -139,8 +141,7 @@ async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
     assert!(relay.receiver.requests().is_empty());
 
     stop(relay.worker()).await;
-    let minute_later =
-        "update push_subscriptions set updated_at = updated_at - interval '1 minute'";
+    let minute_later = "update subscriptions set updated_at = updated_at - interval '1 minute'";
     relay.db.execute(minute_later, &[]).await;
     relay.db.age_events("pay", "1 minute").await;
     relay.start(&[Program::PushWorker]).await;
@@ -210,7 +211,7 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
     let cycles = "select sum(attempts) || ' ' || sum(cycle_attempts) from deliveries
         where state = 'pending'";
 
-    let stdout = relay.ctl(&["push", "show", "shop"]).await.stdout;
+    let stdout = relay.ctl(&["subscriptions", "show", "shop"]).await.stdout;
     assert!(
         stdout.contains("responds with 500 Internal Server Error"),
         "{stdout}"
@@ -228,22 +229,22 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
     assert!(output.stderr.contains("7 deliveries in the backlog"));
     relay.db.wait_for(cycles, "14 7").await;
 
-    relay.ctl(&["push", "pause", "shop"]).await;
+    relay.ctl(&["subscriptions", "pause", "shop"]).await;
     let paused = relay
         .try_ctl_with(&["deliveries", "retry", "--subscription", "shop"], &[])
         .await;
     assert!(
-        paused.stderr.contains("hooksctl push resume shop"),
+        paused.stderr.contains("hooksctl subscriptions resume shop"),
         "{}",
         paused.stderr
     );
 
-    relay.ctl(&["push", "resume", "shop"]).await;
+    relay.ctl(&["subscriptions", "resume", "shop"]).await;
     relay.db.wait_for(cycles, "21 7").await;
 
     relay
         .ctl(&[
-            "push",
+            "subscriptions",
             "update",
             "shop",
             "--url",
@@ -265,9 +266,12 @@ async fn cancelling_everything_includes_the_backlog_and_ends_the_failure() {
     fail(&relay, 4, &["--ordered"]).await;
 
     let waiting = relay.ctl(&["deliveries", "show", "door/3"]).await.stdout;
-    assert!(waiting.contains("hooksctl push show shop"), "{waiting}");
+    assert!(
+        waiting.contains("hooksctl subscriptions show shop"),
+        "{waiting}"
+    );
 
-    relay.ctl(&["push", "pause", "shop"]).await;
+    relay.ctl(&["subscriptions", "pause", "shop"]).await;
     let stderr = relay
         .ctl(&["deliveries", "cancel", "--subscription", "shop", "--yes"])
         .await
@@ -281,7 +285,7 @@ async fn cancelling_everything_includes_the_backlog_and_ends_the_failure() {
         .wait_for("select count(failing_since) from subscription_cursors", "0")
         .await;
 
-    relay.ctl(&["push", "resume", "shop"]).await;
+    relay.ctl(&["subscriptions", "resume", "shop"]).await;
     store_event(&relay, "door", &[], b"{}").await;
     assert_eq!(
         arrivals(&relay, "/shop", 2).await[1].header("x-hooks-sequence"),
@@ -302,7 +306,7 @@ async fn test_is_one_request_outside_a_blocked_queue() {
         .query_one("select id from deliveries", &[])
         .await
         .get(0);
-    let output = relay.ctl(&["push", "show", "shop"]).await;
+    let output = relay.ctl(&["subscriptions", "show", "shop"]).await;
     assert!(
         output
             .stdout
@@ -312,23 +316,25 @@ async fn test_is_one_request_outside_a_blocked_queue() {
     relay
         .receiver
         .respond("/shop", Script::status(503).body("deploying"));
-    let failed = relay.try_ctl_with(&["push", "test", "shop"], &[]).await;
+    let failed = relay
+        .try_ctl_with(&["subscriptions", "test", "shop"], &[])
+        .await;
     assert!(
         failed.code() == 1 && failed.stdout.contains("503") && failed.stdout.contains("deploying"),
         "{failed:?}"
     );
 
     relay.receiver.respond("/hub", Script::status(400));
-    relay.push_add("hub", "hub", &[]).await;
-    let output = relay.ctl(&["push", "test", "hub"]).await;
+    relay.add_subscription("hub", "hub", &[]).await;
+    let output = relay.ctl(&["subscriptions", "test", "hub"]).await;
     assert!(output.stdout.contains("will reject it"));
 
-    relay.push_add("pay", "pay", &[]).await;
+    relay.add_subscription("pay", "pay", &[]).await;
     relay
         .db
         .wait_for("select count(for_renewal) from source_secrets", "1")
         .await;
-    let output = relay.ctl(&["push", "test", "pay"]).await;
+    let output = relay.ctl(&["subscriptions", "test", "pay"]).await;
     assert!(!output.stdout.contains("will reject it"));
     let test = &relay.receiver.requests_to("/pay")[0];
     assert!(
@@ -349,14 +355,14 @@ async fn inspector_cannot_choose_the_signed_id_of_a_test() {
         "  plain: {{verifier: standard_webhooks, secret: {secret}}}"
     ))
     .await;
-    relay.push_add("plain", "shop", &[]).await;
+    relay.add_subscription("plain", "shop", &[]).await;
     relay
         .db
         .wait_for("select count(for_renewal) from source_secrets", "1")
         .await;
 
     let insert = "insert into subscription_tests (id, subscription_id)
-        select 'msg_1.1700000000.chosen', id from push_subscriptions";
+        select 'msg_1.1700000000.chosen', id from subscriptions";
     relay
         .db
         .client_for("inspector")

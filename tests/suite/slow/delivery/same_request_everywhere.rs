@@ -12,7 +12,7 @@ const SVIX_SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 const BODY: &[u8] = br#"{"type":"order.paid","id":7}"#;
 
 const ONLY_IN_PUSH: [&str; 4] = [
-    "X-Hooks-Push-Id",
+    "X-Hooks-Delivery",
     "X-Hooks-Attempt",
     "X-Hooks-Signature",
     "User-Agent",
@@ -178,7 +178,8 @@ async fn send(relay: &Relay, source: &str, name: &str, case: &Case) -> Requests 
         add.extend(["--signing", scheme]);
     }
     let added: Value =
-        serde_json::from_str(&relay.push_add(source, name, &add).await.stdout).expect("JSON");
+        serde_json::from_str(&relay.add_subscription(source, name, &add).await.stdout)
+            .expect("JSON");
     let secret = added["signing_secret"]
         .as_str()
         .expect("a secret")
@@ -202,13 +203,13 @@ async fn send(relay: &Relay, source: &str, name: &str, case: &Case) -> Requests 
         <[Request; 2]>::try_from(relay.receiver.requests()).expect("two requests");
 
     let path = format!(
-        "/api/push-subscriptions/{}/preview",
+        "/api/subscriptions/{}/preview",
         added["id"].as_str().expect("an id")
     );
     let request = json!({"last": 1, "transform": case.script.unwrap_or(UNCHANGED)});
     let previewed =
         relay.call(ADMIN, "POST", &path, request).await.json()["events"][0]["result"].clone();
-    relay.ctl(&["push", "pause", name]).await;
+    relay.ctl(&["subscriptions", "pause", name]).await;
 
     Requests {
         pushed,

@@ -29,7 +29,7 @@ async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
     relay
         .receiver
         .respond("/shop", Script::status(200).after(gate.clone()));
-    relay.push_add("door", "shop", &[]).await;
+    relay.add_subscription("door", "shop", &[]).await;
 
     for _ in 0..40 {
         store_event(&relay, "door", &[], b"{}").await;
@@ -37,7 +37,7 @@ async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
     relay.receiver.wait_for(10, TIMEOUT).await;
 
     let old_subscription = r#"update subscription_cursors set state_at = now() - interval '1 day';
-        update push_subscriptions set name = 'the "shop"'"#;
+        update subscriptions set name = 'the "shop"'"#;
     relay
         .db
         .client()

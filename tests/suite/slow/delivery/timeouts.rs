@@ -37,7 +37,7 @@ async fn store_paddle_event(relay: &Relay, age: i64) {
 async fn expect_timeouts(relay: &Relay, expected: &str) {
     let sql =
         "select string_agg(concat(name, '=', extract(epoch from timeout)::int), ' ' order by name)
-               from push_subscriptions";
+               from subscriptions";
     relay.db.wait_for(sql, expected).await;
 }
 
@@ -51,14 +51,20 @@ fn assert_says(text: &str, phrase: &str) {
 async fn only_a_renewed_or_created_short_lived_signature_gets_three_seconds() {
     let relay = push_relay(SOURCES).await;
 
-    let renewed = relay.push_add("paddle", "a", &[]).await;
-    let created = relay.push_add("shop", "b", &["--signing", "paddle"]).await;
-    relay.push_add("paddle", "c", &["--timeout", "20s"]).await;
-    relay.push_add("paddle", "d", &["--resign", "false"]).await;
-    relay
-        .push_add("paddle", "e", &["--signing", "github"])
+    let renewed = relay.add_subscription("paddle", "a", &[]).await;
+    let created = relay
+        .add_subscription("shop", "b", &["--signing", "paddle"])
         .await;
-    relay.push_add("shop", "f", &[]).await;
+    relay
+        .add_subscription("paddle", "c", &["--timeout", "20s"])
+        .await;
+    relay
+        .add_subscription("paddle", "d", &["--renew-signatures", "false"])
+        .await;
+    relay
+        .add_subscription("paddle", "e", &["--signing", "github"])
+        .await;
+    relay.add_subscription("shop", "f", &[]).await;
 
     expect_timeouts(&relay, "a=3 b=3 c=20 d= e= f=").await;
     for output in [renewed, created] {
@@ -72,12 +78,16 @@ async fn timeout_is_explained_when_it_ends_a_request() {
     // Only the subscription's timeout can end the request before the test's patience does.
     reload(&relay, "attempt_timeout: 10m, lease: 20m").await;
     relay.receiver.respond("/app", Script::hang());
-    relay.push_add("paddle", "app", &["--retry", "1h"]).await;
+    relay
+        .add_subscription("paddle", "app", &["--retry", "1h"])
+        .await;
     store_paddle_event(&relay, 0).await;
 
     let problem = advice(&relay, "failing").await;
     let delivery = relay.ctl(&["deliveries", "show", "paddle/1"]).await;
-    let test = relay.try_ctl_with(&["push", "test", "app"], &[]).await;
+    let test = relay
+        .try_ctl_with(&["subscriptions", "test", "app"], &[])
+        .await;
 
     for text in [problem, delivery.stdout, test.stdout] {
         assert_says(&text, "hooks waits 3s");
@@ -88,10 +98,12 @@ async fn timeout_is_explained_when_it_ends_a_request() {
 #[tokio::test]
 async fn timeout_must_fit_the_lease_and_is_shortened_if_that_shrinks() {
     let relay = push_relay(SOURCES).await;
-    let added = relay.push_add("shop", "app", &["--timeout", "45s"]).await;
+    let added = relay
+        .add_subscription("shop", "app", &["--timeout", "45s"])
+        .await;
     assert_says(&added.stderr, "raise push.drain to 45s");
 
-    let update = ["push", "update", "app", "--timeout", "105s"];
+    let update = ["subscriptions", "update", "app", "--timeout", "105s"];
     let refused = relay.try_ctl_with(&update, &[]).await;
     assert_says(&refused.stderr, "raise push.lease to 2m");
     expect_timeouts(&relay, "app=45").await;
@@ -100,7 +112,9 @@ async fn timeout_must_fit_the_lease_and_is_shortened_if_that_shrinks() {
     relay.ctl(&update).await;
 
     reload(&relay, "lease: 1m").await;
-    relay.ctl(&["push", "update", "app", "--rate", "50"]).await;
+    relay
+        .ctl(&["subscriptions", "update", "app", "--rate", "50"])
+        .await;
     store_event(&relay, "shop", &[], b"{}").await;
     expect_states(&relay, "delivered").await;
 
@@ -118,18 +132,18 @@ async fn unchanged_file_and_form_keep_old_and_new_timeouts() {
              plain: {{source: shop, {entry}}}}}"
         )));
         let path = file.path().display().to_string();
-        relay.ctl(&["push", "apply", &path, option]).await;
+        relay.ctl(&["subscriptions", "apply", &path, option]).await;
     };
     apply("", "--yes").await;
-    let as_in_1_1 = "update push_subscriptions set timeout = null where name = 'old'";
+    let as_in_1_1 = "update subscriptions set timeout = null where name = 'old'";
     relay.db.execute(as_in_1_1, &[]).await;
 
     // A dry run fails if anything would change.
     apply("", "--dry-run").await;
-    let list = relay.get(ADMIN, "/api/push-subscriptions").await.json();
+    let list = relay.get(ADMIN, "/api/subscriptions").await.json();
     for subscription in list["items"].as_array().expect("a list") {
         let path = format!(
-            "/push/{}/change",
+            "/subscriptions/{}/change",
             subscription["id"].as_str().expect("an id")
         );
         let timeout = subscription["timeout"].as_str().unwrap_or_default();
@@ -137,10 +151,7 @@ async fn unchanged_file_and_form_keep_old_and_new_timeouts() {
     }
     relay
         .db
-        .wait_for(
-            "select count(*) from push_subscriptions where rate = 7",
-            "3",
-        )
+        .wait_for("select count(*) from subscriptions where rate = 7", "3")
         .await;
     expect_timeouts(&relay, "new=3 old= plain=").await;
     assert_says(&advice(&relay, "timeout_needed").await, "`timeout: 3s`");
@@ -156,10 +167,14 @@ async fn signature_that_would_expire_before_the_deadline_is_renewed() {
     let relay = push_relay(SOURCES).await;
     reload(&relay, "lease: 10m").await;
     relay
-        .push_add("pay", "expiring", &["--timeout", "295s"])
+        .add_subscription("pay", "expiring", &["--timeout", "295s"])
         .await;
-    relay.push_add("pay", "quick", &["--timeout", "30s"]).await;
-    relay.push_add("pay", "longer", &["--timeout", "6m"]).await;
+    relay
+        .add_subscription("pay", "quick", &["--timeout", "30s"])
+        .await;
+    relay
+        .add_subscription("pay", "longer", &["--timeout", "6m"])
+        .await;
 
     let headers = sign::stripe(KEY, sign::now() - 10, b"{}");
     store_event(&relay, "pay", &sign::borrowed(&headers), b"{}").await;
@@ -176,7 +191,7 @@ async fn signature_that_would_expire_before_the_deadline_is_renewed() {
 async fn expired_signature_is_reported_despite_a_200() {
     let relay = push_relay(SOURCES).await;
     relay
-        .push_add("paddle", "app", &["--resign", "false"])
+        .add_subscription("paddle", "app", &["--renew-signatures", "false"])
         .await;
     store_paddle_event(&relay, 20).await;
     expect_states(&relay, "delivered").await;
@@ -188,7 +203,10 @@ async fn expired_signature_is_reported_despite_a_200() {
         assert_says(&text, "had expired, so check that your handler");
     }
 
-    assert_says(&advice(&relay, "signature_not_renewed").await, "`resign`");
+    assert_says(
+        &advice(&relay, "signature_not_renewed").await,
+        "`renew_signatures`",
+    );
     let replayed = relay
         .ctl(&["replay", "paddle/1", "--subscription", "app"])
         .await;

@@ -10,7 +10,7 @@ use hooks_testkit::relay::{ADMIN, Program};
 #[tokio::test]
 async fn replay_rejects_one_erased_event_and_passes_over_it_in_a_range() {
     let relay = start().await;
-    relay.push_add("door", "shop", &["--ordered"]).await;
+    relay.add_subscription("door", "shop", &["--ordered"]).await;
     let url = relay.receiver.url("/direct");
 
     for (target, path) in [

@@ -40,9 +40,9 @@ async fn pages_with_address(relay: &Relay) -> Vec<String> {
     let lists = [
         "/",
         "/events",
-        "/events?push=failed",
-        "/events?push=pending",
-        "/push",
+        "/events?state=failures",
+        "/events?state=waiting",
+        "/subscriptions",
         "/audit",
         "/api/events",
         "/api/deliveries",
@@ -73,7 +73,7 @@ async fn pages_with_address(relay: &Relay) -> Vec<String> {
         paths.extend([
             format!("/deliveries/{id}"),
             format!("/api/deliveries/{id}"),
-            format!("/push/{subscription}"),
+            format!("/subscriptions/{subscription}"),
         ]);
     }
 
@@ -264,7 +264,9 @@ async fn scan_continues_across_requests_days_and_sources() {
 async fn detached_partition_that_will_return_does_not_escape() {
     let relay = whole_relay(SOURCES).await;
     relay.receiver.respond("/shop", Script::status(500));
-    relay.push_add("shop", "shop", &["--retry", "1h"]).await;
+    relay
+        .add_subscription("shop", "shop", &["--retry", "1h"])
+        .await;
     store_event(&relay, "shop", &[], ADDRESS.as_bytes()).await;
     relay
         .db

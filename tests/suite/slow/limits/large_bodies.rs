@@ -127,7 +127,9 @@ async fn ingest_copies_one_large_body_at_a_time() {
 async fn downloads_searches_and_deliveries_stay_within_the_limits_of_the_manifests() {
     let relay = start(&Program::ALL).await;
     for number in 0..8 {
-        relay.push_add("a", &format!("app-{number}"), &[]).await;
+        relay
+            .add_subscription("a", &format!("app-{number}"), &[])
+            .await;
     }
 
     let body = large_body();

@@ -70,9 +70,9 @@ const NEXT_TRY: Step = Elapse(
     update deliveries set next_attempt_at = now(), retry_after_until = null
     where source = 'NAME' and state = 'pending' and next_attempt_at is not null",
 );
-const RETRY_FAILED: Step = Run("deliveries retry --subscription NAME --state failed --yes");
+const RETRY_FAILED: Step = Run("deliveries retry --subscription NAME --state given-up --yes");
 const RECOVER: Step = Run("sources recover NAME");
-const RESUME: Step = Run("push resume NAME");
+const RESUME: Step = Run("subscriptions resume NAME");
 const UNTIL_FAILING: Step =
     Await("select failing_since is not null from subscription_cursors where source = 'NAME'");
 const UNTIL_NEWEST_IS_TRIED: Step = Await(
@@ -85,7 +85,7 @@ const AGE_ATTEMPTS: Step = Sql(
 );
 const AGE_STATE: Step = Sql(
     "update subscription_cursors set state_at = now() - interval '1 day'
-    where subscription_id in (select id from push_subscriptions where name = 'NAME')",
+    where subscription_id in (select id from subscriptions where name = 'NAME')",
 );
 
 const BLOCKED: Case = Case {
@@ -170,7 +170,7 @@ pub const INDEPENDENT: &[Case] = &[
         prefix: "busy-",
         cause: &[
             Respond(400),
-            Subscribe("--retry 1h --ordering-key customer --latest-only 1s"),
+            Subscribe("--retry 1h --ordering-key customer --debounce 1s"),
             Store(3, STUCK_CUSTOMER),
             UNTIL_NEWEST_IS_TRIED,
             Store(3, STUCK_CUSTOMER),
@@ -195,10 +195,10 @@ pub const INDEPENDENT: &[Case] = &[
         prefix: "one-",
         cause: &[
             Respond(400),
-            Subscribe("--retry 1h --latest-only 1s"),
+            Subscribe("--retry 1h --debounce 1s"),
             EVENT,
             UNTIL_NEWEST_IS_TRIED,
-            Run("push update NAME --latest-only 1h"),
+            Run("subscriptions update NAME --debounce 1h"),
             EVENT,
         ],
         // The last event waits for its period until the test ends, which is no problem.
@@ -242,7 +242,7 @@ pub const INDEPENDENT: &[Case] = &[
         prefix: "cancel-",
         cause: &[Respond(400), Subscribe("--retry none"), EVENT],
         repair: &[Run(
-            "deliveries cancel --subscription NAME --state failed --yes",
+            "deliveries cancel --subscription NAME --state given-up --yes",
         )],
         alert: Some("delivery.failed"),
         ..ALERTING
@@ -256,7 +256,7 @@ pub const INDEPENDENT: &[Case] = &[
     },
     Case {
         kind: "paused",
-        cause: &[Subscribe(""), Run("push pause NAME"), EVENT],
+        cause: &[Subscribe(""), Run("subscriptions pause NAME"), EVENT],
         repair: &[RESUME],
         delay: &[AGE_STATE],
         ..ALERTING
@@ -270,11 +270,11 @@ pub const INDEPENDENT: &[Case] = &[
             Await("select count(*) > 0 from deliveries where source = 'NAME' and attempts = 1"),
             AgeEvents("1 hour"),
         ],
-        repair: &[Run("push update NAME --rate 1000")],
+        repair: &[Run("subscriptions update NAME --rate 1000")],
         alert: Some("subscription.lagging"),
         all_clear: Some("subscription.caught_up"),
         again: Some(&[
-            Run("push update NAME --rate 0.01"),
+            Run("subscriptions update NAME --rate 0.01"),
             Store(5, "cus_fine"),
             AGE_STATE,
             AgeEvents("1 hour"),
@@ -311,7 +311,7 @@ pub const INDEPENDENT: &[Case] = &[
             Store(10, "cus_other"),
         ],
         repair: &[
-            Run("push update NAME --where customer=cus_other"),
+            Run("subscriptions update NAME --where customer=cus_other"),
             Store(1, "cus_other"),
         ],
         again: Some(&[Store(10, "cus_fine")]),
@@ -324,9 +324,9 @@ pub const INDEPENDENT: &[Case] = &[
             Subscribe("--transform DIR/picky.js"),
             Store(10, "cus_other"),
         ],
-        repair: &[Run("push update NAME --transform DIR/plain.js")],
+        repair: &[Run("subscriptions update NAME --transform DIR/plain.js")],
         again: Some(&[
-            Run("push update NAME --transform DIR/picky.js"),
+            Run("subscriptions update NAME --transform DIR/picky.js"),
             Store(10, "cus_other"),
         ]),
         ..PLAIN
@@ -334,17 +334,17 @@ pub const INDEPENDENT: &[Case] = &[
     Case {
         kind: "certificate_expiring",
         cause: &[Run(
-            "push add NAME https://localhost:9 --name NAME --cacert DIR/expired.pem",
+            "subscriptions add NAME https://localhost:9 --name NAME --cacert DIR/expired.pem",
         )],
-        repair: &[Run("push update NAME --cacert DIR/valid.pem")],
-        again: Some(&[Run("push update NAME --cacert DIR/expired.pem")]),
+        repair: &[Run("subscriptions update NAME --cacert DIR/valid.pem")],
+        again: Some(&[Run("subscriptions update NAME --cacert DIR/expired.pem")]),
         ..ALERTING
     },
     Case {
         kind: "alerts_undelivered",
         cause: &[
-            Run("push add hooks.system URL --name NAME"),
-            Run("push pause NAME"),
+            Run("subscriptions add hooks.system URL --name NAME"),
+            Run("subscriptions pause NAME"),
         ],
         repair: &[RESUME],
         delay: &[AGE_STATE],
@@ -477,18 +477,18 @@ pub const INDEPENDENT: &[Case] = &[
         source: Some("verifier: paddle, secret: KEY"),
         cause: &[
             Subscribe(""),
-            Sql("update push_subscriptions set timeout = null where name = 'NAME'"),
+            Sql("update subscriptions set timeout = null where name = 'NAME'"),
         ],
-        repair: &[Run("push update NAME --timeout 3s")],
+        repair: &[Run("subscriptions update NAME --timeout 3s")],
         ..PLAIN
     },
     Case {
         kind: "timeout_shortened",
         cause: &[
             Subscribe(""),
-            Sql("update push_subscriptions set timeout = '2 minutes' where name = 'NAME'"),
+            Sql("update subscriptions set timeout = '2 minutes' where name = 'NAME'"),
         ],
-        repair: &[Run("push update NAME --timeout 45s")],
+        repair: &[Run("subscriptions update NAME --timeout 45s")],
         ..PLAIN
     },
     Case {
@@ -515,7 +515,7 @@ pub const MISCONFIGURED: &[Case] = &[
             Stop(Ingest),
             StartWithKeys(Ingest, ""),
             Subscribe(""),
-            Sql("update push_subscriptions set updated_at = now() - interval '1 minute'"),
+            Sql("update subscriptions set updated_at = now() - interval '1 minute'"),
         ],
         repair: &[Stop(Ingest), Start(Ingest)],
         again: Some(&[
@@ -528,7 +528,7 @@ pub const MISCONFIGURED: &[Case] = &[
     Case {
         kind: "certificate_unreadable",
         cause: &[
-            Run("push add NAME https://localhost:9 --name NAME --cacert DIR/valid.pem"),
+            Run("subscriptions add NAME https://localhost:9 --name NAME --cacert DIR/valid.pem"),
             Stop(Inspector),
             StartWithKeys(Inspector, OTHER_KEYS),
         ],
@@ -569,7 +569,7 @@ pub const MISCONFIGURED: &[Case] = &[
         kind: "database_restored",
         subject: Some("Database"),
         cause: &[Sql("refresh materialized view database_identity")],
-        repair: &[RunOnDatabase("doctor --after-restore")],
+        repair: &[RunOnDatabase("admin after-restore")],
         ..ALERTING
     },
     // The previous case restores the database.

@@ -15,7 +15,7 @@ const DOOR: &str = "  door: {verifier: generic_api_key, secret: KEY}";
 async fn subscription_path(relay: &Relay) -> String {
     relay
         .db
-        .query_one("select '/push/' || id from push_subscriptions", &[])
+        .query_one("select '/subscriptions/' || id from subscriptions", &[])
         .await
         .get(0)
 }
@@ -163,7 +163,7 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
 async fn filter_without_matches_says_so_and_can_be_tried() {
     let relay = whole_relay(DOOR).await;
     relay
-        .push_add("door", "shop", &["--where", "kind=payed"])
+        .add_subscription("door", "shop", &["--where", "kind=payed"])
         .await;
 
     for total in ["30", "60"] {
@@ -185,7 +185,7 @@ async fn filter_without_matches_says_so_and_can_be_tried() {
         &["No matches", "Nothing needs attention."],
     );
     assert_has(
-        &output(&relay, "push show shop").await,
+        &output(&relay, "subscriptions show shop").await,
         &["No matches", "None of the last 60", command],
     );
     assert_has(
@@ -213,7 +213,7 @@ async fn filter_without_matches_says_so_and_can_be_tried() {
         .await;
 
     relay
-        .ctl(&["push", "update", "shop", "--where", "kind=paid"])
+        .ctl(&["subscriptions", "update", "shop", "--where", "kind=paid"])
         .await;
     relay
         .db
@@ -225,7 +225,9 @@ async fn filter_without_matches_says_so_and_can_be_tried() {
 async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
     let relay = push_relay(DOOR).await;
     relay.receiver.respond("/shop", Script::status(400));
-    relay.push_add("door", "shop", &["--retry", "1h"]).await;
+    relay
+        .add_subscription("door", "shop", &["--retry", "1h"])
+        .await;
 
     store(&relay, 3).await;
     relay
@@ -252,7 +254,7 @@ async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
         ],
     );
     assert_has(
-        &output(&relay, "push show shop").await,
+        &output(&relay, "subscriptions show shop").await,
         &["Longest wait 7 min", "Delivered 0 of the last 3"],
     );
     assert_has(
@@ -283,7 +285,7 @@ async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
         &["3 Delivered", "Successful attempts 50% 3 of 6 failed"],
     );
     assert_has(
-        &output(&relay, "push show shop").await,
+        &output(&relay, "subscriptions show shop").await,
         &["Delivered 3 of the last 3"],
     );
 }
@@ -292,7 +294,9 @@ async fn outage_shows_the_longest_wait_and_then_that_all_was_delivered() {
 async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
     let relay = whole_relay(DOOR).await;
     relay.receiver.respond("/shop", Script::status(400));
-    relay.push_add("door", "shop", &["--retry", "none"]).await;
+    relay
+        .add_subscription("door", "shop", &["--retry", "none"])
+        .await;
 
     store(&relay, 1).await;
     system_events(&relay, "delivery.failed").await;
@@ -308,7 +312,7 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
 
     for text in [
         subscription_page(&relay).await,
-        output(&relay, "push show shop").await,
+        output(&relay, "subscriptions show shop").await,
     ] {
         assert!(
             text.contains("3 deliveries were given up.") && !text.contains("up to date"),
@@ -328,7 +332,7 @@ async fn failed_deliveries_are_counted_and_announced_once_an_hour() {
         "insert into deliveries (id, subscription_id, source, sequence, received_at, state, failure,
             completed_at, next_attempt_at)
         select new_delivery_id(), id, source, n, now(), 'failed', 'expired', now(), now()
-        from push_subscriptions, generate_series(4, 1200) n";
+        from subscriptions, generate_series(4, 1200) n";
     relay.db.execute(expired, &[]).await;
 
     assert_has(
@@ -348,7 +352,7 @@ async fn every_try_of_a_failing_script_is_listed_until_the_event_is_erased() {
     let script = ConfigFile::write("function handler(webhook) { throw new Error('no customer'); }");
     let script = script.path().display().to_string();
     relay
-        .push_add("door", "shop", &["--retry", "1h,1h,1h"])
+        .add_subscription("door", "shop", &["--retry", "1h,1h,1h"])
         .await;
 
     store(&relay, 1).await;
@@ -358,7 +362,7 @@ async fn every_try_of_a_failing_script_is_listed_until_the_event_is_erased() {
         .await;
 
     relay
-        .ctl(&["push", "update", "shop", "--transform", &script])
+        .ctl(&["subscriptions", "update", "shop", "--transform", &script])
         .await;
     for total in ["1", "2"] {
         make_due(&relay).await;
@@ -412,7 +416,7 @@ async fn every_try_of_a_failing_script_is_listed_until_the_event_is_erased() {
 #[tokio::test]
 async fn subscription_of_a_paused_source_is_not_sending() {
     let relay = whole_relay("  door: {verifier: generic_api_key, secret: KEY, paused: true}").await;
-    relay.push_add("door", "shop", &[]).await;
+    relay.add_subscription("door", "shop", &[]).await;
 
     store(&relay, 2).await;
 
@@ -421,7 +425,7 @@ async fn subscription_of_a_paused_source_is_not_sending() {
     assert!(!overview.contains("Sending"), "{overview}");
     for text in [
         subscription_page(&relay).await,
-        output(&relay, "push show shop").await,
+        output(&relay, "subscriptions show shop").await,
     ] {
         assert!(
             text.contains("2 events are in the backlog: its source is paused.")

@@ -213,7 +213,7 @@ async fn problems_of_sources_and_subscriptions_show_everywhere_until_repaired() 
     scenario.cause().await;
 
     let member = scenario.viewer(&scenario.member_token);
-    for command in [&["push", "show", "blocked"][..], &["doctor"]] {
+    for command in [&["subscriptions", "show", "blocked"][..], &["doctor"]] {
         let text = member.output(command).await;
         assert!(
             text.contains("cus_stuck") && !text.contains('\u{1b}'),
@@ -301,10 +301,10 @@ async fn every_kind_of_problem_has_a_case() {
 #[tokio::test]
 async fn commands_show_nothing_as_healthy_without_the_list() {
     let relay = crate::support::whole_relay("  own: {verifier: publish}").await;
-    relay.push_add("own", "shop", &[]).await;
+    relay.add_subscription("own", "shop", &[]).await;
 
     // The receiver plays an inspector that has everything but the list.
-    for path in ["/api/sources", "/api/push-subscriptions"] {
+    for path in ["/api/sources", "/api/subscriptions"] {
         let body = relay.get(ADMIN, path).await.text();
         relay.receiver.respond(path, Script::status(200).body(body));
     }
@@ -317,7 +317,7 @@ async fn commands_show_nothing_as_healthy_without_the_list() {
 
         for (command, expected, healthy) in [
             (&["doctor"][..], "Deliveries", "No problems"),
-            (&["push", "list"], "? Active", "Up to date"),
+            (&["subscriptions", "list"], "? Active", "Up to date"),
             (&["sources", "list"], "active?", "active "),
         ] {
             let output = relay

@@ -201,10 +201,10 @@ async fn inactive_webhook_at_github_is_a_problem_and_a_refused_read_is_none() {
         .respond("/repos/a/b/hooks/7/deliveries", no_deliveries);
     relay.start(&PUSHING).await;
     relay
-        .push_add("shop", "ci", &["--where", "type=push"])
+        .add_subscription("shop", "ci", &["--where", "type=push"])
         .await;
     relay
-        .push_add("shop", "setup", &["--where", "type=ping"])
+        .add_subscription("shop", "setup", &["--where", "type=ping"])
         .await;
 
     for (status, hook, expected) in [

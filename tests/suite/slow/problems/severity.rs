@@ -73,7 +73,7 @@ async fn server_error_of_a_chat_needs_attention_only_if_it_lasts() {
     let mut relay = whole_relay(SHOP).await;
     let first_alert_fails = [
         Respond(500),
-        Run("push add hooks.system URL --name chat --retry 1h"),
+        Run("subscriptions add hooks.system URL --name chat --retry 1h"),
         Sql(
             "select store_system_event('shop', 'source.recovered', 'evt_1',
                 '{\"source\": \"shop\"}', 1, null)",

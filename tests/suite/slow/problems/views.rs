@@ -43,7 +43,8 @@ impl Viewer<'_> {
     /// Describes the first page or command that disagrees with `problems`.
     pub async fn compare(&self, problems: &[Problem]) -> Result<(), String> {
         self.compare_overview(problems).await?;
-        self.compare_lists(problems, "subscription", "push").await?;
+        self.compare_lists(problems, "subscription", "subscriptions")
+            .await?;
         self.compare_lists(problems, "source", "sources").await?;
         self.compare_status(problems).await?;
         self.compare_doctor(problems).await
@@ -59,7 +60,7 @@ impl Viewer<'_> {
             }
 
             let shown = match problem.subject_kind.as_str() {
-                "subscription" => self.output(&["push", "show", name]).await,
+                "subscription" => self.output(&["subscriptions", "show", name]).await,
                 "source" => self.output(&["sources", "show", name]).await,
                 _ => status.clone(),
             };

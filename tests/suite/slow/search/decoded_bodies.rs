@@ -59,10 +59,22 @@ async fn no_encoding_gets_a_credential_onto_a_page() {
     let code = "function handler(webhook) { console.log(webhook.payload.pin); return webhook; }";
     std::fs::write(&script, code).expect("the script");
     let script_path = script.path().to_str().expect("UTF-8");
-    let add = ["push", "add", "door", "http://127.0.0.1:9", "--name=shop"];
+    let add = [
+        "subscriptions",
+        "add",
+        "door",
+        "http://127.0.0.1:9",
+        "--name=shop",
+    ];
     relay.ctl(&add).await;
 
-    let preview = ["push", "preview", "shop", "--transform", script_path];
+    let preview = [
+        "subscriptions",
+        "preview",
+        "shop",
+        "--transform",
+        script_path,
+    ];
     let shown = relay.try_ctl_with(&preview, &[]).await.stdout;
     assert!(!shown.contains(KEY), "{shown}");
     assert_eq!(shown.matches("no preview").count(), 2, "{shown}");

@@ -88,7 +88,7 @@ async fn push_stream_and_search_agree_on_batches_patterns_and_compressed_bodies(
 
         let name = format!("case-{number}");
         let added = relay
-            .push_add("crm", &name, &["--where", filter, "--after", "0"])
+            .add_subscription("crm", &name, &["--where", filter, "--after", "0"])
             .await
             .stderr;
         assert!(
@@ -98,7 +98,7 @@ async fn push_stream_and_search_agree_on_batches_patterns_and_compressed_bodies(
 
         let pushed = format!(
             "select array_agg(sequence order by sequence) from deliveries d
-             join push_subscriptions s on s.id = subscription_id
+             join subscriptions s on s.id = subscription_id
              where name = '{name}' and state = 'delivered'"
         );
         let sql_array = json!(expected)

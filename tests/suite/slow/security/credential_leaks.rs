@@ -13,8 +13,8 @@ async fn removed_or_changed_source_keeps_its_credentials_and_its_retention() {
         retention: forever}\n";
     let relay = whole_relay(&format!("{lab}{}", lab.replace("lab", "changed"))).await;
     for source in ["lab", "changed"] {
-        relay.push_add(source, source, &[]).await;
-        relay.ctl(&["push", "pause", source]).await;
+        relay.add_subscription(source, source, &[]).await;
+        relay.ctl(&["subscriptions", "pause", source]).await;
         store_event(&relay, source, &[("X-Pass", KEY)], b"{}").await;
     }
 
@@ -23,7 +23,7 @@ async fn removed_or_changed_source_keeps_its_credentials_and_its_retention() {
         .await;
 
     for source in ["lab", "changed"] {
-        relay.ctl(&["push", "resume", source]).await;
+        relay.ctl(&["subscriptions", "resume", source]).await;
         let event = relay
             .get(ADMIN, &format!("/api/events/{source}/1"))
             .await
@@ -68,10 +68,10 @@ async fn only_administrators_see_the_path_of_a_receiver() {
     let relay = whole_relay("  door: {verifier: generic_api_key, secret: KEY}").await;
     let (_, member) = relay.user("ada", "member", &["door", "hooks.system"]).await;
     relay.receiver.respond_elsewhere(Script::status(410));
-    relay.push_add("door", "chat", &[]).await;
+    relay.add_subscription("door", "chat", &[]).await;
     relay
         .ctl(&[
-            "push",
+            "subscriptions",
             "update",
             "chat",
             "--url",
@@ -99,7 +99,7 @@ async fn only_administrators_see_the_path_of_a_receiver() {
 
     for path in [
         format!("/api/deliveries/{delivery}"),
-        format!("/api/push-subscriptions/{subscription}"),
+        format!("/api/subscriptions/{subscription}"),
     ] {
         assert!(
             relay.get(ADMIN, &path).await.text().contains("secret-path"),
@@ -170,7 +170,7 @@ async fn removing_a_paused_source_does_not_release_its_events() {
     ))
     .await;
     for source in ["held", "other"] {
-        relay.push_add(source, source, &[]).await;
+        relay.add_subscription(source, source, &[]).await;
     }
     store_event(&relay, "held", &[], b"{}").await;
 

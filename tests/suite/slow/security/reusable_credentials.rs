@@ -91,10 +91,10 @@ async fn response_that_repeats_a_forwarded_key_is_stored_without_it() {
         Script::status(200).body("got key-of-the-source and of-a-browser"),
     );
     relay
-        .push_add(
+        .add_subscription(
             "door",
             "echo",
-            &["--forward-credentials", "--record-response", "200"],
+            &["--forward-credentials", "--recorded-response-bytes", "200"],
         )
         .await;
 
@@ -196,7 +196,9 @@ async fn key_that_is_repeated_in_the_path_and_query_is_masked() {
     let relay =
         whole_relay("  door: {verifier: {type: token, from: 'query:key'}, secret: KEY}").await;
     let (_, member) = relay.user("ada", "member", &["door"]).await;
-    relay.push_add("door", "app", &["--preserve-path"]).await;
+    relay
+        .add_subscription("door", "app", &["--preserve-path"])
+        .await;
 
     let target = format!("door/{KEY}?key={KEY}&copy={KEY}&{KEY}=1&page=2");
     relay.post(&target, &[], b"{}").await.sequence();

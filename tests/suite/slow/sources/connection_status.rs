@@ -73,7 +73,7 @@ async fn sample_does_not_certify_a_wrong_secret() {
 #[tokio::test]
 async fn sample_is_delivered_but_only_the_provider_completes_the_setup() {
     let relay = push_relay(STRIPE).await;
-    relay.push_add("pay", "shop", &[]).await;
+    relay.add_subscription("pay", "shop", &[]).await;
 
     relay.ctl(&["send", "pay"]).await;
     let requests = relay.receiver.wait_for(1, TIMEOUT).await;

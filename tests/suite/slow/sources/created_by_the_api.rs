@@ -209,7 +209,7 @@ async fn secrets_work_but_appear_in_no_response_log_or_table() {
     setup
         .call(
             "POST",
-            "push-subscriptions",
+            "subscriptions",
             json!({"source": "billing", "url": receiver.url("/")}),
         )
         .await;

@@ -73,7 +73,7 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
     )
     .await;
     relay
-        .push_add("pay", "shop", &["--where", "type=invoice.paid"])
+        .add_subscription("pay", "shop", &["--where", "type=invoice.paid"])
         .await;
 
     assert_eq!(pay(&relay, SECRET, "skipped", "invoice.created").await, 200);
@@ -151,8 +151,8 @@ async fn paused_shop() -> Relay {
     )
     .await;
 
-    relay.push_add("pay", "shop", &["--ordered"]).await;
-    relay.ctl(&["push", "pause", "shop"]).await;
+    relay.add_subscription("pay", "shop", &["--ordered"]).await;
+    relay.ctl(&["subscriptions", "pause", "shop"]).await;
     relay
         .db
         .wait_for("select count(for_renewal) from source_secrets", "1")
@@ -218,7 +218,7 @@ async fn backlog_is_renewed_with_a_rolled_secret_at_once() {
 
     // This does not wait for ingest to hand the secret over.
     change(&relay, "POST", "/pay/secret", json!({"secret": ROLLED})).await;
-    relay.ctl(&["push", "resume", "shop"]).await;
+    relay.ctl(&["subscriptions", "resume", "shop"]).await;
     assert_eq!(pay(&relay, ROLLED, "new", "invoice.paid").await, 200);
 
     let sent = arrivals(&relay, "/shop", 11).await;
@@ -241,7 +241,7 @@ async fn event_forged_with_a_revoked_secret_is_never_renewed() {
     assert!(messages.contains("1 undelivered event."), "{messages}");
 
     assert_eq!(pay(&relay, &secret, "genuine", "invoice.paid").await, 200);
-    relay.ctl(&["push", "resume", "shop"]).await;
+    relay.ctl(&["subscriptions", "resume", "shop"]).await;
 
     let sent = arrivals(&relay, "/shop", 2).await;
     assert!(
@@ -280,7 +280,7 @@ async fn event_of_an_expired_secret_is_renewed_also_after_an_earlier_revocation(
 
     assert_eq!(pay(&relay, &secret, "genuine", "invoice.paid").await, 200);
     rotate(&relay, "whsec_third").await;
-    relay.ctl(&["push", "resume", "shop"]).await;
+    relay.ctl(&["subscriptions", "resume", "shop"]).await;
 
     assert!(is_fresh(
         &arrivals(&relay, "/shop", 1).await[0],
@@ -297,7 +297,7 @@ async fn revoking_a_secret_can_cancel_the_undelivered_events() {
     assert!(messages.contains("Cancelled 1 delivery"), "{messages}");
 
     assert_eq!(pay(&relay, &secret, "genuine", "invoice.paid").await, 200);
-    relay.ctl(&["push", "resume", "shop"]).await;
+    relay.ctl(&["subscriptions", "resume", "shop"]).await;
     assert_eq!(
         arrivals(&relay, "/shop", 1).await[0].json()["id"],
         "genuine"
@@ -309,11 +309,11 @@ async fn revoking_a_secret_also_cancels_failed_deliveries() {
     let relay = paused_shop().await;
     relay.receiver.respond("/shop", Script::status(500));
     relay
-        .ctl(&["push", "update", "shop", "--retry", "none"])
+        .ctl(&["subscriptions", "update", "shop", "--retry", "none"])
         .await;
 
     assert_eq!(pay(&relay, SECRET, "forged", "invoice.paid").await, 200);
-    relay.ctl(&["push", "resume", "shop"]).await;
+    relay.ctl(&["subscriptions", "resume", "shop"]).await;
     relay
         .db
         .wait_for(
@@ -352,13 +352,15 @@ async fn managed_source_pauses_and_finishes_its_deliveries_after_it_is_deleted()
     relay
         .receiver
         .respond_in_turn("/shop", [Script::status(500), Script::status(200)]);
-    relay.push_add("gate", "shop", &["--retry", "1h"]).await;
-    relay.push_add("door", "other", &[]).await;
+    relay
+        .add_subscription("gate", "shop", &["--retry", "1h"])
+        .await;
+    relay.add_subscription("door", "other", &[]).await;
 
-    relay.ctl(&["push", "pause", "shop"]).await;
+    relay.ctl(&["subscriptions", "pause", "shop"]).await;
     store_event(&relay, "gate", &[("X-Gate", KEY)], b"{}").await;
     change(&relay, "PATCH", "/gate", json!({"paused": true})).await;
-    relay.ctl(&["push", "resume", "shop"]).await;
+    relay.ctl(&["subscriptions", "resume", "shop"]).await;
     store_event(&relay, "door", &[], b"{}").await;
     arrivals(&relay, "/other", 1).await;
     relay

@@ -44,7 +44,7 @@ fn mail(key: &str, attachment_bytes: usize) -> Vec<u8> {
 async fn mail_with_an_attachment_is_verified_and_filtered() {
     let relay = push_relay(SOURCES).await;
     relay
-        .push_add(
+        .add_subscription(
             "mail",
             "invoices",
             &["--where", "subject=Invoice attachment-1=*.pdf"],
@@ -195,7 +195,7 @@ async fn push_to_its_own_source_ends_after_three_hops() {
     let relay = push_relay(SOURCES).await;
     relay
         .ctl(&[
-            "push",
+            "subscriptions",
             "add",
             "door",
             &relay.ingest().url("/ingest/door").await,

@@ -9,8 +9,8 @@ mod audit;
 mod erasure;
 mod events;
 mod problems;
-mod push;
 mod sources;
+mod subscriptions;
 
 pub use sources::RejectedLookup;
 

@@ -222,7 +222,7 @@ fn parse_frame(source: &str, frame: Frame) -> Option<StreamPart> {
                 // The stream reports these in comments as well.
                 NoticeReason::Start
                 | NoticeReason::Skipped
-                | NoticeReason::Gone
+                | NoticeReason::Expired
                 | NoticeReason::AheadOfLog => None,
             }
         }

@@ -27,7 +27,7 @@ pub struct Message {
     pub sequence: i64,
     /// Whether the event advances the reader's position. A replay has no place in the order.
     pub moves_cursor: bool,
-    pub delivery_id: String,
+    pub provider_id: String,
     pub event_id: String,
     pub event_type: Option<String>,
     pub received_at: Timestamp,
@@ -63,7 +63,7 @@ impl Message {
             source: source.to_owned(),
             sequence: id.unwrap_or(event.sequence),
             moves_cursor: id.is_some() && !event.replay,
-            delivery_id: event.delivery_id.into_owned(),
+            provider_id: event.provider_id.into_owned(),
             event_id: event.event_id.into_owned(),
             event_type: event.event_type.map(Cow::into_owned),
             received_at: event.received_at,
@@ -88,12 +88,13 @@ impl Message {
             source: &self.source,
             sequence: self.sequence,
             id: &self.event_id,
-            provider_id: &self.delivery_id,
+            provider_id: &self.provider_id,
             event_type: self.event_type.as_deref(),
             method: &self.method,
             target: self.path.as_bytes(),
             headers: &self.headers,
             body,
+            body_sha256: &[],
             locations: &self.locations,
         }
     }
@@ -136,7 +137,7 @@ impl Message {
     #[cfg(test)]
     pub fn sample_json(changes: serde_json::Value) -> String {
         let mut event = serde_json::json!({
-            "delivery_id": "d",
+            "provider_id": "d",
             "event_id": "evt_1",
             "sequence": 3,
             "received_at": "2026-05-09T14:00:01Z",

@@ -273,7 +273,7 @@ impl Reader {
         } = self.options.clone();
         match find_expired(&endpoint, &source, cursor, newest).await {
             Ok(Some(missed)) => {
-                self.enqueue(StreamPart::Comment(Comment::Gone(missed)))
+                self.enqueue(StreamPart::Comment(Comment::Expired(missed)))
                     .await?
             }
             Ok(None) => {}
@@ -333,7 +333,7 @@ impl Reader {
             }
             StreamPart::Comment(Comment::Keepalive) => Some(()),
             StreamPart::Comment(comment) => {
-                if let Comment::Skipped(missed) | Comment::Gone(missed) = comment {
+                if let Comment::Skipped(missed) | Comment::Expired(missed) = comment {
                     self.move_to(missed.last);
                 }
                 self.send(StreamItem::Comment(comment)).await

@@ -3,6 +3,7 @@
 mod check_bodies;
 mod init;
 mod prepare_container;
+mod raise_numbers;
 mod reencrypt;
 
 use crate::args::Global;
@@ -21,6 +22,21 @@ pub enum Command {
     /// Talks to the database.
     Reencrypt,
     CheckBodies(check_bodies::Args),
+    /// Raise event numbers after promoting a standby
+    ///
+    /// Raises the numbers of every source above all that were ever used, because the lost server
+    /// may have assigned numbers that the new one does not know. If the server reports its
+    /// timeline, the services do this automatically.
+    ///
+    /// Talks to the database.
+    AfterFailover,
+    /// Raise event numbers after restoring a backup
+    ///
+    /// Run it while the services are stopped. It also says what a restore undoes, and in which
+    /// order to start the services.
+    ///
+    /// Talks to the database.
+    AfterRestore,
     #[command(hide = true)]
     PrepareContainer(prepare_container::Args),
 }
@@ -30,6 +46,8 @@ pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
         Command::Init(args) => init::run(global, args).await,
         Command::PrepareContainer(args) => prepare_container::run(args).await,
         Command::Reencrypt => reencrypt::run(global).await,
+        Command::AfterFailover => raise_numbers::raise(global).await,
+        Command::AfterRestore => raise_numbers::after_restore(global).await,
         Command::CheckBodies(args) => check_bodies::run(global, args).await,
     }
 }

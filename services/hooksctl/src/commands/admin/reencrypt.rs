@@ -27,7 +27,7 @@ pub(crate) async fn run(global: &Global) -> Result<()> {
     .await?;
     database::expect_schema(&connection).await?;
 
-    let subscriptions = reseal_push(&connection, &keyring).await?;
+    let subscriptions = reseal_subscriptions(&connection, &keyring).await?;
     let sources = reseal_sources(&connection, &keyring).await?;
     let count = subscriptions + sources;
 
@@ -42,9 +42,9 @@ pub(crate) async fn run(global: &Global) -> Result<()> {
 
 /// Encrypts the signing secrets and settings of subscriptions with the first key. Returns how many
 /// subscriptions changed.
-async fn reseal_push(connection: &Connection, keyring: &Keyring) -> Result<u64> {
+async fn reseal_subscriptions(connection: &Connection, keyring: &Keyring) -> Result<u64> {
     let rows = connection
-        .rows(query!(store::PUSH_SECRETS))
+        .rows(query!(store::SUBSCRIPTION_SECRETS))
         .await
         .map_err(database::failed)?;
 
@@ -63,7 +63,7 @@ async fn reseal_push(connection: &Connection, keyring: &Keyring) -> Result<u64> 
         let previous_secret = reseal(keyring, old_previous_secret, location("previous_secret"))?;
         let settings = reseal(keyring, old_settings, location(encrypted_settings::COLUMN))?;
 
-        let query = query!(store::RESEAL_PUSH {
+        let query = query!(store::RESEAL_SUBSCRIPTION {
             id,
             secret,
             previous_secret,

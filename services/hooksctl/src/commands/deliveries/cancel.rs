@@ -1,18 +1,17 @@
 //! `hooksctl deliveries cancel`: cancels a backlog, or deliveries that were given up.
 
 use super::named::{Action, Failures, find_one};
-use super::retry::failed_or_pending;
 use crate::args::Global;
+use crate::args::state::one_of;
 use crate::args::when::{Bounds, Period};
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
-use crate::output::delivery::route;
+use crate::output::delivery::delivery_name;
 use crate::output::fields::json_line;
 use crate::output::{counted, done, line, note, printable, stdout_is_terminal};
 use anyhow::Result;
-use hooks_core::event::delivery::DeliveryState;
-use hooks_inspector_api::push::{BulkCancel, StateWord};
+use hooks_inspector_api::push::{BulkCancel, StateFilter, StateWord};
 use serde_json::json;
 use std::cmp::Reverse;
 
@@ -20,31 +19,33 @@ use std::cmp::Reverse;
 ///
 /// Without names, cancels the backlog of a subscription: it shows how many, and asks.
 /// Without --since and --until, this includes the events that the subscription has not reached yet.
-/// With --state failed, it cancels only the deliveries that were given up.
+/// With --state given-up, it cancels only the deliveries that were given up.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Events such as demo/2, or ids of deliveries
-    #[arg(conflicts_with_all = ["since", "until", "state", "include_failed", "dry_run"])]
+    #[arg(conflicts_with_all = ["since", "until", "state", "include_given_up", "dry_run"])]
     deliveries: Vec<String>,
     /// Only to this subscription
     #[arg(long, short = 's', value_name = "NAME")]
     subscription: Option<String>,
     #[command(flatten)]
     period: Period,
-    /// pending (backlog, default) or failed (given up)
+    /// Only in this state [default: backlog]
+    ///
+    /// One of `waiting`, `retrying`, `given-up`, `backlog` and `failures`.
     #[arg(
         long,
         value_name = "STATE",
-        value_parser = failed_or_pending(),
+        value_parser = one_of(&StateFilter::UNDELIVERED),
         hide_possible_values = true,
-        conflicts_with = "include_failed"
+        conflicts_with = "include_given_up"
     )]
-    state: Option<DeliveryState>,
+    state: Option<StateFilter>,
     /// Given-up ones too, so that nobody retries them
     #[arg(long, requires = "subscription")]
-    include_failed: bool,
+    include_given_up: bool,
     /// Only show how many
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
@@ -93,7 +94,7 @@ async fn cancel_named(
         } else if global.json {
             line(&json!({"id": id, "done": "cancelled"}).to_string())?;
         } else if stdout_is_terminal() {
-            done(&format!("cancelled {}", route(&delivery)));
+            done(&format!("cancelled {}", delivery_name(&delivery)));
         } else {
             note(&format!("cancelled {}", printable(id.as_str())));
         }
@@ -112,7 +113,7 @@ async fn cancel_all(global: &Global, inspector: &Inspector, name: &str, args: &A
         from,
         until,
         state: args.state,
-        include_failed: args.include_failed,
+        include_failed: args.include_given_up,
         dry_run: true,
     };
     let count = inspector.cancel_deliveries(&request).await?.cancelled;
@@ -122,10 +123,15 @@ async fn cancel_all(global: &Global, inspector: &Inspector, name: &str, args: &A
     } else {
         ""
     };
-    let state = if args.include_failed {
-        format!("{} or {}", StateWord::Backlog, StateWord::GivenUp)
-    } else {
-        StateWord::from(args.state.unwrap_or(DeliveryState::Pending)).to_string()
+    let state = match args.state {
+        None if args.include_given_up => {
+            format!("{} or {}", StateWord::Backlog, StateWord::GivenUp)
+        }
+        Some(StateFilter::Failures) => format!("{} or {}", StateWord::Retrying, StateWord::GivenUp),
+        Some(StateFilter::Waiting) => StateWord::Waiting.to_string(),
+        Some(StateFilter::Retrying) => StateWord::Retrying.to_string(),
+        Some(StateFilter::Failed) => StateWord::GivenUp.to_string(),
+        _ => StateWord::Backlog.to_string(),
     };
     let summary = format!("{at_least}{} {state}", counted(count, "delivery"));
 

@@ -79,7 +79,7 @@ fn explain_missing(event: &EventName, subscription: Option<&str>) -> String {
         None => with_commands(
             &format!("{event} has no deliveries"),
             &[
-                ("list subscriptions", &hooksctl!("push list")),
+                ("list subscriptions", &hooksctl!("subscriptions list")),
                 ("deliver it", &deliver),
             ],
         ),
@@ -102,6 +102,6 @@ pub fn explain_backlog(event: &EventName, subscription: &Subscription) -> String
     }
 
     let message = format!("{event} is waiting for {name}: earlier events come first");
-    let show = hooksctl!("push show {}", quoted(&name));
+    let show = hooksctl!("subscriptions show {}", quoted(&name));
     with_commands(&message, &[("see what it waits for", &show)])
 }

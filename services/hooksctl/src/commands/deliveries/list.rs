@@ -1,20 +1,18 @@
 //! `hooksctl deliveries list`: lists deliveries, newest first.
 
 use crate::args::Global;
+use crate::args::state::one_of;
 use crate::args::when::Bounds;
 use crate::args::window::Window;
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::delivery::{brief, event_name, is_stopped, last_problem, state};
 use crate::output::fields::{List, time};
-use crate::output::{
-    Colour, Column, Paint, hooksctl, note, printable, quoted, see_also, stdout_is_terminal,
-    with_commands,
-};
+use crate::output::{Colour, Column, Paint, hooksctl, note, printable, with_commands};
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::push::{Delivery, DeliveryQuery, Subscription};
+use hooks_inspector_api::push::{Delivery, DeliveryQuery, StateFilter, Subscription};
 use std::time::{Duration, Instant};
 
 /// How often `--wait` reads the list, and after how long it says what it is waiting for.
@@ -40,11 +38,12 @@ pub struct Args {
     /// Only of this source
     #[arg(long, value_name = "SOURCE")]
     source: Option<String>,
-    /// pending, processing, delivered, failed, cancelled
+    /// Only in this state, such as retrying
     ///
-    /// `pending` means waiting or retrying, `processing` means sending, and `failed` means given up.
-    #[arg(long, value_name = "STATE")]
-    state: Option<DeliveryState>,
+    /// One of `waiting`, `retrying`, `sending`, `given-up`, `delivered`, `cancelled` and
+    /// `replaced`. `backlog` means waiting or retrying, and `failures` means retrying or given up.
+    #[arg(long, value_parser = one_of(&StateFilter::ALL), hide_possible_values = true)]
+    state: Option<StateFilter>,
     /// Wait until a listed delivery has a result
     ///
     /// A failed attempt counts, and so does the result of an older delivery, so name a new
@@ -88,9 +87,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     };
 
     if deliveries.is_empty() && !global.json {
-        if state == Some(DeliveryState::Failed) && stdout_is_terminal() {
-            note(&none_given_up(is_narrowed, subscription.as_deref()));
-        } else if is_narrowed || state.is_some() {
+        if is_narrowed || state.is_some() {
             note("No deliveries match.");
         } else {
             note(&no_deliveries_yet(&inspector.subscriptions(None).await?));
@@ -117,7 +114,7 @@ async fn wait_for_result(
         };
         return Err(CommandError::not_found(with_commands(
             &format!("{message}, so there is nothing to wait for"),
-            &[("list subscriptions", &hooksctl!("push list"))],
+            &[("list subscriptions", &hooksctl!("subscriptions list"))],
         ))
         .into());
     }
@@ -150,28 +147,10 @@ fn has_result(delivery: &Delivery) -> bool {
     delivery.state.is_final()
 }
 
-/// Explains `--state failed`, from which people also expect the deliveries that are retrying.
-fn none_given_up(is_narrowed: bool, subscription: Option<&str>) -> String {
-    let message = if is_narrowed {
-        "No matching deliveries were given up."
-    } else {
-        "No deliveries were given up."
-    };
-    let list = match subscription {
-        Some(name) => hooksctl!(
-            "deliveries list --state pending --subscription {}",
-            quoted(name)
-        ),
-        None => hooksctl!("deliveries list --state pending"),
-    };
-    let others = see_also(Paint::stderr(), "Waiting and retrying ones", &[list]);
-    format!("{message}\n{others}")
-}
-
 /// Says why the list is empty, and what to do next.
 fn no_deliveries_yet(subscriptions: &[Subscription]) -> String {
     if subscriptions.is_empty() {
-        let add = hooksctl!("push add SOURCE URL").needs(Role::Admin);
+        let add = hooksctl!("subscriptions add SOURCE URL").needs(Role::Admin);
         let message = "No deliveries yet, because there is no subscription.";
         return with_commands(message, &[("add one", &add)]);
     }
@@ -188,7 +167,7 @@ fn no_deliveries_yet(subscriptions: &[Subscription]) -> String {
         message,
         &[
             ("wait for the first", &hooksctl!("deliveries list --wait")),
-            ("list subscriptions", &hooksctl!("push list")),
+            ("list subscriptions", &hooksctl!("subscriptions list")),
         ],
     )
 }

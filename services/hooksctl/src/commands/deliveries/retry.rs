@@ -2,6 +2,7 @@
 
 use super::named::{Action, Failures, find_one};
 use crate::args::Global;
+use crate::args::state::one_of;
 use crate::args::when::{Bounds, Period};
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _};
@@ -15,18 +16,17 @@ use crate::output::{
 };
 use crate::results::Results;
 use anyhow::Result;
-use clap::builder::{PossibleValuesParser, TypedValueParser};
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::push::{BulkRetry, BulkRetryResult, Delivery, StateWord};
+use hooks_inspector_api::push::{BulkRetry, BulkRetryResult, Delivery, StateFilter, StateWord};
 use serde_json::json;
 
 /// Send waiting, retrying or given-up deliveries now
 ///
 /// Each delivery begins its retry schedule again; its earlier attempts stay in the history. Without
 /// names, retries all such deliveries that match the options, except those that wait only because
-/// of `--latest-only`. Unless you name one delivery, the command shows its plan and asks. To send
+/// of `--debounce`. Unless you name one delivery, the command shows its plan and asks. To send
 /// an event that was delivered or replaced, use `hooksctl replay`.
 ///
 /// The command waits for the first attempts, and exits with 1 if one fails.
@@ -48,14 +48,16 @@ pub struct Args {
     /// Last response had this status
     #[arg(long, value_name = "STATUS")]
     status: Option<i32>,
-    /// Only failed (given up) or pending (backlog)
+    /// Only in this state, such as given-up
+    ///
+    /// One of `waiting`, `retrying`, `given-up`, `backlog` and `failures`.
     #[arg(
         long,
         value_name = "STATE",
-        value_parser = failed_or_pending(),
+        value_parser = one_of(&StateFilter::UNDELIVERED),
         hide_possible_values = true
     )]
-    state: Option<DeliveryState>,
+    state: Option<StateFilter>,
     /// All that can be retried
     #[arg(long)]
     all: bool,
@@ -65,11 +67,6 @@ pub struct Args {
     /// Do not ask
     #[arg(long, short = 'y')]
     yes: bool,
-}
-
-pub(super) fn failed_or_pending() -> impl TypedValueParser<Value = DeliveryState> {
-    let states = [DeliveryState::Failed, DeliveryState::Pending].map(DeliveryState::as_str);
-    PossibleValuesParser::new(states).try_map(|text| text.parse::<DeliveryState>())
 }
 
 pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
@@ -147,14 +144,14 @@ async fn retry(
         return json_line(&plan);
     }
     if args.dry_run {
-        return line(&summary(&plan));
+        return line(&summary(&plan, args.state));
     }
     if plan.count == 0 {
         return Err(explain_empty(inspector, request).await?.into());
     }
 
     if !global.json {
-        note(&summary(&plan));
+        note(&summary(&plan, args.state));
     }
     let is_single = args.deliveries.len() == 1;
     let question = format!("Retry {}?", subject(args, plan.count));
@@ -170,7 +167,7 @@ async fn retry(
     let mut results = Results::default();
     results.add_queued(retried.count);
     let screen = Screen::with_progress(global.json, retried.count.unsigned_abs());
-    let followed = unless_interrupted(results.follow(inspector, &screen, &retried.queued)).await;
+    let followed = unless_interrupted(results.follow(inspector, &screen, &retried.batches)).await;
     screen.clear();
 
     if global.json {
@@ -209,8 +206,8 @@ async fn explain_empty(inspector: &Inspector, request: &BulkRetry) -> Result<Com
         if is_stopped(subscription.state) {
             return Ok(CommandError::rejected(resume_advice(&subscription)));
         }
-        if subscription.settings.latest_only.is_some() {
-            message += ". One that only waits for `latest_only` is retried only if you name it";
+        if subscription.settings.debounce.is_some() {
+            message += ". One that only waits for `debounce` is retried only if you name it";
         }
     }
 
@@ -268,12 +265,18 @@ async fn preview(inspector: &Inspector, request: &BulkRetry) -> Result<BulkRetry
         .await
 }
 
-fn summary(plan: &BulkRetryResult) -> String {
+fn summary(plan: &BulkRetryResult, state: Option<StateFilter>) -> String {
+    let open = match state {
+        Some(StateFilter::Waiting) => StateWord::Waiting,
+        Some(StateFilter::Retrying | StateFilter::Failures) => StateWord::Retrying,
+        _ => StateWord::Backlog,
+    };
     let count = match (plan.failed, plan.pending) {
+        (0, 0) => counted(0, "delivery"),
         (failed, 0) => format!("{} given up", counted(failed, "delivery")),
-        (0, pending) => format!("{} in the backlog", counted(pending, "delivery")),
+        (0, pending) => format!("{} {open}", counted(pending, "delivery")),
         (failed, pending) => format!(
-            "{} in the backlog and {} given up",
+            "{} {open} and {} given up",
             grouped(pending),
             grouped(failed)
         ),

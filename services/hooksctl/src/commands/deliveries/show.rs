@@ -5,7 +5,7 @@ use super::list;
 use crate::args::Global;
 use crate::client::Inspector;
 use crate::output::delivery::{
-    RequestResult, error_headline, event_name, is_stopped, resume, route, state,
+    RequestResult, delivery_name, error_headline, event_name, is_stopped, resume, state,
 };
 use crate::output::fields::{facts, json_line, optional, time};
 use crate::output::{Column, Paint, Table, hooksctl, line, printable, prose, quoted, step, took};
@@ -106,7 +106,7 @@ async fn print(inspector: &Inspector, detail: &DeliveryDetail, arguments: &str) 
 
     prose(&format!(
         "{}    {}",
-        route(delivery),
+        delivery_name(delivery),
         state(Paint::stdout(), delivery)
     ))?;
     if needs_explanation(delivery) {
@@ -128,7 +128,8 @@ async fn print(inspector: &Inspector, detail: &DeliveryDetail, arguments: &str) 
         && would_recording_help(inspector, detail, last).await?
     {
         let name = quoted(&printable(&delivery.subscription_name));
-        let record = hooksctl!("push update {name} --record-response 1024").needs(Role::Admin);
+        let record = hooksctl!("subscriptions update {name} --recorded-response-bytes 1024")
+            .needs(Role::Admin);
         line(&step("Record its responses from now on", &record))?;
         line("")?;
     }
@@ -157,7 +158,7 @@ async fn would_recording_help(
     let subscription = inspector
         .subscription(&detail.delivery.subscription_id)
         .await?;
-    Ok(subscription.settings.record_response == 0)
+    Ok(subscription.settings.recorded_response_bytes == 0)
 }
 
 /// Returns the command that gets the event delivered or shows its replacement, if one is needed.

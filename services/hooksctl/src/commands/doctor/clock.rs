@@ -13,7 +13,7 @@ const BAD_SECONDS: f64 = 60.0;
 /// What else to do after the database's clock was set back. Retries are due at a stored time.
 pub const STALLED_DELIVERIES: &str = "If that clock was set back, waiting deliveries are late by as \
     much; send them now with `hooksctl deliveries retry --subscription NAME`. With \
-    `latest_only`, also give it the name of each event that waits for newer ones";
+    `debounce`, also give it the name of each event that waits for newer ones";
 
 /// Compares another clock with this machine's. The request was sent at `sent_at` and the response
 /// has just arrived, so the other clock was read about halfway in between.

@@ -31,7 +31,7 @@ pub(crate) async fn examine(
     args: &Args,
     report: &mut DoctorReport,
 ) -> Result<DatabaseCoverage> {
-    let Some(target) = find_database(args, report)? else {
+    let Some(target) = find_database(report)? else {
         return Ok(DatabaseCoverage::Partial);
     };
     let Some(connection) = connect(&target, report).await? else {
@@ -50,30 +50,17 @@ pub(crate) async fn examine(
     }
     report.add(CheckResult::good("schema", "fits this build").brief("schema current"))?;
 
-    if args.raises_numbers() {
-        raise_numbers(&connection, report).await?;
-    } else {
-        timeline(&connection, report).await?;
-        restore::examine(&connection, report).await?;
-    }
+    timeline(&connection, report).await?;
+    restore::examine(&connection, report).await?;
     future_events(&connection, report).await?;
     lagging_sequences(&connection, report).await?;
-
-    if args.after_restore {
-        report.add_all(restore::advice())?;
-        return Ok(DatabaseCoverage::Partial);
-    }
 
     examine_relay(&connection, config, report).await
 }
 
 /// Returns the configured database, or reports why there is none.
-fn find_database(args: &Args, report: &mut DoctorReport) -> Result<Option<Target>> {
+fn find_database(report: &mut DoctorReport) -> Result<Option<Target>> {
     if url().is_none() {
-        if args.raises_numbers() {
-            // This fails without a URL. Skipping what the user asked for would look like success.
-            target()?;
-        }
         if DevFolder::find().is_none() {
             report.add(CheckResult::skipped(
                 "database",
@@ -422,17 +409,6 @@ async fn listen(
     }
 }
 
-/// Raises the event numbers of all sources, after a failover or a restore.
-async fn raise_numbers(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
-    connection
-        .row(query!(store::RAISE_HEADS))
-        .await
-        .map_err(failed)?;
-
-    let detail = "every source's numbers were raised above all that were used";
-    report.add(CheckResult::good("numbers", detail).brief(detail))
-}
-
 /// Checks whether the server was promoted since event numbers were last assigned.
 async fn timeline(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let Some(row) = connection
@@ -449,8 +425,8 @@ async fn timeline(connection: &Connection, report: &mut DoctorReport) -> Result<
         let detail = format!(
             "this server does not tell its timeline: after a failover run `{}`, and after a \
              restore `{}`",
-            hooksctl!("doctor --after-failover"),
-            hooksctl!("doctor --after-restore")
+            hooksctl!("admin after-failover"),
+            hooksctl!("admin after-restore")
         );
         return report.add(CheckResult::warning("timeline", detail));
     };
@@ -460,7 +436,8 @@ async fn timeline(connection: &Connection, report: &mut DoctorReport) -> Result<
     {
         let detail = format!(
             "the server was promoted or restored (timeline {old} to {current}); the next event \
-             raises the numbers, or do it now with --after-failover"
+             raises the numbers, or do it now with `{}`",
+            hooksctl!("admin after-failover")
         );
         return report.add(CheckResult::warning("timeline", detail));
     }

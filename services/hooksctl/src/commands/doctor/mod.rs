@@ -47,28 +47,9 @@ pub struct Args {
     /// Show every check
     #[arg(long, short = 'v')]
     verbose: bool,
-    /// Raise event numbers after promoting a standby
-    ///
-    /// Raises the numbers of every source above all that were ever used, because the lost server
-    /// may have assigned numbers that the new one does not know. If the server reports its
-    /// timeline, the services do this automatically.
-    #[arg(long)]
-    after_failover: bool,
-    /// The same after restoring a backup
-    ///
-    /// Also says what a restore undoes, and in which order to start the services. Checks only the
-    /// database, because the services should still be stopped.
-    #[arg(long)]
-    after_restore: bool,
     /// Dismiss a warning, by the id that `doctor` shows
-    #[arg(long, value_name = "ID", conflicts_with_all = ["after_failover", "after_restore"])]
+    #[arg(long, value_name = "ID")]
     dismiss: Option<uuid::Uuid>,
-}
-
-impl Args {
-    fn raises_numbers(&self) -> bool {
-        self.after_failover || self.after_restore
-    }
 }
 
 pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
@@ -92,10 +73,6 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
     let mut report = DoctorReport::new(style);
 
     let config = read_config(&args, &mut report)?;
-    if args.after_restore {
-        database::examine(config.as_ref(), &args, &mut report).await?;
-        return report.finish();
-    }
 
     let inspector_health = match global.inspector() {
         Ok(inspector) => Some(HealthCheck::request(&inspector).await),

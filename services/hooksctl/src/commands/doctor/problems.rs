@@ -179,7 +179,8 @@ fn missing_alerts(subscriptions: &[Subscription]) -> Option<CheckResult> {
     }
 
     let detail = "no alert is sent when a receiver fails; subscribe a chat's webhook:";
-    let subscribe = hooksctl!("push add {SYSTEM_SOURCE} URL --name alerts --ordering-key subject")
-        .needs(Role::Admin);
+    let subscribe =
+        hooksctl!("subscriptions add {SYSTEM_SOURCE} URL --name alerts --ordering-key subject")
+            .needs(Role::Admin);
     Some(CheckResult::advice("alerts", detail).command(subscribe))
 }

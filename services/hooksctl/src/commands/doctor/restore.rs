@@ -1,4 +1,4 @@
-//! Notices a restored dump, and says what a restore has undone.
+//! Notices a restored dump.
 
 use super::check_result::CheckResult;
 use super::report::DoctorReport;
@@ -9,7 +9,7 @@ use hooks_core::db::Connection;
 use hooks_core::query;
 use hooks_inspector_api::problems::ProblemKind;
 
-/// Reports a restored dump, until somebody runs `doctor --after-restore`.
+/// Reports a restored dump, until somebody runs `admin after-restore`.
 pub(crate) async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let Some(row) = connection
         .row(query!(store::RESTORE))
@@ -30,20 +30,5 @@ pub(crate) async fn examine(connection: &Connection, report: &mut DoctorReport) 
 
     let detail = "the database was restored from a dump. Later events are missing, and later \
                   changes are undone. Stop the services, and see what to repeat";
-    report.add(CheckResult::warning("restore", detail).command(hooksctl!("doctor --after-restore")))
-}
-
-/// What a restore undoes, and how to start safely. `guides/back-up.md` has the details.
-pub fn advice() -> Vec<CheckResult> {
-    let undone = "every change since the backup is undone. Withdrawn secrets, revoked tokens, old \
-                  passwords and deactivated users work again, and newer secrets do not. Deleted \
-                  sources and subscriptions, erased events and cancelled deliveries are back. \
-                  Pauses, URLs, filters and retentions are as in the backup";
-    let order = "start only the inspector, and repeat those changes. Then start ingest. Start \
-                 subscribe, the push-workers and the maintenance job last";
-
-    vec![
-        CheckResult::warning("restore", undone),
-        CheckResult::warning("restore", order),
-    ]
+    report.add(CheckResult::warning("restore", detail).command(hooksctl!("admin after-restore")))
 }

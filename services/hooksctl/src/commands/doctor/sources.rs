@@ -5,7 +5,7 @@ use super::check_result::CheckResult;
 use super::services::MAX_SILENCE_SECONDS;
 use crate::database::sources::SourceSummary;
 use crate::database::{failed, store};
-use crate::output::words::describe_remaining_push;
+use crate::output::words::describe_remaining_subscriptions;
 use crate::output::{hooksctl, printable};
 use anyhow::Result;
 use hooks_core::db::Connection;
@@ -59,15 +59,15 @@ pub fn check_result(source: &SourceSummary) -> Option<(ProblemKind, CheckResult)
                 CheckResult::warning("sources", detail),
             ))
         }
-        SourceStatus::Deleted if source.push_subscriptions > 0 => {
+        SourceStatus::Deleted if source.subscriptions > 0 => {
             let state = match source.managed_by {
                 ManagedBy::File => "is not in hooks.yaml",
                 ManagedBy::Api => "was deleted",
             };
-            let consequence = describe_remaining_push(source.push_subscriptions);
+            let consequence = describe_remaining_subscriptions(source.subscriptions);
             let detail = format!(
                 "`{name}` {state}, but {consequence}: {}",
-                hooksctl!("push list --source {name}")
+                hooksctl!("subscriptions list --source {name}")
             );
             Some((
                 ProblemKind::SourceRemoved,

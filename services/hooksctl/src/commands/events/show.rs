@@ -96,7 +96,7 @@ async fn find(endpoint: &Endpoint, args: &ShowArgs) -> Result<EventName> {
 /// The newest event with this id in each source that has one.
 async fn with_provider_id(endpoint: &Endpoint, id: &str) -> Result<Vec<EventName>> {
     let query = ListQuery {
-        delivery_id: Some(id.to_owned()),
+        provider_id: Some(id.to_owned()),
         ..ListQuery::default()
     };
 
@@ -156,7 +156,7 @@ fn print_facts(event: &EventName, message: &Message, detail: &EventDetail) -> Re
             "Request",
             printable(&format!("{} {}", stored.method, stored.path)),
         ),
-        ("Provider id", printable(&stored.delivery_id)),
+        ("Provider id", printable(&stored.provider_id)),
         ("Event id", printable(&stored.event_id)),
         ("Body", size(message.body_bytes())),
         ("SHA-256", printable(&stored.body_sha256)),
@@ -169,7 +169,7 @@ fn print_facts(event: &EventName, message: &Message, detail: &EventDetail) -> Re
 /// Says for which subscriptions a newer event has replaced this one: `Replaced by cms/57 for site`.
 fn replacements(source: &str, detail: &EventDetail) -> String {
     let mut texts = Vec::new();
-    for delivery in &detail.push {
+    for delivery in &detail.deliveries {
         if let Some(sequence) = delivery.replaced_by {
             let name = &delivery.subscription;
             texts.push(format!("Replaced by {source}/{sequence} for {name}"));

@@ -24,7 +24,7 @@ use reporter::Reporter;
 ///
 /// The first run starts with new events, later ones where the last one stopped. Each event keeps
 /// its original body and headers, and gets X-Hooks-Source, X-Hooks-Sequence and
-/// X-Hooks-Delivery-Id.
+/// X-Hooks-Provider-Id.
 ///
 /// While your receiver is down, forward waits, also behind a proxy such as Docker's. A 5xx is
 /// tried three times within 10 seconds. After any other response, or none in time, it continues

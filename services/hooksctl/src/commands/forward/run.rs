@@ -254,7 +254,7 @@ impl Run {
                 }
                 self.report_skipped().await;
             }
-            Comment::Gone(MissedEvents { count, first, last }) => {
+            Comment::Expired(MissedEvents { count, first, last }) => {
                 let text = format!(
                     "retention deleted {} before they were delivered: {}/{}",
                     counted(*count as i64, "event"),

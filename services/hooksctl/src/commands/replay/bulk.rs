@@ -14,7 +14,7 @@ use anyhow::Result;
 use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BulkReplay, EventRange, ReplayBatch, ReplayTotals, ReplayedEvents,
 };
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use serde_json::json;
 
 /// What a user sees after Ctrl-C, while a request that queues events is open.
@@ -63,10 +63,10 @@ impl<'a> Replay<'a> {
         args: &'a Args,
         scope: &ReplayScope,
         numbers: Ranges,
-        push: &PushTargets,
+        subscriptions: &ReplayTargets,
     ) -> Result<(Self, ReplayPlan)> {
         let mut batches = Batches {
-            request: request(args, scope, push),
+            request: request(args, scope, subscriptions),
             remaining: numbers,
         };
 
@@ -214,12 +214,12 @@ impl<'a> Replay<'a> {
     }
 }
 
-fn request(args: &Args, scope: &ReplayScope, push: &PushTargets) -> BulkReplay {
+fn request(args: &Args, scope: &ReplayScope, subscriptions: &ReplayTargets) -> BulkReplay {
     let mut request = BulkReplay {
         source: args.selection.source.clone(),
         q: args.search_text(),
         state: args.state,
-        push: push.clone(),
+        subscriptions: subscriptions.clone(),
         ignore_filter: args.ignore_filter,
         ..BulkReplay::default()
     };
@@ -230,7 +230,7 @@ fn request(args: &Args, scope: &ReplayScope, push: &PushTargets) -> BulkReplay {
     }
     // Without a subscription, the state refers to all.
     if args.state.is_some()
-        && let PushTargets::Only(ids) = push
+        && let ReplayTargets::Only(ids) = subscriptions
     {
         request.subscription = ids.first().cloned();
     }

@@ -7,6 +7,7 @@ mod listeners;
 mod plan;
 mod relayed;
 
+use crate::args::state;
 use crate::args::when::{Bounds, Period};
 use crate::args::{Global, SendOptions, Where};
 use crate::error::CommandError;
@@ -14,7 +15,7 @@ use crate::output::{Hint, printable, quoted};
 use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_filter::Filter;
-use hooks_inspector_api::events::PushFilter;
+use hooks_inspector_api::events::EventState;
 use hooks_subscribe_api::{ListQuery, Order};
 use std::ops::RangeInclusive;
 use std::str::FromStr;
@@ -86,12 +87,18 @@ pub struct Args {
     /// Values and conditions, as in the search box: 'cus_123 type=invoice.paid'. Not with --to.
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["to", "filter"], hide_short_help = true)]
     search: Option<String>,
-    /// Only events in this state, such as failed or undelivered
+    /// Only events in this state, such as given-up or undelivered
     ///
     /// The states are those of `events list`. If you name a subscription, only its state counts.
     /// Not with --to.
-    #[arg(long, conflicts_with = "to", hide_short_help = true)]
-    state: Option<PushFilter>,
+    #[arg(
+        long,
+        conflicts_with = "to",
+        hide_short_help = true,
+        value_parser = state::one_of(&EventState::ALL),
+        hide_possible_values = true
+    )]
+    state: Option<EventState>,
     #[command(flatten)]
     sending: SendOptions,
     /// Stop at the first event that is not accepted
@@ -148,7 +155,7 @@ impl Args {
             words.push(format!("--search={}", quoted(text)));
         }
         if let Some(state) = self.state {
-            words.push(format!("--state {state}"));
+            words.push(format!("--state {}", state::word(state.as_str())));
         }
 
         for (is_set, flag) in [(self.ignore_filter, "--ignore-filter"), (self.yes, "--yes")] {
@@ -240,7 +247,7 @@ impl ReplayScope {
         Ok(ReplayScope::Query(Box::new(ListQuery {
             from,
             until,
-            delivery_id: args.provider_id.clone(),
+            provider_id: args.provider_id.clone(),
             order: Some(Order::OldestFirst),
             ..ListQuery::default()
         })))
@@ -274,7 +281,7 @@ impl ReplayScope {
                 format!("there is no event {source}/{events}")
             }
             ReplayScope::Events(events) => format!("there are no events {source}/{events}"),
-            ReplayScope::Query(query) => match &query.delivery_id {
+            ReplayScope::Query(query) => match &query.provider_id {
                 Some(id) => format!(
                     "{source} has no event with the provider's id {}",
                     printable(id)

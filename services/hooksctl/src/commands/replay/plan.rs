@@ -60,7 +60,7 @@ impl ReplayPlan {
                 let events = Vec::from_iter(events).join(" ");
                 hooksctl!("deliveries retry {events} --subscription {name}")
             } else {
-                hooksctl!("deliveries retry --subscription {name} --state pending")
+                hooksctl!("deliveries retry --subscription {name} --state backlog")
             };
             note(&step("Retry now", &retry));
         }

@@ -11,9 +11,9 @@ use crate::output::fields::warn_about;
 use crate::output::{hooksctl, note, printable, quoted, role, with_commands};
 use crate::ranges::Ranges;
 use anyhow::Result;
-use hooks_inspector_api::events::{PushTargets, SearchQuery};
+use hooks_inspector_api::events::{ReplayTargets, SearchQuery};
 use hooks_inspector_api::push::Subscription;
-use hooks_push_api::LatestOnly;
+use hooks_push_api::Debounce;
 
 const OLD_SIGNATURE_WARNING: &str = "The provider's signature is not renewed and may have expired, \
     so your handler can drop these events even if it responds with 200.";
@@ -25,9 +25,9 @@ pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Res
         return listeners::run(global, &inspector, args, &scope, numbers).await;
     }
 
-    let push = push_targets(&inspector, &args.subscription).await?;
-    let (replay, plan) = Replay::plan(&inspector, args, &scope, numbers, &push).await?;
-    let recipients = recipients(&inspector, &args.selection.source, &push).await?;
+    let subscriptions = replay_targets(&inspector, &args.subscription).await?;
+    let (replay, plan) = Replay::plan(&inspector, args, &scope, numbers, &subscriptions).await?;
+    let recipients = recipients(&inspector, &args.selection.source, &subscriptions).await?;
     if !plan.events.is_empty() {
         warn_about_recipients(&inspector, &args.selection.source, &recipients).await;
     }
@@ -62,7 +62,7 @@ pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Res
 async fn numbers(inspector: &Inspector, source: &str, scope: &ReplayScope) -> Result<Ranges> {
     let provider_id = match scope {
         ReplayScope::Events(events) => return Ok(events.clone()),
-        ReplayScope::Query(query) => &query.delivery_id,
+        ReplayScope::Query(query) => &query.provider_id,
     };
     if provider_id.is_none() {
         return Ok(Ranges::from(1..=i64::MAX));
@@ -71,7 +71,7 @@ async fn numbers(inspector: &Inspector, source: &str, scope: &ReplayScope) -> Re
     // The search has an index of the providers' ids, while a batch would read every event.
     let query = SearchQuery {
         source: Some(source.to_owned()),
-        delivery_id: provider_id.clone(),
+        provider_id: provider_id.clone(),
         ..SearchQuery::default()
     };
     let found = inspector.search_events(&query)?.all().await?;
@@ -103,24 +103,24 @@ async fn explain_empty_plan(
 }
 
 /// Resolves the values of `--subscription`.
-async fn push_targets(inspector: &Inspector, names: &[String]) -> Result<PushTargets> {
+async fn replay_targets(inspector: &Inspector, names: &[String]) -> Result<ReplayTargets> {
     if names == ["all"] {
-        return Ok(PushTargets::All);
+        return Ok(ReplayTargets::All);
     }
 
     let mut ids = Vec::new();
     for name in names {
         ids.push(inspector.subscription_id(name).await?);
     }
-    Ok(PushTargets::Only(ids))
+    Ok(ReplayTargets::Only(ids))
 }
 
 async fn recipients(
     inspector: &Inspector,
     source: &str,
-    push: &PushTargets,
+    subscriptions: &ReplayTargets,
 ) -> Result<Vec<Subscription>> {
-    let PushTargets::Only(ids) = push else {
+    let ReplayTargets::Only(ids) = subscriptions else {
         return inspector.subscriptions(Some(source)).await;
     };
 
@@ -131,7 +131,7 @@ async fn recipients(
     Ok(recipients)
 }
 
-/// Prints a warning for each recipient that has `latest_only`, or that gets old signatures.
+/// Prints a warning for each recipient that has `debounce`, or that gets old signatures.
 async fn warn_about_recipients(inspector: &Inspector, source: &str, recipients: &[Subscription]) {
     // The events of a deleted source can be replayed too.
     let has_expiring_signatures = recipients.iter().any(keeps_old_signatures)
@@ -142,8 +142,8 @@ async fn warn_about_recipients(inspector: &Inspector, source: &str, recipients: 
 
     for recipient in recipients {
         let mut warnings = Vec::new();
-        if recipient.settings.latest_only.is_some() {
-            warnings.push(LatestOnly::RESEND_WARNING.to_owned());
+        if recipient.settings.debounce.is_some() {
+            warnings.push(Debounce::RESEND_WARNING.to_owned());
         }
         if has_expiring_signatures && keeps_old_signatures(recipient) {
             warnings.push(OLD_SIGNATURE_WARNING.to_owned());

@@ -104,7 +104,7 @@ fn test_event(
         source: preset.to_owned(),
         sequence,
         moves_cursor: false,
-        delivery_id: sample.id.clone(),
+        provider_id: sample.id.clone(),
         event_id: sample.id,
         event_type,
         received_at: now.into(),

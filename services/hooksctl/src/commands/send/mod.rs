@@ -272,7 +272,7 @@ struct SentJson<'a> {
     source: &'a str,
     sequence: i64,
     status: u16,
-    delivery_id: &'a str,
+    provider_id: &'a str,
 }
 
 /// Prints that ingest has stored the event, or fails with the reason why it has not.
@@ -298,7 +298,7 @@ fn report(
             source,
             sequence,
             status: response.head.status,
-            delivery_id: id,
+            provider_id: id,
         });
     }
 

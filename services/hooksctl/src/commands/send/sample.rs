@@ -5,7 +5,7 @@
 //!
 //! | placeholder | value |
 //! |---|---|
-//! | `{{id}}`, `{{type}}` | the delivery id and the event type |
+//! | `{{id}}`, `{{type}}` | the provider id and the event type |
 //! | `{{time}}`, `{{unix}}`, `{{unix_ms}}` | the current time |
 //! | `{{unix_in_30_days}}` | the end of a billing period |
 //! | `{{uuid}}`, `{{number}}` | other ids |
@@ -61,7 +61,7 @@ const SCHEMES: [&str; 5] = [
 pub struct Template {
     #[serde(rename = "type")]
     event_type: String,
-    /// The format of the provider's delivery ids.
+    /// The format of the provider's provider ids.
     id: Option<String>,
     /// The provider's headers. Signing adds the signature, and the preset's first header for the
     /// id.
@@ -143,7 +143,7 @@ impl Template {
         })
     }
 
-    /// Creates an event. Its other ids are derived from the delivery id, so a new delivery id
+    /// Creates an event. Its other ids are derived from the provider id, so a new provider id
     /// changes them all.
     pub fn sample(&self, overrides: Overrides<'_>, now: OffsetDateTime) -> Sample {
         let id = match overrides.id {

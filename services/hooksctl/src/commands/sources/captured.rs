@@ -22,10 +22,10 @@ pub struct SourceArg {
 }
 
 /// Allows the next handshake to set or replace the secret.
-pub(crate) async fn renew(global: &Global, source: &str) -> Result<()> {
+pub(crate) async fn accept_secret(global: &Global, source: &str) -> Result<()> {
     let connection = connection().await?;
     let actor = Actor::named("hooksctl sources set-secret");
-    let until = captured::renew(&connection, &actor, source)
+    let until = captured::accept_secret(&connection, &actor, source)
         .await
         .map_err(database::failed)?
         .ok_or_else(|| no_handshake(source))?;

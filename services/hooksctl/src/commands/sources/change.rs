@@ -196,7 +196,7 @@ pub struct SetSecretArgs {
 
 pub(crate) async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
     if args.from_provider {
-        return captured::renew(global, &args.name).await;
+        return captured::accept_secret(global, &args.name).await;
     }
 
     let inspector = global.inspector()?;
@@ -279,7 +279,7 @@ async fn offer_to_cancel(inspector: &Inspector, args: &SetSecretArgs) -> Result<
 }
 
 fn cancel_command() -> Hint {
-    hooksctl!("deliveries cancel --subscription NAME --include-failed")
+    hooksctl!("deliveries cancel --subscription NAME --include-given-up")
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -335,7 +335,7 @@ pub(crate) async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
 
     // For any other source, the inspector explains why it cannot be deleted.
     if source.managed_by == ManagedBy::Api && source.status != SourceStatus::Deleted {
-        let subscriptions = counted(source.push_subscriptions, "subscription");
+        let subscriptions = counted(source.subscriptions, "subscription");
         note(&format!(
             "{} has {subscriptions}. Its URL will respond with 404. Its events stay.",
             printable(&source.name)

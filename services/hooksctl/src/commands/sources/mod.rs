@@ -13,7 +13,7 @@ use crate::database;
 use crate::database::sources::{SourceSummary, summaries};
 use crate::output::fields::{List, facts, json_line, optional, time};
 use crate::output::problems::{Adviser, Health, WithProblems};
-use crate::output::words::describe_remaining_push;
+use crate::output::words::describe_remaining_subscriptions;
 use crate::output::{Colour, Column, Paint, hooksctl, note, printable, role};
 use anyhow::{Result, ensure};
 use hooks_core::config::{self, SYSTEM_SOURCE, Service};
@@ -185,7 +185,7 @@ async fn show(global: &Global, name: &str) -> Result<()> {
             "Last event",
             last_event.unwrap_or_else(|| "none".to_owned()),
         ),
-        ("Subscriptions", source.push_subscriptions.to_string()),
+        ("Subscriptions", source.subscriptions.to_string()),
         ("Listeners", source.listeners.to_string()),
     ])?;
 
@@ -280,13 +280,13 @@ fn remark(source: &SourceSummary) -> String {
         return String::new();
     }
 
-    match (source.managed_by, source.push_subscriptions) {
+    match (source.managed_by, source.subscriptions) {
         (ManagedBy::File, 0) => "(not in hooks.yaml)".to_owned(),
         (ManagedBy::File, count) => format!(
             "(not in hooks.yaml, but {})",
-            describe_remaining_push(count)
+            describe_remaining_subscriptions(count)
         ),
         (ManagedBy::Api, 0) => String::new(),
-        (ManagedBy::Api, count) => format!("({})", describe_remaining_push(count)),
+        (ManagedBy::Api, count) => format!("({})", describe_remaining_subscriptions(count)),
     }
 }

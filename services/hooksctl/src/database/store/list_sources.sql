@@ -11,7 +11,7 @@ select all_sources.source,
     rejection.last_reason as rejecting,
     all_sources.source in (select name from hooks_relay.sources where paused) as paused,
     coalesce(listener_count.total, 0) as listeners,
-    coalesce(subscription_count.total, 0) as push_subscriptions
+    coalesce(subscription_count.total, 0) as subscriptions
 from (
     select source from hooks_relay.source_heads
     union
@@ -28,7 +28,7 @@ left join (
 ) as listener_count on listener_count.source = all_sources.source
 left join (
     select source, count(*) as total
-    from hooks_relay.push_subscriptions
+    from hooks_relay.subscriptions
     where deleted_at is null
     group by source
 ) as subscription_count on subscription_count.source = all_sources.source

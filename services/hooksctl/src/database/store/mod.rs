@@ -243,13 +243,13 @@ hooks_core::statements! {
                  is not distinct from ($old_signing, $old_verify_token, $old_recover_key)";
 
     /// The secrets of all subscriptions, to encrypt them again.
-    pub PUSH_SECRETS =
-        "select id, secret, previous_secret, encrypted_settings from hooks_relay.push_subscriptions
+    pub SUBSCRIPTION_SECRETS =
+        "select id, secret, previous_secret, encrypted_settings from hooks_relay.subscriptions
          where deleted_at is null order by id";
 
     /// Stores a subscription's newly encrypted secrets, unless they have changed meanwhile.
-    pub RESEAL_PUSH =
-        "update hooks_relay.push_subscriptions
+    pub RESEAL_SUBSCRIPTION =
+        "update hooks_relay.subscriptions
          set (secret, previous_secret, encrypted_settings) = ($secret, $previous_secret, $settings)
          where id = $id
              and (secret, previous_secret, encrypted_settings)

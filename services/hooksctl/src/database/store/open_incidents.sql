@@ -2,7 +2,7 @@
 -- checks for the other kinds.
 select incident.kind, coalesce(subscription.name, incident.subject) as name, incident.since
 from hooks_relay.incidents as incident
-left join hooks_relay.push_subscriptions as subscription
+left join hooks_relay.subscriptions as subscription
     on subscription.id = incident.subject and subscription.deleted_at is null
 where incident.closed_at is null
     and (subscription.id is not null or incident.kind = 'source.silent')

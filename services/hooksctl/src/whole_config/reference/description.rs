@@ -15,6 +15,8 @@ pub struct Description {
     pub introduction: String,
     /// The start of the part "Advanced", in Markdown.
     pub advanced_introduction: String,
+    /// The start of the part "Unstable", in Markdown.
+    pub unstable_introduction: String,
     #[serde(deserialize_with = "in_order")]
     pub types: Vec<(String, ValueType)>,
     /// The mappings of the file. The first one is the top level.
@@ -63,6 +65,8 @@ pub struct Section {
 pub struct Key {
     /// Whether the reference lists the key under "Advanced", apart from the rest of its section.
     pub advanced: bool,
+    /// Whether a minor release may change the key. The reference lists such keys last.
+    pub unstable: bool,
     /// The name of a type, or the id of a section.
     pub r#type: Option<String>,
     pub many: Option<Collection>,

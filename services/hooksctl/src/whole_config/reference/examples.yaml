@@ -60,7 +60,7 @@ valid:
           preserve_path: true
           success_statuses: [302, 409]
           ordering_key: [data.customer, data.id]
-          latest_only: 30s
+          debounce: 30s
           transform_file: billing.js
         e:
           source: demo
@@ -96,7 +96,7 @@ invalid:
   sources.a.verifier.of: {sources: {a: {verifier: {combine: all, of: [github]}, secret: s}}}
   sources.a.verifier.timestamp.max_age: {sources: {a: {verifier: {preset: stripe, timestamp: {max_age: 5m}}, secret: s}}}
   ingest.lanes: {ingest: {lanes: 65}}
-  subscribe.allowed_origins: {subscribe: {allowed_origins: ["https://example.com"]}}
+  subscribe.allow_origin: {subscribe: {allow_origin: ["https://example.com"]}}
   inspector.secure_cookies: {inspector: {secure_cookies: always}}
   push.retry: {push: {retry: [5s]}}
   push.subscriptions: {push: {subscriptions: [{name: a}]}}

@@ -26,7 +26,7 @@ introduction: |
   - Only ingest and `hooksctl` need the variables in a source's secrets, `verifier` and `recover`. Write a preset's
     name literally, because subscribe reads it, too.
   - The file cannot use `HOOKS_TOKEN`.
-  - Only `hooksctl push apply` needs the variables and files in `push.subscriptions`.
+  - Only `hooksctl subscriptions apply` needs the variables and files in `push.subscriptions`.
   - Numbers and booleans in `verifier`, `ack` and `reject` cannot come from variables.
 
   The programs also read [environment variables of their own](environment.md).
@@ -48,8 +48,12 @@ introduction: |
   The schema checks names and types. Some limits, and rules between keys, are only checked by `hooksctl sources check`.
 
 advanced_introduction: |
-  Most installations need none of these keys. They are for standby reads, tuning, and signature schemes without a preset.
+  Most installations need none of these keys. They are for standby reads, timeouts, and signature schemes without a preset.
   [Traces](environment.md#traces) and [groups of sources](../guides/scale-out.md#4-split-the-sources-into-groups) have no keys.
+
+unstable_introduction: |
+  A minor release may rename, change or remove these keys, and its changelog then says so. They tune the services, or exist
+  for the scheme of a single preset. [Compatibility](compatibility.md) lists what is stable.
 
 types:
   variable:
@@ -316,7 +320,7 @@ sections:
         about: >-
           A token of your choice that the provider must send in its handshake. Meta and WhatsApp need it: enter the same
           value in the app's webhook settings.
-      allowed_origins:
+      cloudevents_origins:
         type: strings
         default: []
         about: >-
@@ -357,7 +361,7 @@ sections:
         default: false
         read_by: [ingest, subscribe, inspector]
         about: Stores events, but holds them back from streams and subscriptions.
-      resign:
+      renew_signatures:
         type: boolean
         default: true
         read_by: [ingest, inspector]
@@ -447,7 +451,7 @@ sections:
         type: subscription
         many: by_name
         read_by: [hooksctl]
-        about: The subscriptions that `hooksctl push apply` creates.
+        about: The subscriptions that `hooksctl subscriptions apply` creates.
       allow_destinations:
         type: strings
         default: []
@@ -473,7 +477,7 @@ sections:
         in_place: true
         about: >-
           Stores up to 1,024 bytes of each error response, for all subscriptions without their own
-          `record_response`, and for `hooksctl forward`. Responses can contain personal data.
+          `recorded_response_bytes`, and for `hooksctl forward`. Responses can contain personal data.
       backlog_limit:
         type: duration
         default: 60d
@@ -482,7 +486,7 @@ sections:
           `backlog.expired` reports them. The default is twice the top-level `retention` and at least `7d`; with
           `forever`, it is `7d`.
       maintenance_every:
-        advanced: true
+        unstable: true
         type: duration
         default: 1h
         about: >-
@@ -536,7 +540,7 @@ sections:
           How long open requests may take after SIGTERM, at most `lease`. Keep it below your supervisor's grace period,
           or results are lost and events arrive twice.
       concurrency:
-        advanced: true
+        unstable: true
         type: integer
         range: [1, 100000]
         default: 1024
@@ -545,7 +549,7 @@ sections:
           The deliveries that one worker holds at the same time. Each needs a socket. With too few, slow receivers limit
           the rate. Large bodies also wait for memory, which has its own limit.
       max_lost_claims:
-        advanced: true
+        unstable: true
         type: integer
         range: [1, 1000]
         default: 10
@@ -553,7 +557,7 @@ sections:
           Fails a delivery after this many leases in a row have expired without a result, in case it crashes workers.
           With too few, unrelated crashes fail good deliveries.
       max_connections:
-        advanced: true
+        unstable: true
         type: integer
         range: [5, 10000]
         fixed_in_worker: true
@@ -564,7 +568,7 @@ sections:
   - id: subscription
     title: Subscriptions
     about: >-
-      Under `push.subscriptions.<name>`. A reload does not apply them: run `hooksctl push apply`. See
+      Under `push.subscriptions.<name>`. A reload does not apply them: run `hooksctl subscriptions apply`. See
       [Keep staging and production as code](../guides/environments.md).
     read_by: [hooksctl]
     keys:
@@ -579,7 +583,7 @@ sections:
         about: >-
           Events with the same value of this field, such as `data.object.customer`, are sent one at a time, in
           [order](../concepts/ordering.md). Of up to four fields, the first that has a value decides. Not with `ordered`.
-      latest_only:
+      debounce:
         type: duration
         about: >-
           A delivery waits this long, from `1s` to `1h`, and a newer event with the same key replaces it. **Replaced events
@@ -624,6 +628,7 @@ sections:
     nullable: true
     keys:
       lanes:
+        unstable: true
         type: integer
         range: [1, 64]
         default: 4
@@ -631,6 +636,7 @@ sections:
           The connections that store events. With too few, a slow commit delays other sources. With too many, batches are
           smaller, so each event costs more.
       max_connections:
+        unstable: true
         type: integer
         range: [4, 10000]
         default: 13
@@ -638,6 +644,7 @@ sections:
           The [database connections](../guides/sizing.md) of one process. The default is `lanes` + 9. With too few,
           rejected requests and duplicates are recorded late.
       byte_budget:
+        unstable: true
         type: size
         default: 256MiB
         about: >-
@@ -669,7 +676,7 @@ sections:
         default: []
         about: The origins of web pages that may read [streams](stream.md) (CORS), such as `https://app.example.com`. No patterns.
       keepalive:
-        advanced: true
+        unstable: true
         type: duration
         default: 15s
         about: The time between keepalive comments on a stream, at least `100ms`. If it is too long, proxies close idle streams.
@@ -679,14 +686,14 @@ sections:
         default: 60s
         about: Disconnects a client that reads nothing for this long. It must be longer than `keepalive`.
       ring_bytes:
-        advanced: true
+        unstable: true
         type: size
         default: 16MiB
         about: >-
           The memory for the newest events of each source with listeners. If it is too small, slower listeners read from
           the database.
       catch_up_reads:
-        advanced: true
+        unstable: true
         type: integer
         range: [1, 1024]
         default: 16
@@ -694,7 +701,7 @@ sections:
           The concurrent database reads for listeners that are behind. With too few, they catch up slowly after a
           restart. With too many, they compete with ingest.
       max_connections:
-        advanced: true
+        unstable: true
         type: integer
         range: [3, 10000]
         default: 22
@@ -733,7 +740,7 @@ sections:
         default: 400d
         about: The retention of the audit log, at least `1m`. The default covers a yearly audit.
       max_connections:
-        advanced: true
+        unstable: true
         type: integer
         range: [3, 10000]
         default: 10
@@ -816,8 +823,9 @@ sections:
         about: >-
           `jws`: the accepted values of the claim `email`, which must be verified. Required for Google's tokens, because
           Google signs any audience for any customer.
-      issuer: {type: strings, about: "`jws`: the accepted values of the claim `iss`."}
+      issuer: {unstable: true, type: strings, about: "`jws`: the accepted values of the claim `iss`."}
       key_set_url:
+        unstable: true
         type: url
         about: >-
           `jws` with `RS256`: the HTTPS address of the provider's [key set](verifiers.md#tokens-and-key-sets). A managed
@@ -857,6 +865,7 @@ sections:
           Signature types: the text around the signature, such as `sha256={sig}`, `t={timestamp},v1={sig}` or
           `{timestamp},{sig}`. In `t={timestamp},v1={key_id}:{sig}`, the name of the key is skipped.
       repeat_format:
+        unstable: true
         type: literal_boolean
         default: false
         about: "Signature types: the header repeats the whole format for each signature, with spaces between. The first timestamp counts."
@@ -865,14 +874,16 @@ sections:
         type: literal_boolean
         default: false
         about: "Signature types: the relay signs with only one secret, although `split` is set. For SDKs that read only one signature."
-      require: {type: requirements, about: "Signature types: values that the request must contain besides the signature."}
-      claims: {type: mapping, about: "`jws`: claims that must have these values."}
+      require: {unstable: true, type: requirements, about: "Signature types: values that the request must contain besides the signature."}
+      claims: {unstable: true, type: mapping, about: "`jws`: claims that must have these values."}
       body_hash: {type: body_hash, about: "`jws`: the claim with the digest of the body."}
       mask_token:
+        unstable: true
         type: literal_boolean
         default: false
         about: "`jws`: treats the token as a credential although it has a `body_hash`. For handlers that don't check that digest."
       token_lifetime:
+        unstable: true
         type: literal_integer
         range: [1, 86400]
         otherwise: no `exp`
@@ -883,10 +894,10 @@ sections:
         otherwise: no time check
         read_by: [ingest, subscribe]
         about: The signed time and its limits.
-      id: {type: locations, about: "Where the delivery's id is, by which [duplicates](../concepts/duplicates.md) are recognised."}
+      id: {type: locations, about: "Where the provider's id of the event is, by which [duplicates](../concepts/duplicates.md) are recognised."}
       id_join: {type: locations, about: Several values that together form the id.}
       id_join_fallback: {type: locations, about: The values that form the id if `id` or `id_join` finds none.}
-      id_with_event_type: {type: literal_boolean, default: false, about: Makes the event type part of the id.}
+      id_with_event_type: {unstable: true, type: literal_boolean, default: false, about: Makes the event type part of the id.}
       version: {type: locations, about: "Where the event's API version is. Requests that [differ in it](deduplication.md#one-event-in-two-versions) are not duplicates."}
       event_type: {type: locations, about: "Where the [event's type](verifiers.md#event-types) is."}
       duplicates:
@@ -902,6 +913,7 @@ sections:
         default: false
         about: Treats equal bodies as duplicates if there is no id. Every body must contain a unique value.
       interactive:
+        unstable: true
         type: literal_boolean
         default: false
         about: A person waits for the response, as for a chat command. Ingest does not hold such a request in an outage.
@@ -911,7 +923,7 @@ sections:
       secret: {type: secret, otherwise: the source's, about: A secret for only this part of the verifier.}
       secrets: {type: strings, otherwise: the source's, about: Several secrets for only this part of the verifier.}
       verify_token: {type: secret, otherwise: the source's, about: Overrides the source's key of this name.}
-      allowed_origins: {type: strings, otherwise: the source's, about: Overrides the source's key of this name.}
+      allowed_origins: {unstable: true, type: strings, otherwise: the source's, about: Overrides the source's `cloudevents_origins`.}
       body_size_limit: {type: size, about: The largest body that the provider sends. The source's key overrides it.}
       ack: {type: ack, about: The response that the provider expects. The source's key overrides it.}
       reject: {type: reject, about: The response to a rejected request. The source's key overrides it.}
@@ -976,7 +988,7 @@ sections:
     keys:
       claim: {type: string, about: The claim that holds the digest. Required.}
       algorithm: {values: [sha1, sha256, sha384, sha512], default: sha256, about: The hash of the digest.}
-      encoding: {values: [hex, base64, base64url], default: hex, about: The encoding of the digest.}
+      encoding: {unstable: true, values: [hex, base64, base64url], default: hex, about: The encoding of the digest.}
 
   - id: key_api
     title: Plaid account
@@ -1004,13 +1016,13 @@ sections:
         about: >-
           Locations and the regular expressions that their values must match. Required for each value whose HMAC the
           response contains, unless it is in a signed body. Such a pattern must not admit `{`.
-      check: {type: check, about: Compares a query parameter with `verify_token`.}
+      check: {unstable: true, type: check, about: Compares a query parameter with `verify_token`.}
       store_secret: {type: string, about: The location of a secret that the provider sends. Ingest stores it encrypted.}
       needs_no_secret:
         type: literal_boolean
         default: false
         about: Responds to an unsigned handshake only while the source has no secret, or while you renew it.
-      allow_origin: {type: literal_boolean, default: false, about: Checks a CloudEvents sender against `allowed_origins`.}
+      allow_origin: {unstable: true, type: literal_boolean, default: false, about: Checks a CloudEvents sender against `cloudevents_origins`.}
 
   - id: when
     title: Handshake condition

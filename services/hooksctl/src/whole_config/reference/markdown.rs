@@ -9,11 +9,14 @@ use serde_json::Value;
 enum Part {
     Common,
     Advanced,
+    Unstable,
 }
 
 impl Part {
     fn of(section: &Section, key: &Key) -> Self {
-        if section.advanced || key.advanced {
+        if key.unstable {
+            Self::Unstable
+        } else if section.advanced || key.advanced {
             Self::Advanced
         } else {
             Self::Common
@@ -21,14 +24,21 @@ impl Part {
     }
 }
 
-/// Writes the page: first the keys that most users need, then the advanced ones.
+/// Writes the page: first the keys that most users need, then the advanced ones, and last those
+/// that may change.
 pub fn page(description: &Description) -> String {
     let mut contents = Vec::new();
     let mut common = Vec::new();
     let mut advanced = Vec::new();
+    let mut unstable = Vec::new();
 
     for section in &description.sections {
         let title = &section.title;
+        if section.keys.iter().any(|(_, key)| key.unstable) {
+            unstable.push(format!("\n### {title} (unstable)\n\n{}", place(section)));
+            unstable.push(table(description, section, Part::Unstable));
+        }
+
         if section.advanced {
             advanced.push(format!("\n### {title}\n\n{}", about(section)));
             advanced.push(table(description, section, Part::Advanced));
@@ -49,6 +59,7 @@ pub fn page(description: &Description) -> String {
         }
     }
     contents.push("[Advanced](#advanced)".to_owned());
+    contents.push("[Unstable](#unstable)".to_owned());
 
     let types: String = description
         .types
@@ -60,12 +71,14 @@ pub fn page(description: &Description) -> String {
         "<!-- `cargo generate` writes this file from \
          services/hooksctl/src/whole_config/reference/keys.yaml. -->\n\n\
          # Configuration: hooks.yaml\n\n{}\n\n{}\n## Types and units\n\n| type | values |\n\
-         |---|---|\n{types}{}\n## Advanced\n\n{}{}",
+         |---|---|\n{types}{}\n## Advanced\n\n{}{}\n## Unstable\n\n{}{}",
         contents.join(" ·\n"),
         description.introduction,
         common.concat(),
         description.advanced_introduction,
         advanced.concat(),
+        description.unstable_introduction,
+        unstable.concat(),
     )
 }
 
@@ -82,6 +95,15 @@ fn about(section: &Section) -> String {
     match &section.about {
         Some(text) => format!("{text}\n\n"),
         None => String::new(),
+    }
+}
+
+/// The first sentence of that paragraph, which says where the section is in the file.
+fn place(section: &Section) -> String {
+    let about = about(section);
+    match about.split_once(". ") {
+        Some((sentence, _)) => format!("{sentence}.\n\n"),
+        None => about,
     }
 }
 

@@ -17,7 +17,7 @@ use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::bulk_replay::{
     BatchResults, BulkReplay, BusySubscription, ReplayedEvents, SubscriptionBatch,
 };
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use serde_json::json;
 use std::collections::HashMap;
@@ -62,11 +62,11 @@ pub async fn find_recipients(
     db: &Connection,
     actor: &Actor,
     source: &str,
-    targets: &PushTargets,
+    targets: &ReplayTargets,
 ) -> Result<Vec<Recipient>, OperatorError> {
     match targets {
-        PushTargets::All => Recipient::all(db, source).await,
-        PushTargets::Only(ids) => {
+        ReplayTargets::All => Recipient::all(db, source).await,
+        ReplayTargets::Only(ids) => {
             let mut recipients = Vec::new();
             for id in ids {
                 authorize(db, actor, id, Action::Deliveries(Some(source))).await?;
@@ -152,7 +152,7 @@ async fn lock_recipient(
 
     if Recipient::find(db, &recipient.id).await?.filter_id != recipient.filter_id {
         let message = "a subscription's filter or key has just changed; replay again";
-        return Err(FieldError::new("push", message).into());
+        return Err(FieldError::new("subscriptions", message).into());
     }
     Ok(())
 }

@@ -15,8 +15,9 @@ use hooks_core::timing::day::Day;
 use hooks_core::{FieldError, query};
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, ReplayedEvents};
+use hooks_inspector_api::push::StateFilter;
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
-use hooks_push_api::LatestOnly;
+use hooks_push_api::Debounce;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -50,18 +51,21 @@ pub struct BulkFilter {
     pub status: Option<i32>,
     /// Only deliveries that have failed or wait for this reason.
     pub cause: Option<FailureGroup>,
-    /// Of the pending deliveries, only those that wait for a retry, or only the others.
-    pub retrying: Option<bool>,
     /// Only these deliveries.
     pub ids: Option<Vec<DeliveryId>>,
-    /// `failed` or `pending`.
-    pub state: Option<DeliveryState>,
+    /// One of [`StateFilter::UNDELIVERED`].
+    pub state: Option<StateFilter>,
     /// For operators: only events of these sources, to subscriptions of the same source. Leaves out
     /// failed deliveries that the subscription's filter excludes.
     pub within: Option<Vec<String>>,
 }
 
 impl BulkFilter {
+    /// See [`StateFilter::retrying`].
+    pub fn retrying(&self) -> Option<bool> {
+        self.state.and_then(StateFilter::retrying)
+    }
+
     /// The cause as statements and the audit log spell it. It has no keys, because an erasure could
     /// not remove them from the audit log.
     fn cause_text(&self) -> Option<String> {
@@ -107,7 +111,7 @@ pub struct RetrySummary {
     pub excluded: i64,
     /// How many more the filter may exclude. There was no time to read their events.
     pub unchecked: i64,
-    /// Set in a plan with failed deliveries of a subscription with `latest_only`.
+    /// Set in a plan with failed deliveries of a subscription with `debounce`.
     pub resend_warning: Option<String>,
     /// When the oldest of the events was received.
     pub oldest: Option<OffsetDateTime>,
@@ -161,7 +165,7 @@ pub async fn plan_retry(
         summary.extend_period(group.newest);
         if group.state == DeliveryState::Pending {
             summary.pending += group.count;
-        } else if group.is_latest_only {
+        } else if group.is_debounced {
             summary.resend_warning = Some(resend_warning(filter, &group));
         }
 
@@ -193,13 +197,13 @@ pub async fn plan_retry(
     Ok(summary)
 }
 
-/// Says what a retry of failed deliveries means for a subscription with `latest_only`.
+/// Says what a retry of failed deliveries means for a subscription with `debounce`.
 fn resend_warning(filter: &BulkFilter, group: &RetryGroup) -> String {
     if filter.ids.is_some() {
-        return LatestOnly::RESEND_WARNING.to_owned();
+        return Debounce::RESEND_WARNING.to_owned();
     }
 
-    let mut warning = LatestOnly::BULK_RETRY_NOTE.to_owned();
+    let mut warning = Debounce::BULK_RETRY_NOTE.to_owned();
     if group.predates_settings {
         warning += " If you have changed the ordering key, older state can still arrive last.";
     }
@@ -210,7 +214,7 @@ fn resend_warning(filter: &BulkFilter, group: &RetryGroup) -> String {
 #[derive(FromRow)]
 struct RetryGroup {
     subscription_id: SubscriptionId,
-    is_latest_only: bool,
+    is_debounced: bool,
     /// Whether some are older than the subscription's filter or key.
     predates_settings: bool,
     state: DeliveryState,
@@ -239,9 +243,9 @@ async fn retry_groups(
             until: filter.until,
             last_status: filter.status,
             ids: filter.ids,
-            state: filter.state,
+            states: filter.state.map(StateFilter::states),
             within_sources: filter.within,
-            retrying: filter.retrying,
+            retrying: filter.retrying(),
             cause: filter.cause_text(),
             error_key: filter.error_key(),
             excluded_keys: filter.excluded_keys()
@@ -257,7 +261,7 @@ async fn retry_groups(
 /// off. If nothing matches, there is one audit row, too.
 ///
 /// Unless the filter names them, it leaves out deliveries that wait only for their period, and with
-/// `latest_only` marks a failed one as replaced if its key has a newer one.
+/// `debounce` marks a failed one as replaced if its key has a newer one.
 ///
 /// # Errors
 /// If the actor lacks the rights, or an ordering key changes meanwhile. Earlier batches stay.
@@ -360,8 +364,9 @@ impl SubscriptionRetry<'_> {
         let cause = filter.cause_text();
         let error_key = filter.error_key();
         let excluded_keys = filter.excluded_keys();
+        let retrying = filter.retrying();
         let query = query!(PICK_WAITING {
-            retrying: filter.retrying,
+            retrying,
             subscription_id: filter.subscription,
             source: filter.source,
             from: filter.from,
@@ -550,7 +555,7 @@ impl FailedBatch {
 
         let can_be_replaced = filter.ids.is_none()
             && !delivery.from_other_source
-            && recipient.is_some_and(|recipient| recipient.is_latest_only);
+            && recipient.is_some_and(|recipient| recipient.is_debounced);
         let key_hash = self.keys.add(db, &delivery).await?;
         if can_be_replaced && let Some(key_hash) = key_hash {
             self.newest.add(&delivery.id, key_hash, delivery.sequence);
@@ -879,7 +884,7 @@ impl NewKeyHashes {
         if let Some(recipient) = &self.recipient
             && let current = Recipient::find(db, &recipient.id).await?
             && (current.key_rule() != recipient.key_rule()
-                || current.is_latest_only != recipient.is_latest_only)
+                || current.is_debounced != recipient.is_debounced)
         {
             return Err(FieldError::new(
                 "subscription",

@@ -1,4 +1,4 @@
-//! Finds the newest event of some ordering keys, so that a bulk retry with `latest_only` sends no
+//! Finds the newest event of some ordering keys, so that a bulk retry with `debounce` sends no
 //! older one (ADR 51).
 //!
 //! Only open deliveries have an index by key, because it would cost every result a write. So this

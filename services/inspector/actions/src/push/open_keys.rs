@@ -1,4 +1,4 @@
-//! Gives open deliveries their keys when `ordered` changes to an ordering key or to `latest_only`.
+//! Gives open deliveries their keys when `ordered` changes to an ordering key or to `debounce`.
 //! Later events would otherwise overtake them (ADR 37).
 
 use super::error::OperatorError;

@@ -23,7 +23,7 @@ pub struct Recipient {
     filter: Option<Value>,
     /// The paths of the fields that make up the ordering key.
     ordering_key: Option<Vec<String>>,
-    pub(super) is_latest_only: bool,
+    pub(super) is_debounced: bool,
 }
 
 impl Recipient {
@@ -57,7 +57,7 @@ impl Recipient {
     /// How its deliveries get their keys, if they have any.
     pub(super) fn key_rule(&self) -> Option<KeyRule> {
         let ordering_key = self.ordering_key.clone().map(OrderingKey::from);
-        KeyRule::new(ordering_key, self.is_latest_only)
+        KeyRule::new(ordering_key, self.is_debounced)
     }
 
     /// The `key_hash` for a delivery of a parsed event.

@@ -72,7 +72,7 @@ pub async fn rotate_secret(
         .await?;
 
         let details = json!({"overlap_seconds": overlap.as_secs()});
-        let entry = AuditEntry::new(AuditAction::PushRotateSecret, id).details(details);
+        let entry = AuditEntry::new(AuditAction::SubscriptionRotateSecret, id).details(details);
         record(db, &context.actor, entry).await?;
         Ok::<_, OperatorError>(secret)
     })

@@ -73,7 +73,7 @@ pub async fn create(
         for setting in new.settings.encrypted().without_empty().names() {
             details[setting.as_str()] = MASK.into();
         }
-        let entry = AuditEntry::new(AuditAction::PushCreate, &id).details(details);
+        let entry = AuditEntry::new(AuditAction::SubscriptionCreate, &id).details(details);
         record(db, &context.actor, entry).await?;
         Ok::<_, OperatorError>(())
     })
@@ -173,8 +173,7 @@ async fn write_settings(
 /// Tells a name that is taken from any other error of the database.
 fn write_error(error: tokio_postgres::Error) -> OperatorError {
     let constraint = error.as_db_error().and_then(|error| error.constraint());
-    if error.code() == Some(&SqlState::UNIQUE_VIOLATION)
-        && constraint == Some("push_subscriptions_name")
+    if error.code() == Some(&SqlState::UNIQUE_VIOLATION) && constraint == Some("subscriptions_name")
     {
         return OperatorError::NameTaken;
     }
@@ -358,7 +357,7 @@ impl Edit {
         }
         KeyRule::new(
             self.after.ordering_key.clone(),
-            self.after.latest_only.is_some(),
+            self.after.debounce.is_some(),
         )
     }
 
@@ -420,7 +419,7 @@ pub async fn update(
         keys.assign(db).await?;
 
         let details = without_credentials(changes, &edit.changed);
-        let entry = AuditEntry::new(AuditAction::PushUpdate, id).details(details);
+        let entry = AuditEntry::new(AuditAction::SubscriptionUpdate, id).details(details);
         record(db, &context.actor, entry).await?;
 
         if edit.changes_url() {
@@ -505,7 +504,7 @@ pub async fn pause(
     reason: Option<&str>,
 ) -> Result<(), OperatorError> {
     let state = SubscriptionState::Paused;
-    set_state(db, actor, id, state, AuditAction::PushPause, reason).await
+    set_state(db, actor, id, state, AuditAction::SubscriptionPause, reason).await
 }
 
 /// Resumes a paused or disabled subscription. Earlier failures no longer delay its requests.
@@ -518,7 +517,7 @@ pub async fn resume(
     id: &SubscriptionId,
 ) -> Result<(), OperatorError> {
     let state = SubscriptionState::Active;
-    set_state(db, actor, id, state, AuditAction::PushResume, None).await?;
+    set_state(db, actor, id, state, AuditAction::SubscriptionResume, None).await?;
 
     backlog::restart(db, id).await?;
     notify_or_log(db, "!push").await;
@@ -580,7 +579,7 @@ pub async fn delete(
         record(
             db,
             actor,
-            AuditEntry::new(AuditAction::PushDelete, id).affected(cancelled),
+            AuditEntry::new(AuditAction::SubscriptionDelete, id).affected(cancelled),
         )
         .await?;
         Ok::<_, OperatorError>(cancelled)

@@ -40,7 +40,7 @@ pub async fn request(
         record(
             db,
             actor,
-            AuditEntry::new(AuditAction::PushTest, subscription),
+            AuditEntry::new(AuditAction::SubscriptionTest, subscription),
         )
         .await?;
         Ok::<_, OperatorError>(())

@@ -3,7 +3,7 @@
 use hooks_push_api::alerts::AlertFormat;
 use hooks_push_api::encrypted::{BasicAuth, Headers, OAuth2, Tls};
 use hooks_push_api::settings::{NewSubscription, StartPosition, SubscriptionSettings};
-use hooks_push_api::{LatestOnly, OnFailure, OrderingKey, SigningScheme, Timeout};
+use hooks_push_api::{Debounce, OnFailure, OrderingKey, SigningScheme, Timeout};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -11,7 +11,7 @@ use serde_json::Value;
 /// the two differ.
 macro_rules! settings_change {
     ($($name:ident: $type:ty,)+) => {
-        /// The body of `PATCH /api/push-subscriptions/{id}`. Each field is the new value of the
+        /// The body of `PATCH /api/subscriptions/{id}`. Each field is the new value of the
         /// field of [`SubscriptionSettings`] with the same name, or `None` to keep the value.
         /// `Some(None)` removes an optional setting.
         ///
@@ -62,18 +62,18 @@ settings_change! {
     url: String,
     r#where: Option<Value>,
     signing: SigningScheme,
-    resign: bool,
+    renew_signatures: bool,
     max_in_flight: i32,
     rate: Option<f32>,
     timeout: Option<Timeout>,
     ordered: bool,
     ordering_key: Option<OrderingKey>,
-    latest_only: Option<LatestOnly>,
+    debounce: Option<Debounce>,
     on_failure: OnFailure,
     preserve_method: bool,
     forward_credentials: bool,
     keep_proxy_headers: bool,
-    record_response: i32,
+    recorded_response_bytes: i32,
     success_statuses: Vec<u16>,
     retry: Option<Value>,
     preserve_path: bool,
@@ -92,7 +92,7 @@ impl SettingsChange {
     }
 }
 
-/// The body of `POST /api/push-subscriptions` as a client sends it. The inspector adds the
+/// The body of `POST /api/subscriptions` as a client sends it. The inspector adds the
 /// defaults, some of which depend on the source, and gets a [`NewSubscription`].
 #[derive(Clone, Serialize, derive_more::Debug)]
 pub struct CreateSubscriptionRequest {
@@ -104,7 +104,7 @@ pub struct CreateSubscriptionRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[debug(skip)]
     pub secret: Option<String>,
-    /// Set by `hooksctl push apply`, whose `--prune` deletes only such subscriptions.
+    /// Set by `hooksctl subscriptions apply`, whose `--prune` deletes only such subscriptions.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub declared: bool,
     /// The settings that differ from the defaults. `url` is required.

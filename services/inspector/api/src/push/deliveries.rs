@@ -7,12 +7,72 @@ use hooks_core::api::MAX_PAGE_SIZE;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason, SubscriptionId};
 use hooks_core::{Timestamp, text_enum};
 use hooks_push_api::{
-    DueReason, ErrorKind, LatestOnly, Outcome, SignatureRenewal, SubscriptionState,
+    Debounce, DueReason, ErrorKind, Outcome, SignatureRenewal, SubscriptionState,
 };
 use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use tokio_postgres::types::{FromSql, Type};
 use utoipa::{IntoParams, ToSchema};
+
+text_enum! {
+    /// Selects deliveries by their state.
+    StateFilter {
+        /// Pending, and not tried since it was queued.
+        Waiting = "waiting",
+        /// Pending or being sent after a failed attempt.
+        Retrying = "retrying",
+        /// A request is open.
+        Processing = "processing",
+        /// No attempt will follow.
+        Failed = "failed",
+        /// The receiver has accepted it.
+        Delivered = "delivered",
+        /// It has ended without a result.
+        Cancelled = "cancelled",
+        /// It was cancelled because a newer event has replaced it, with `debounce`.
+        Replaced = "replaced",
+        /// Waits for an attempt, whether or not it is the first.
+        Pending = "pending",
+        /// Any of `retrying` and `failed`.
+        Failures = "failures",
+    }
+}
+
+impl StateFilter {
+    /// The filters that a retry and a cancellation accept.
+    pub const UNDELIVERED: [Self; 5] = [
+        Self::Waiting,
+        Self::Retrying,
+        Self::Failed,
+        Self::Pending,
+        Self::Failures,
+    ];
+
+    /// The states of the deliveries that it selects.
+    pub fn states(self) -> &'static [DeliveryState] {
+        use DeliveryState::{Cancelled, Delivered, Failed, Pending, Processing};
+
+        match self {
+            Self::Waiting | Self::Pending => &[Pending],
+            Self::Retrying => &[Pending, Processing],
+            Self::Processing => &[Processing],
+            Self::Failed => &[Failed],
+            Self::Delivered => &[Delivered],
+            Self::Cancelled | Self::Replaced => &[Cancelled],
+            Self::Failures => &[Pending, Processing, Failed],
+        }
+    }
+
+    /// Whether it selects only the open deliveries that follow a failed attempt, or only the
+    /// others. `None` selects both.
+    pub fn retrying(self) -> Option<bool> {
+        match self {
+            Self::Waiting => Some(false),
+            Self::Retrying | Self::Failures => Some(true),
+            _ => None,
+        }
+    }
+}
 
 /// The parameters of `GET /api/deliveries`. Times are those at which the events were received.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
@@ -25,7 +85,7 @@ pub struct DeliveryQuery {
     pub source: Option<String>,
     /// Only deliveries in this state.
     #[param(inline)]
-    pub state: Option<DeliveryState>,
+    pub state: Option<StateFilter>,
     /// Received within this period before now, such as `15m`, `24h` or `7d`.
     pub last: Option<String>,
     /// Received at or after this time (RFC 3339).
@@ -87,11 +147,11 @@ pub struct Delivery {
     pub cancelled_by_script: bool,
     /// Whether only a replay was cancelled, and the subscription has received the event before.
     pub delivered_before_cancel: bool,
-    /// Whether its subscription has `latest_only`.
-    pub is_latest_only: bool,
-    /// With `latest_only`: the sequence of the newer event for which it was cancelled.
+    /// Whether its subscription has `debounce`.
+    pub is_debounced: bool,
+    /// With `debounce`: the sequence of the newer event for which it was cancelled.
     pub replaced_by: Option<i64>,
-    /// With `latest_only`: whether it only waits for newer events, until `next_attempt_at`.
+    /// With `debounce`: whether it only waits for newer events, until `next_attempt_at`.
     pub waits_for_period: bool,
     /// When it was created.
     pub created_at: Timestamp,
@@ -116,10 +176,10 @@ impl Delivery {
     /// What to know before it is sent again, if it has ended.
     pub fn resend_warning(&self) -> Option<&'static str> {
         let can_be_resent = self.state.is_final() && self.failure != Some(FailureReason::Expired);
-        if !self.is_latest_only || !can_be_resent {
+        if !self.is_debounced || !can_be_resent {
             return None;
         }
-        Some(LatestOnly::RESEND_WARNING)
+        Some(Debounce::RESEND_WARNING)
     }
 
     /// The event that has replaced it, such as `cms/57`.
@@ -174,7 +234,7 @@ text_enum! {
         /// There was no response.
         NetworkError = "network_error",
         /// The policy does not allow the destination.
-        Blocked = "blocked",
+        NotAllowed = "not_allowed",
         /// The relay could not build the request.
         Unsendable = "unsendable",
         /// No request could be sent since the last attempt. `last_error` says why.
@@ -190,7 +250,7 @@ impl From<Outcome> for LastOutcome {
             Outcome::HttpError => Self::HttpError,
             Outcome::Timeout => Self::Timeout,
             Outcome::NetworkError => Self::NetworkError,
-            Outcome::Blocked => Self::Blocked,
+            Outcome::NotAllowed => Self::NotAllowed,
             Outcome::Unsendable => Self::Unsendable,
         }
     }
@@ -315,7 +375,7 @@ pub struct Attempt {
     pub worker: String,
     /// Whether it finished after another push-worker had taken over.
     pub late: bool,
-    /// The beginning of the response body, if the subscription stores it.
+    /// The beginning of the response body, if it is recorded. Of a long error, it is an extract.
     pub response: Option<ResponseText>,
     /// Set if the provider's signature was too old.
     pub signature: Option<SignatureRenewal>,
@@ -357,11 +417,11 @@ pub struct BulkRetry {
     /// HTTP status of the last attempt.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<i32>,
-    /// Only `failed` or only `pending` deliveries.
+    /// Only `waiting`, `retrying`, `pending` or `failed` deliveries, or only `failures`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub state: Option<DeliveryState>,
+    pub state: Option<StateFilter>,
     /// Only these deliveries, at most 1,000. Unlike other conditions, this also selects those that
-    /// only wait for `latest_only`.
+    /// only wait for `debounce`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ids: Option<Vec<DeliveryId>>,
     /// Count the deliveries and change nothing.
@@ -379,12 +439,12 @@ pub struct BulkRetryResult {
     pub count: i64,
     /// Their events, in batches of up to 500. Send a batch to `POST /api/events/replay-results` to
     /// count its results. It has the first million, and is empty with `dry_run`.
-    pub queued: Vec<ReplayedEvents>,
+    pub batches: Vec<ReplayedEvents>,
     /// How many of them are pending.
     pub pending: i64,
     /// How many of them have failed.
     pub failed: i64,
-    /// How many failed deliveries with `latest_only` were marked as replaced and not sent, because
+    /// How many failed deliveries with `debounce` were marked as replaced and not sent, because
     /// their key has a newer delivery. They are not part of `count`. Always 0 with `ids`, and with
     /// `dry_run`, which counts them as `failed`.
     pub replaced: i64,
@@ -394,7 +454,7 @@ pub struct BulkRetryResult {
     /// With `dry_run`: how many more it may exclude. They are older than the filter, and too many
     /// to check.
     pub unchecked: i64,
-    /// With `dry_run`: set if failed deliveries of a subscription with `latest_only` are among
+    /// With `dry_run`: set if failed deliveries of a subscription with `debounce` are among
     /// them. Says that older ones are replaced or, with `ids`, that older state can arrive last.
     pub resend_warning: Option<String>,
     /// When the oldest of their events was received.
@@ -433,9 +493,10 @@ pub struct BulkCancel {
     /// Only events received before this time (RFC 3339).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
-    /// `pending` (the default) or `failed`. Cannot be combined with `include_failed`.
+    /// `pending` (the default), `waiting`, `retrying`, `failed` or `failures`. Cannot be combined
+    /// with `include_failed`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub state: Option<DeliveryState>,
+    pub state: Option<StateFilter>,
     /// Also cancel the failed deliveries, so that nobody retries them.
     #[serde(default)]
     pub include_failed: bool,

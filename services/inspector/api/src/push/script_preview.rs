@@ -4,7 +4,7 @@ use hooks_core::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The body of `POST /api/push-subscriptions/{id}/preview`.
+/// The body of `POST /api/subscriptions/{id}/preview`.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema, derive_more::Debug)]
 #[serde(deny_unknown_fields)]
 pub struct ScriptPreviewRequest {

@@ -20,7 +20,7 @@ pub const MAX_COUNTED: i64 = 1_000;
 /// exclude a few.
 pub const MIN_UNMATCHED: i64 = 10;
 
-/// The parameters of `GET /api/push-subscriptions`.
+/// The parameters of `GET /api/subscriptions`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
 pub struct SubscriptionQuery {
@@ -32,7 +32,7 @@ pub struct SubscriptionQuery {
 
 /// A subscription.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema, FromRow)]
-#[schema(as = PushSubscription)]
+#[schema(as = Subscription)]
 pub struct Subscription {
     /// Id of the subscription.
     pub id: SubscriptionId,
@@ -49,7 +49,7 @@ pub struct Subscription {
     pub created_at: Timestamp,
     /// Who created it, as in the audit log.
     pub created_by: String,
-    /// Whether `hooksctl push apply` has created it.
+    /// Whether `hooksctl subscriptions apply` has created it.
     pub declared: bool,
     /// When its settings or its secret last changed.
     pub updated_at: Timestamp,
@@ -126,7 +126,7 @@ impl Subscription {
     }
 }
 
-/// The parameters of `PATCH /api/push-subscriptions/{id}`.
+/// The parameters of `PATCH /api/subscriptions/{id}`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
 pub struct UpdateSubscriptionQuery {

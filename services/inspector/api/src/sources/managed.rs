@@ -71,11 +71,11 @@ source_settings! {
     /// returned.
     verify_token: String,
     /// The origins that may send CloudEvents.
-    allowed_origins: Vec<String>,
+    cloudevents_origins: Vec<String>,
     /// Whether events are stored but not delivered.
     paused: bool,
     /// Whether push-workers may renew the provider's signatures.
-    resign: bool,
+    renew_signatures: bool,
     /// A longer time without an event, such as `1h`, is reported as `source.silent`.
     expect_every: String,
     /// Whether published data is stored inside `{"type", "timestamp", "data"}`.

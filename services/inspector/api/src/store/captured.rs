@@ -10,7 +10,7 @@ use serde_json::json;
 use time::OffsetDateTime;
 
 hooks_core::statements! {
-    RENEW_SECRET = include_str!("captured/renew_secret.sql");
+    ACCEPT_SECRET = include_str!("captured/accept_secret.sql");
 }
 
 /// Allows the next handshake of a source to set or replace its secret, and returns until when.
@@ -18,14 +18,14 @@ hooks_core::statements! {
 ///
 /// # Errors
 /// If the transaction fails. Then neither the secret nor the audit log has changed.
-pub async fn renew(
+pub async fn accept_secret(
     connection: &Connection,
     actor: &Actor,
     source: &str,
 ) -> Result<Option<OffsetDateTime>, tokio_postgres::Error> {
     transaction(connection, async {
         let window_seconds = HANDSHAKE_WINDOW.as_secs_f64();
-        let query = query!(RENEW_SECRET {
+        let query = query!(ACCEPT_SECRET {
             source,
             window_seconds
         });
@@ -34,7 +34,7 @@ pub async fn renew(
         };
         let until = row.try_get("renewable_until")?;
 
-        let entry = AuditEntry::new(AuditAction::SourceRenewSecret, format!("source:{source}"))
+        let entry = AuditEntry::new(AuditAction::SourceAcceptSecret, format!("source:{source}"))
             .details(json!({"until": Timestamp(until)}));
         record(connection, actor, entry).await?;
         Ok(Some(until))

@@ -72,7 +72,7 @@ from incident
 left join lateral (
     select id, name, settings.source, deleted_at is not null as is_deleted, recovered_at, state,
         cancelled_at
-    from hooks_relay.push_subscriptions settings
+    from hooks_relay.subscriptions settings
     join hooks_relay.subscription_cursors on subscription_id = id
     where incident.subject_kind = 'subscription' and id = incident.subject collate "C"
     limit 1

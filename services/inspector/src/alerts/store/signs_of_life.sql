@@ -10,6 +10,6 @@ select (select started_at = $started_at from hooks_relay.alert_evaluation) is tr
         > (select coalesce(sum(processes), 0) from hooks_relay.store_problems) as can_store,
     exists (select from running where service = 'push-worker') as has_worker,
     array(
-        select id from hooks_relay.push_subscriptions
+        select id from hooks_relay.subscriptions
         where source = 'hooks.system' and deleted_at is null
     ) as chats

@@ -6,6 +6,6 @@ select lower(email), name from hooks_relay.users where lower(email) = any($texts
 union all
 select id::text, name from hooks_relay.tokens where id = any($uuids::uuid[])
 union all
-select id, name from hooks_relay.push_subscriptions where id = any($texts::text[])
+select id, name from hooks_relay.subscriptions where id = any($texts::text[])
 union all
 select id, source || ' #' || sequence from hooks_relay.deliveries where id = any($texts::text[])

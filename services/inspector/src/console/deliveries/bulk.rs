@@ -5,7 +5,7 @@ use crate::console::parts::group_name::NamedGroup;
 use crate::http::error::Error;
 use crate::http::{Json, Pairs, RequestContext, Response, encode};
 use crate::push::api::deliveries::{
-    BulkMode, bulk_cancel, retry_matching, run_retry, state_to_cancel,
+    BulkMode, bulk_cancel, retry_matching, run_retry, states_to_cancel,
 };
 use crate::push::api::subscriptions::visible;
 use crate::push::cause::{ErrorKeys, FailureGroup};
@@ -19,7 +19,7 @@ use crate::ui::words::{count, date_time, time_ago};
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
-use hooks_inspector_api::push::{BulkCancel, StateWord, Subscription};
+use hooks_inspector_api::push::{BulkCancel, StateFilter, StateWord, Subscription};
 use hooks_inspector_api::quantity;
 use hooks_inspector_api::store::audit::Actor;
 use hooks_push_api::SubscriptionState;
@@ -63,17 +63,6 @@ fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
         )));
     }
 
-    let (state, retrying) = match address.tab() {
-        Some(Tab::All) => (query.value("state")?, None),
-        Some(Tab::Failed) => (None, Some(true)),
-        Some(Tab::Pending) => (Some(DeliveryState::Pending), Some(false)),
-        _ => {
-            return Err(Error::invalid(
-                "the parameter `push` must be failed or pending",
-            ));
-        }
-    };
-
     let subscription = address.text(Param::Subscription)?;
     let cause: Option<FailureGroup> = address.value(Param::Cause)?;
     let has_keys = cause
@@ -95,10 +84,9 @@ fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
             .number("status", 100, 999)?
             .map(|status| status as i32),
         cause,
-        retrying,
         ids: None,
         within: None,
-        state,
+        state: address.value(Param::Tab)?,
     })
 }
 
@@ -116,16 +104,13 @@ fn parse_retry(query: &Pairs) -> Result<BulkFilter, Error> {
 
 /// The list that shows the deliveries of an action.
 fn list_address(query: &Pairs) -> ListAddress {
-    let shows_pending = query.get("state") == Some("pending") || query.flag(UNDELIVERED);
-    let usual_tab = if shows_pending {
-        Tab::Pending
-    } else {
-        Tab::Failed
-    };
-
     let address = ListAddress::filters_of(query);
-    let tab = address.get(Param::Tab).or(usual_tab.value());
-    address.with_optional(Param::Tab, tab)
+    let tab = match address.value(Param::Tab) {
+        Ok(Some(StateFilter::Waiting | StateFilter::Pending)) => Tab::Pending,
+        _ if query.flag(UNDELIVERED) => Tab::Pending,
+        _ => Tab::Failed,
+    };
+    address.with_optional(Param::Tab, tab.value())
 }
 
 /// Leads back to where the action began: to the list, whose filters are in the address of the form,
@@ -134,7 +119,7 @@ fn path_back(context: &RequestContext, form: &Pairs, word: &str, total: i64) -> 
     let notice = format!("done={word}&n={total}");
     let began_in_list = ListAddress::of(&context.query).has(Param::Tab);
     match ListAddress::of(form).get(Param::Subscription) {
-        Some(id) if !began_in_list => format!("/push/{}?{notice}", encode(id)),
+        Some(id) if !began_in_list => format!("/subscriptions/{}?{notice}", encode(id)),
         _ => format!("{}&{notice}", list_address(&context.query).path()),
     }
 }
@@ -306,17 +291,8 @@ fn cancel_scope<'a>(
         source: filter.source.as_deref().or(allowed_source),
         from: filter.from,
         until: filter.until,
-        retrying: filter.retrying,
+        retrying: filter.retrying(),
     }
-}
-
-/// The states of the deliveries that a cancellation takes. The failed ones come last, because a
-/// pending one can fail meanwhile.
-fn states_to_cancel(filter: &BulkFilter) -> Result<Vec<DeliveryState>, Error> {
-    if filter.retrying == Some(true) {
-        return Ok(vec![DeliveryState::Pending, DeliveryState::Failed]);
-    }
-    Ok(vec![state_to_cancel(filter.state)?])
 }
 
 /// Whether a subscription had deliveries in this state when it was read.
@@ -331,7 +307,7 @@ fn has_any(subscription: &Subscription, state: DeliveryState) -> bool {
 /// Shows which deliveries a cancellation would affect.
 pub(crate) async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
     let filter = parse_filter(&context.query)?;
-    let states = states_to_cancel(&filter)?;
+    let states = states_to_cancel(filter.state)?;
     let name = subscription_name(&context, &filter).await?;
 
     let mut preview = BulkPreview {
@@ -386,7 +362,7 @@ pub(crate) async fn cancel(context: RequestContext) -> Result<Response, Error> {
     }
 
     let filter = parse_filter(&form)?;
-    let states = states_to_cancel(&filter)?;
+    let states = states_to_cancel(filter.state)?;
     if form.flag(UNDELIVERED) {
         let cancelled = cancel_undelivered(&context, &filter, BulkMode::Apply).await?;
         return report_cancelled(&context, &form, cancelled);
@@ -439,8 +415,7 @@ async fn cancel_undelivered(
     let has_other_condition = filter.subscription.is_some()
         || filter.state.is_some()
         || filter.status.is_some()
-        || filter.cause.is_some()
-        || filter.retrying.is_some();
+        || filter.cause.is_some();
     if filter.source.is_none() || has_other_condition {
         return Err(Error::invalid(
             "undelivered: give a source, and besides that only a period",
@@ -557,7 +532,7 @@ impl BulkPreview {
 
         let address = ListAddress::filters_of(&context.query);
         let back = match &filter.subscription {
-            Some(id) if !address.has(Param::Tab) => format!("/push/{}", encode(id)),
+            Some(id) if !address.has(Param::Tab) => format!("/subscriptions/{}", encode(id)),
             _ => list_address(&context.query).path(),
         };
 
@@ -581,7 +556,7 @@ impl BulkPreview {
         let Some(given_up) = self.given_up else {
             return "All that are waiting, retrying or given up".to_owned();
         };
-        let open_state = match filter.retrying {
+        let open_state = match filter.retrying() {
             Some(true) => StateWord::Retrying,
             Some(false) => StateWord::Waiting,
             None if filter.cause.is_some() => StateWord::Retrying,
@@ -642,9 +617,11 @@ impl BulkPreview {
         }
 
         let is_retry = self.action == BulkAction::Retry;
-        let takes_failures = filter
-            .retrying
-            .unwrap_or(is_retry || filter.state == Some(DeliveryState::Failed));
+        let takes_failures = match filter.state {
+            Some(StateFilter::Waiting) => false,
+            Some(StateFilter::Pending) | None => is_retry,
+            Some(_) => true,
+        };
         let is_narrowed =
             filter.subscription.is_some() || filter.cause.is_some() || filter.status.is_some();
 
@@ -658,7 +635,7 @@ impl BulkPreview {
             p.hint {
                 "Any that " (if takes_failures { "fail" } else { "are added" })
                 " before you confirm are included."
-                @if filter.retrying == Some(false) {
+                @if filter.retrying() == Some(false) {
                     " Events that a subscription has not reached yet have no delivery, and stay as \
                      they are."
                 }
@@ -671,13 +648,6 @@ impl BulkPreview {
 /// action affects what was shown.
 fn hidden_fields(filter: &BulkFilter) -> Markup {
     let text = |at: Option<OffsetDateTime>| at.map(|at| Timestamp(at).to_string());
-    let tab = filter.retrying.map(|is_retrying| {
-        if is_retrying {
-            Tab::Failed
-        } else {
-            Tab::Pending
-        }
-    });
     let all = [
         (
             Param::Subscription.name(),
@@ -686,9 +656,8 @@ fn hidden_fields(filter: &BulkFilter) -> Markup {
         (Param::Source.name(), filter.source.clone()),
         (
             Param::Tab.name(),
-            tab.and_then(Tab::value).map(str::to_owned),
+            filter.state.map(|state| state.to_string()),
         ),
-        ("state", filter.state.map(|state| state.to_string())),
         ("status", filter.status.map(|status| status.to_string())),
         (
             Param::Cause.name(),

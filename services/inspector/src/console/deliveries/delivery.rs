@@ -48,7 +48,7 @@ pub fn facts(detail: &DeliveryDetail) -> Markup {
         }
         dt { "Subscription" }
         dd {
-            a href={ "/push/" (delivery.subscription_id) } { (delivery.subscription_name) } " "
+            a href={ "/subscriptions/" (delivery.subscription_id) } { (delivery.subscription_name) } " "
             (subscription_status(delivery.subscription_state))
         }
         dt { "Attempts" }
@@ -68,7 +68,10 @@ pub fn facts(detail: &DeliveryDetail) -> Markup {
 
 /// The path of the page that shows how the test of a new subscription has ended.
 pub fn trial_path(subscription: &SubscriptionId, delivery: &DeliveryId) -> String {
-    format!("/push/{subscription}/trial?delivery={}", encode(delivery))
+    format!(
+        "/subscriptions/{subscription}/trial?delivery={}",
+        encode(delivery)
+    )
 }
 
 /// Where an action leads: to the event or the test if it was started there, else to the delivery.

@@ -146,7 +146,7 @@ impl RetryOutcome {
             } }
             @for batch in &self.results.batches {
                 @if batch.is_backing_off && batch.untried > 0 { p.hint {
-                    "The receiver of " a.link href={ "/push/" (batch.id) } { (batch.name) }
+                    "The receiver of " a.link href={ "/subscriptions/" (batch.id) } { (batch.name) }
                     " is unreachable or has asked for a pause, so the rest waits until it is back."
                 } }
             }

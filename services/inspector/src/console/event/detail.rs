@@ -181,7 +181,7 @@ fn facts(context: &RequestContext, data: &EventData) -> Markup {
 
     html! { dl.facts {
         dt { "Event id" } dd { (copyable("event-id", &event.event_id)) }
-        dt { "Provider's id" } dd { (copyable("provider-id", event.delivery_id())) }
+        dt { "Provider's id" } dd { (copyable("provider-id", event.provider_or_event_id())) }
         dt { "Request" } dd { (copyable("request", &request)) }
         dt { "SHA-256" } dd { (copyable("sha256", &hex::encode(&event.body_sha256))) }
         dt { "Provider's time" } dd { (date_and_age_or(event.provider_timestamp, "none given")) }

@@ -46,7 +46,7 @@ pub(crate) async fn show(
             (Timeline::of_deliveries(event.received_at, &deliveries).full())
             dl.facts {
                 dt { "Event id" } dd { (copyable("event-id", &event.event_id)) }
-                dt { "Provider's id" } dd { (copyable("provider-id", event.delivery_id())) }
+                dt { "Provider's id" } dd { (copyable("provider-id", event.provider_or_event_id())) }
                 dt { "Provider's time" } dd {
                     (date_and_age_or(event.provider_timestamp, "none given"))
                 }

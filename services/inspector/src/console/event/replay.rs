@@ -71,7 +71,7 @@ async fn replay_to_subscriptions(
 ) -> Result<&'static str, Error> {
     let request = BulkReplay {
         source: context.param("source").to_owned(),
-        push: parse_subscriptions(form)?,
+        subscriptions: parse_subscriptions(form)?,
         ignore_filter: form.flag("ignore_filter"),
         ..BulkReplay::default()
     };

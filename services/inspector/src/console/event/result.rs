@@ -183,7 +183,9 @@ fn pending_card(context: &RequestContext, subscription: &Subscription, status: &
 }
 
 fn subscription_link(subscription: &Subscription) -> Markup {
-    html! { a href=(format!("/push/{}", subscription.id)) { (subscription.settings.name) } }
+    html! {
+        a href=(format!("/subscriptions/{}", subscription.id)) { (subscription.settings.name) }
+    }
 }
 
 /// The cards of an event that no subscription gets: its listeners, and why nothing is pushed.
@@ -231,7 +233,7 @@ fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId)
     }
 
     // The plan warns that this can send older state last.
-    if subscription.settings.latest_only.is_some() {
+    if subscription.settings.debounce.is_some() {
         let event = format!("{}/{}", encode(&data.event.source), data.event.sequence);
         let plan = format!("/events/replay?id={event}&{}={id}", Param::Recipient.name());
         return confirm::link(&plan, "Replay", "button");

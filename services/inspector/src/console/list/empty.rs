@@ -89,7 +89,9 @@ fn empty_tab(view: &View<'_>) -> Markup {
             h2 { "No deliveries yet" }
             p {
                 "They appear when a source has a subscription. "
-                @if view.context.caller.is_admin() { a href="/push/new" { "New subscription" } }
+                @if view.context.caller.is_admin() {
+                    a href="/subscriptions/new" { "New subscription" }
+                }
             }
         };
     }

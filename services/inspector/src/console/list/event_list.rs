@@ -16,7 +16,7 @@ use crate::ui::list_address::Param;
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_core::timing::day::Day;
-use hooks_inspector_api::events::PushState;
+use hooks_inspector_api::events::DeliverySummary;
 use maud::{Markup, html};
 use time::OffsetDateTime;
 use time::macros::format_description;
@@ -102,7 +102,7 @@ pub(super) fn render(view: &View<'_>, list: &EventList, open: Option<&ListPositi
         (head(view, page.times.first().copied()))
         div.rows id="rows" {
             ol data-live=(stream.path) data-live-after=(stream.after) data-live-inserts[stream.inserts] {
-                @for (event, push) in &events.rows { (rows.render(event, push)) }
+                @for (event, deliveries) in &events.rows { (rows.render(event, deliveries)) }
             }
             @if events.rows.is_empty() { (empty::message(view, page.next.as_deref())) }
             @if events.rows.len() < PAGE_ROWS { (empty::searched_back_to(events.next.as_ref())) }
@@ -157,7 +157,7 @@ pub(super) fn select_all(class: &str) -> Markup {
 /// The row of the open event, without its title.
 pub(super) struct OwnRow {
     event: EventRow,
-    push: PushState,
+    deliveries: DeliverySummary,
     laptop: OwnLaptop,
 }
 
@@ -176,19 +176,19 @@ impl OwnRow {
         };
         let rows = store::list(&db, Day::containing(at.at), &[range], 1).await?;
 
-        let states = store::push_states(&db, &rows, filter.subscription.as_ref()).await?;
-        let push = states.into_values().next().unwrap_or_default();
+        let states = store::delivery_summaries(&db, &rows, filter.subscription.as_ref()).await?;
+        let deliveries = states.into_values().next().unwrap_or_default();
 
         let Some(event) = rows.into_iter().next() else {
             return Ok(None);
         };
 
-        let rows = [(event, push)];
+        let rows = [(event, deliveries)];
         let laptop = OwnLaptop::of_rows(context, &db, &rows).await?;
-        let [(event, push)] = rows;
+        let [(event, deliveries)] = rows;
         Ok(Some(Self {
             event,
-            push,
+            deliveries,
             laptop,
         }))
     }
@@ -202,6 +202,6 @@ impl OwnRow {
             has_checkboxes: false,
             open: None,
         };
-        rows.render(&self.event, &self.push)
+        rows.render(&self.event, &self.deliveries)
     }
 }

@@ -13,7 +13,7 @@ use crate::http::invisible;
 use crate::http::{RequestContext, Response, prefix};
 use crate::ui::links::parse_event_number;
 use crate::ui::list_address::{ListAddress, Param};
-use hooks_inspector_api::events::PushState;
+use hooks_inspector_api::events::DeliverySummary;
 use maud::html;
 
 /// For how many events a page may ask for the laptop's results. That fills a tall screen, and with
@@ -41,7 +41,7 @@ impl Stream {
         Self {
             path: view.address.without(&[Param::Tab]).at("/events/live"),
             after: Position::from_heads(heads),
-            inserts: is_first_page && view.filter.push.is_none() && view.chosen.is_none(),
+            inserts: is_first_page && view.filter.state.is_none() && view.chosen.is_none(),
         }
     }
 }
@@ -69,7 +69,7 @@ pub(crate) async fn stream(context: RequestContext) -> Result<Response, Error> {
 fn message(
     context: &RequestContext,
     event: &EventRow,
-    push: &PushState,
+    deliveries: &DeliverySummary,
     titles: &Titles,
 ) -> String {
     let query = ListAddress::filters_of(&context.query).query().to_string();
@@ -81,7 +81,7 @@ fn message(
         has_checkboxes: true,
         open: None,
     };
-    let row = invisible::reveal(rows.render(event, push).into_string());
+    let row = invisible::reveal(rows.render(event, deliveries).into_string());
 
     let prefixed_row = prefix::in_html(&context.incoming.prefix, &row);
     serde_json::json!({"row": prefixed_row}).to_string()

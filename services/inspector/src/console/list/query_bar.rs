@@ -129,7 +129,7 @@ pub(super) fn actions(view: &View<'_>, page: &ListPage, class: &str) -> Markup {
 
     // Cancelled also lists what was skipped on purpose, which a replay of all would leave out.
     let skips_events = |subscription: &Subscription| {
-        subscription.settings.latest_only.is_some() || subscription.settings.transform.is_some()
+        subscription.settings.debounce.is_some() || subscription.settings.transform.is_some()
     };
     let may_list_skipped = view.tab == Tab::Cancelled
         && view
@@ -160,7 +160,7 @@ pub(super) fn subscribe_link(view: &View<'_>) -> Markup {
     let query = source.query().with("where", Some(text));
 
     html! { @if is_filter && view.context.caller.is_admin() {
-        a.link href={ "/push/new?" (query) } { "Use as subscription filter" }
+        a.link href={ "/subscriptions/new?" (query) } { "Use as subscription filter" }
     } }
 }
 
@@ -301,7 +301,7 @@ fn subscription_chip(view: &View<'_>, undelivered: &Undelivered) -> Markup {
         }
         @if let Some(chosen) = &view.chosen {
             hr;
-            a href={ "/push/" (chosen.id) } { span.cut { "Open " (chosen.settings.name) } }
+            a href={ "/subscriptions/" (chosen.id) } { span.cut { "Open " (chosen.settings.name) } }
         }
     };
 

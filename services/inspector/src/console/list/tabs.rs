@@ -52,7 +52,7 @@ impl Counts {
             Tab::Failed => self.failed,
             Tab::Pending => self.pending,
             Tab::Delivered => self.delivered,
-            Tab::Cancelled | Tab::Undelivered | Tab::NotPushed => None,
+            Tab::Cancelled | Tab::Undelivered | Tab::WithoutDeliveries => None,
         }
     }
 
@@ -305,8 +305,8 @@ async fn count_matches(
     undelivered: &Undelivered,
 ) -> Result<(Counts, Histogram), Error> {
     let filter = EventFilter {
-        push: None,
-        without_push_states: true,
+        state: None,
+        without_deliveries: true,
         limit: MAX_COUNTED_MATCHES,
         ..view.filter.clone()
     };

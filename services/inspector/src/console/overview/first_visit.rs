@@ -203,7 +203,7 @@ impl<'a> FirstVisit<'a> {
             "hooksctl forward {} --to http://localhost:3000/webhooks",
             source.unwrap_or("SOURCE")
         );
-        let subscribe_path = source.map_or("/push/new".to_owned(), new_subscription_path);
+        let subscribe_path = source.map_or("/subscriptions/new".to_owned(), new_subscription_path);
 
         let content = html! { @if self.has_receiver {
             p { "Your receiver has connected, and gets every new event while it runs." }

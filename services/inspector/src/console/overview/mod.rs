@@ -4,7 +4,7 @@ pub mod first_visit;
 
 use crate::console::parts::chart::AttemptChart;
 use crate::console::parts::problem_view;
-use crate::console::parts::routes::{self, Detail, Route, SUBSCRIPTION_COLUMNS};
+use crate::console::parts::source_wiring::{self, Detail, SUBSCRIPTION_COLUMNS, Wiring};
 use crate::console::subscriptions::alerts;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
@@ -109,13 +109,13 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
 
     let listed = listed_sources(&sources, &problems);
     let shown = &listed[..listed.len().min(MAX_SOURCES)];
-    let mut routes = Route::read_all(&context, shown, period, Detail::Summary).await?;
-    for route in &mut routes {
-        route.read_targets(&context, &problems).await?;
+    let mut wirings = Wiring::read_all(&context, shown, period, Detail::Summary).await?;
+    for wiring in &mut wirings {
+        wiring.read_targets(&context, &problems).await?;
     }
 
     let last_step = visit.and_then(|visit| Some(visit.last_step(visit.provider()?)));
-    let routes = route_section(&context, &problems, &routes, listed.len());
+    let wirings = subscription_section(&context, &problems, &wirings, listed.len());
     let alerts = alerts::offer(&context, &sources);
 
     // The relay's own events are not what users look for here.
@@ -142,7 +142,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
             (relay.problem_list(&context))
             (alerts)
         }
-        div id="routes" data-fresh=(refresh_seconds) { (routes) }
+        div id="subscriptions" data-fresh=(refresh_seconds) { (wirings) }
         section.charts.card id="plots" data-fresh=(refresh_seconds) aria-label="Activity" {
             (relay.charts(span))
         }
@@ -153,31 +153,31 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(page_with(&context, "Overview", periods, content))
 }
 
-/// The sources that have a route: first those with a problem on it, then those with the newest
+/// The sources to show: first those with a problem, then those with the newest
 /// events.
 fn listed_sources<'a>(sources: &'a [Source], problems: &Problems) -> Vec<&'a Source> {
     let mut listed = Vec::from_iter(sources);
     listed.retain(|source| {
         let is_user_source = source.name != SYSTEM_SOURCE && source.status != SourceStatus::Deleted;
-        is_user_source || source.push_subscriptions > 0
+        is_user_source || source.subscriptions > 0
     });
 
     listed.sort_by_key(|source| Reverse(source.last_received_at));
-    routes::sort_by_urgency(&mut listed, problems);
+    source_wiring::sort_by_urgency(&mut listed, problems);
     listed
 }
 
-/// Renders the first of `total` routes.
-fn route_section(
+/// Renders the first of `total` wirings.
+fn subscription_section(
     context: &RequestContext,
     problems: &Problems,
-    shown: &[Route<'_>],
+    shown: &[Wiring<'_>],
     total: usize,
 ) -> Markup {
     let content = html! {
-        @for route in shown {
-            @let problem = problems.of_source(&route.source.name).next();
-            (route.render(context, problem, &route.targets(context)))
+        @for wiring in shown {
+            @let problem = problems.of_source(&wiring.source.name).next();
+            (wiring.render(context, problem, &wiring.targets(context)))
         }
         @if total > shown.len() { p.foot {
             "Showing " (shown.len()) " of " (grouped(total as i64)) " sources. "
@@ -187,13 +187,15 @@ fn route_section(
 
     html! {
         div.head {
-            h2 { "Routes" }
+            h2 { "Subscriptions" }
             @if context.caller.is_admin() { div.buttons {
                 a.button.plain href="/sources?new" { (icon("plus")) span.sr { "New " } "Source" }
-                a.button.plain href="/push/new" { (icon("plus")) span.sr { "New " } "Subscription" }
+                a.button.plain href="/subscriptions/new" {
+                    (icon("plus")) span.sr { "New " } "Subscription"
+                }
             } }
         }
-        (routes::card(SUBSCRIPTION_COLUMNS, content))
+        (source_wiring::card(SUBSCRIPTION_COLUMNS, content))
     }
 }
 
@@ -220,7 +222,7 @@ impl RelayStatus {
     fn no_problems(&self) -> Markup {
         let lag = self.lag();
         let has_events = self.sources.iter().any(|source| source.last_sequence > 0);
-        let is_pushed = |source: &Source| source.push_subscriptions > 0;
+        let is_pushed = |source: &Source| source.subscriptions > 0;
 
         let (tone, text) = if lag.events != 0 {
             (Tone::Busy, format!("Sending. {}", pending_since(&lag)))
@@ -264,7 +266,7 @@ impl RelayStatus {
 
         let failures = ListAddress::of_tab(Tab::Failed);
         let attempts = self.attempts.attempts(&failures.path());
-        let response_times = self.attempts.response_times("/push");
+        let response_times = self.attempts.response_times("/subscriptions");
 
         html! { (received) (attempts) (response_times) }
     }

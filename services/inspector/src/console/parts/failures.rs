@@ -305,7 +305,7 @@ fn explanation(cause: Cause, example: Option<&DeliveryDetail>) -> String {
 /// The link to the findings. `findings.js` follows it by itself, and fills the elements that have
 /// `data-finding-of`.
 pub fn findings_link(subscription: &SubscriptionId) -> Markup {
-    let path = format!("/push/{subscription}/findings");
+    let path = format!("/subscriptions/{subscription}/findings");
     html! {
         a id="findings-from" href=(path) hidden {}
         noscript { p.advice { a.link href=(path) { "What do the failed events have in common?" } } }

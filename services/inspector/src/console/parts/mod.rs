@@ -1,4 +1,4 @@
-//! The rows, routes, cards and charts that several pages show.
+//! The rows, wirings, cards and charts that several pages show.
 
 pub mod chart;
 pub mod facts;
@@ -12,8 +12,8 @@ pub mod own_laptop;
 pub mod preview_row;
 pub mod problem_view;
 pub mod results;
-pub mod routes;
 pub mod rows;
 pub mod source_tile;
+pub mod source_wiring;
 pub mod status_list;
 pub mod tree;

@@ -93,8 +93,8 @@ impl NewestEvents {
             } @else {
                 div.list.card {
                     (histogram)
-                    ol.rows { @for (event, push) in &self.events.rows {
-                        (rows.render(event, push))
+                    ol.rows { @for (event, deliveries) in &self.events.rows {
+                        (rows.render(event, deliveries))
                     } }
                 }
             }

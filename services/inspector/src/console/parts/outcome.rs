@@ -57,7 +57,7 @@ pub fn response(
             Some(ErrorKind::Dns) => "has an unknown host name",
             None => "could not be reached",
         },
-        LastOutcome::Blocked | LastOutcome::Unsendable | LastOutcome::NotSent => {
+        LastOutcome::NotAllowed | LastOutcome::Unsendable | LastOutcome::NotSent => {
             "was not sent a request"
         }
         // These have a status.
@@ -126,7 +126,9 @@ impl Render for Card {
 pub fn card(detail: &DeliveryDetail) -> Card {
     let delivery = &detail.delivery;
     let name = html! {
-        a href=(format!("/push/{}", delivery.subscription_id)) { (delivery.subscription_name) }
+        a href=(format!("/subscriptions/{}", delivery.subscription_id)) {
+            (delivery.subscription_name)
+        }
     };
     // Without a valid lease, the status message says what happens next.
     let is_abandoned = delivery
@@ -310,12 +312,12 @@ pub fn error_block(text: Option<&str>) -> Markup {
 
 /// Offers administrators to record the text of responses, unless it is recorded.
 pub fn offer_to_record(context: &RequestContext, subscription: &Subscription) -> Markup {
-    let is_recorded = subscription.settings.record_response > 0
+    let is_recorded = subscription.settings.recorded_response_bytes > 0
         || context.state.config.push.record_error_responses;
 
     html! { @if !is_recorded && context.caller.is_admin() { p.hint {
         "The text of responses is not recorded. "
-        a href=(format!("/push/{}/settings#record-response", subscription.id)) {
+        a href=(format!("/subscriptions/{}/settings#recorded-responses", subscription.id)) {
             "Record it for " (subscription.settings.name)
         }
         " to see what the receiver says. It can contain personal data."

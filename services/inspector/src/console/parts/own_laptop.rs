@@ -9,7 +9,7 @@ use crate::sources::store::listeners::listeners;
 use crate::ui::icons::styled_icon;
 use crate::ui::words::without_scheme;
 use hooks_core::db::Connection;
-use hooks_inspector_api::events::PushState;
+use hooks_inspector_api::events::DeliverySummary;
 use maud::{Markup, html};
 use std::collections::BTreeSet;
 
@@ -27,11 +27,11 @@ impl OwnLaptop {
     pub async fn of_rows(
         context: &RequestContext,
         db: &Connection,
-        rows: &[(EventRow, PushState)],
+        rows: &[(EventRow, DeliverySummary)],
     ) -> Result<Self, Error> {
         let mut events = Vec::new();
-        for (event, push) in rows {
-            if push.total() == 0 {
+        for (event, deliveries) in rows {
+            if deliveries.total() == 0 {
                 events.push((event.source.as_str(), event.sequence));
             }
         }

@@ -181,7 +181,7 @@ fn advice(problem: &Problem) -> Markup {
 /// The page of a source or a subscription.
 fn path(subject: &Subject) -> Option<String> {
     if let Some(id) = &subject.subscription_id {
-        return Some(format!("/push/{id}"));
+        return Some(format!("/subscriptions/{id}"));
     }
     Some(format!("/sources/{}", encode(subject.source.as_ref()?)))
 }

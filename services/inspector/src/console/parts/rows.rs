@@ -13,7 +13,7 @@ use crate::sources::store::forwards::{OwnResult, is_success};
 use crate::ui::icons::styled_icon;
 use crate::ui::links::{event_name, event_path};
 use crate::ui::words::{Tone, short_time, size, took};
-use hooks_inspector_api::events::PushState;
+use hooks_inspector_api::events::DeliverySummary;
 use hooks_inspector_api::push::StateWord;
 use hooks_subscribe_api::forward::ForwardError;
 use maud::{Markup, html};
@@ -114,12 +114,16 @@ impl RowResult {
     }
 
     /// The worst state of an event's deliveries, and why.
-    fn of_event(event: &EventRow, push: &PushState) -> Self {
-        let name = push.subscription_label().unwrap_or_default();
-        let response = short_response(push.last_status, push.last_outcome, push.last_error_kind);
+    fn of_event(event: &EventRow, deliveries: &DeliverySummary) -> Self {
+        let name = deliveries.subscription_label().unwrap_or_default();
+        let response = short_response(
+            deliveries.last_status,
+            deliveries.last_outcome,
+            deliveries.last_error_kind,
+        );
 
-        if push.failed > 0 || (push.pending > 0 && response.is_some()) {
-            let state = if push.failed > 0 {
+        if deliveries.failed > 0 || deliveries.retrying > 0 {
+            let state = if deliveries.failed > 0 {
                 StateWord::GivenUp
             } else {
                 StateWord::Retrying
@@ -127,18 +131,18 @@ impl RowResult {
             let cause = response.unwrap_or_else(|| state.to_string());
             return Self::in_words(Tone::Bad, state.label(), format!("{name} · {cause}"));
         }
-        if push.pending > 0 {
+        if deliveries.pending > 0 {
             let state = StateWord::Waiting;
             return Self::in_words(Tone::Busy, state.label(), format!("{name} · {state}"));
         }
-        if push.is_cancelled() {
+        if deliveries.is_cancelled() {
             return Self::in_words(Tone::Idle, "Not sent", format!("{name} · cancelled"));
         }
 
         let is_new = event.received_at > OffsetDateTime::now_utc() - FAN_OUT_TIME;
-        match (push.delivered, push.replaced_by) {
+        match (deliveries.delivered, deliveries.replaced_by) {
             (2.., _) => {
-                let state = format!("Delivered to {} subscriptions", push.delivered);
+                let state = format!("Delivered to {} subscriptions", deliveries.delivered);
                 Self::quiet(("check", "fine"), state)
             }
             (1, _) => Self::quiet(("check", "fine"), "Delivered"),
@@ -146,7 +150,7 @@ impl RowResult {
                 let words = format!("replaced by {}/{sequence}", event.source);
                 Self::in_words(Tone::Idle, "Not sent", words)
             }
-            _ if push.cancelled > 0 => {
+            _ if deliveries.cancelled > 0 => {
                 Self::in_words(Tone::Idle, "Not sent", "skipped by a script".to_owned())
             }
             _ if is_new => Self::stored("Received"),
@@ -207,7 +211,7 @@ pub struct EventRows<'a> {
 
 impl EventRows<'_> {
     /// Renders the row of one event.
-    pub fn render(&self, event: &EventRow, push: &PushState) -> Markup {
+    pub fn render(&self, event: &EventRow, deliveries: &DeliverySummary) -> Markup {
         let EventRow {
             source, sequence, ..
         } = event;
@@ -222,7 +226,7 @@ impl EventRows<'_> {
             href: event_path(source, *sequence, self.query),
             tooltip: format!(
                 "{label}, {}, {}",
-                event.delivery_id(),
+                event.provider_or_event_id(),
                 size(event.body_bytes.unsigned_abs())
             ),
             tick: self.has_checkboxes.then(|| (label.clone(), label)),
@@ -239,7 +243,7 @@ impl EventRows<'_> {
             recipient: None,
             result: match self.laptop.result_of(event) {
                 Some(result) => RowResult::of_laptop(result),
-                None => RowResult::of_event(event, push),
+                None => RowResult::of_event(event, deliveries),
             },
         };
         row.render(self.schemes)

@@ -17,7 +17,7 @@ use crate::ui::phrases::counted;
 use hooks_inspector_api::bulk_replay::{
     BulkReplay, BusySubscription, EventRange, ReplayTotals, ResultCounts,
 };
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
@@ -29,7 +29,7 @@ pub(super) struct Progress {
     range: EventRange,
     /// The first and the last number of each range that is left.
     remaining: Vec<(i64, i64)>,
-    push: PushTargets,
+    subscriptions: ReplayTargets,
     ignore_filter: bool,
     next_sequence: i64,
     /// None before the first batch and after the last.
@@ -77,7 +77,7 @@ fn begin(form: &Pairs) -> Result<Progress, Error> {
             .iter()
             .map(|range| (range.first, range.last))
             .collect(),
-        push: parse_subscriptions(form)?,
+        subscriptions: parse_subscriptions(form)?,
         ignore_filter: form.flag("ignore_filter"),
         next_sequence: range.first,
         cursor: None,
@@ -127,7 +127,7 @@ async fn queue_batch(
     let ranges = remaining.map(|&(first, last)| EventRange { first, last });
     let request = BulkReplay {
         ranges: Some(ranges.collect()),
-        push: progress.push.clone(),
+        subscriptions: progress.subscriptions.clone(),
         ignore_filter: progress.ignore_filter,
         cursor: progress.cursor.take(),
         ..list_request(context)?
@@ -162,7 +162,7 @@ async fn recipients(
 ) -> Result<Vec<Subscription>, Error> {
     let source = list_request(context)?.source;
     let mut subscriptions = visible(context, Some(&source)).await?;
-    if let PushTargets::Only(ids) = &progress.push {
+    if let ReplayTargets::Only(ids) = &progress.subscriptions {
         subscriptions.retain(|subscription| ids.contains(&subscription.id));
         // Somebody else's link must not hide a recipient.
         if subscriptions.len() != ids.len() {
@@ -178,7 +178,9 @@ fn recipient_facts(subscriptions: &[Subscription], progress: &Progress) -> Marku
     html! { @for subscription in subscriptions {
         dt { "To" }
         dd {
-            a href={ "/push/" (subscription.id) } target="_blank" { (subscription.settings.name) }
+            a href={ "/subscriptions/" (subscription.id) } target="_blank" {
+                (subscription.settings.name)
+            }
             @if progress.ignore_filter { ", ignoring its filter" }
             @if subscription.state != SubscriptionState::Active { ", when it is resumed" }
         }
@@ -299,7 +301,7 @@ fn outcome_card(progress: &Progress, latest: &Results, recipients: &[Subscriptio
     let remarks = html! {
         @for batch in &latest.batches {
             @if batch.counts.retrying > 0 || batch.counts.failed > 0 { p.hint {
-                a.link href={ "/push/" (batch.id) } target="_blank" {
+                a.link href={ "/subscriptions/" (batch.id) } target="_blank" {
                     "See why " (batch.name) " fails, and retry"
                 }
             } }

@@ -58,7 +58,7 @@ pub(super) fn search_request(address: &ListAddress) -> Result<BulkReplay, Error>
         q: search.q,
         event_type: search.event_type,
         subscription: search.subscription,
-        state: search.push,
+        state: search.state,
         ..BulkReplay::default()
     })
 }

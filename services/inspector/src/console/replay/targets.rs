@@ -6,9 +6,9 @@ use crate::ui::phrases::counted;
 use crate::ui::words::grouped;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::ReplayTotals;
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::push::Subscription;
-use hooks_push_api::LatestOnly;
+use hooks_push_api::Debounce;
 use maud::{Markup, html};
 use std::collections::HashMap;
 
@@ -143,20 +143,20 @@ fn pick(value: &str, name: &str, remark: &str, is_checked: bool) -> Markup {
 fn resend_warning(subscriptions: &[Subscription]) -> Markup {
     let names: Vec<&str> = subscriptions
         .iter()
-        .filter(|subscription| subscription.settings.latest_only.is_some())
+        .filter(|subscription| subscription.settings.debounce.is_some())
         .map(|subscription| subscription.settings.name.as_str())
         .collect();
 
     html! { @if !names.is_empty() {
-        p.note.wait { strong { (names.join(", ")) ": " } (LatestOnly::RESEND_WARNING) }
+        p.note.wait { strong { (names.join(", ")) ": " } (Debounce::RESEND_WARNING) }
     } }
 }
 
 /// Reads the subscriptions that were chosen in [`target_fields`].
-pub fn parse_subscriptions(form: &Pairs) -> Result<PushTargets, Error> {
+pub fn parse_subscriptions(form: &Pairs) -> Result<ReplayTargets, Error> {
     match form.text("to")?.as_deref() {
-        Some("all") => Ok(PushTargets::All),
-        Some(id) => Ok(PushTargets::Only(vec![id.into()])),
+        Some("all") => Ok(ReplayTargets::All),
+        Some(id) => Ok(ReplayTargets::Only(vec![id.into()])),
         None => Err(Error::invalid("choose who receives the event")),
     }
 }

@@ -7,7 +7,7 @@ use crate::console::parts::guide;
 use crate::console::parts::source_tile::provider_name;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
-use crate::sources::api::sources::{describe, last_runs, open_renewal};
+use crate::sources::api::sources::{describe, last_runs, open_secret_window};
 use crate::sources::store;
 use crate::sources::store::sources::CapturedSecret;
 use crate::ui::confirm::{self, Confirmation};
@@ -176,7 +176,7 @@ impl<'a> Connection<'a> {
                 } }
             }
             @if renewable_until.is_none() && self.context.caller.is_admin() {
-                div.buttons { (renewal_link(&self.source.name)) }
+                div.buttons { (accept_secret_link(&self.source.name)) }
             }
         }
     }
@@ -244,20 +244,20 @@ pub fn first_handshake(context: &RequestContext, source: &str, until: OffsetDate
         ". An administrator can open it again here or with "
         code { "hooksctl sources set-secret --from-provider " (source) } "."
     };
-    let actions = html! { @if context.caller.is_admin() { (renewal_link(source)) } };
+    let actions = html! { @if context.caller.is_admin() { (accept_secret_link(source)) } };
     finding(Tone::Warning, words, actions)
 }
 
-fn renewal_path(source: &str) -> String {
-    format!("{}/renew-secret", path(source))
+fn accept_secret_path(source: &str) -> String {
+    format!("{}/accept-secret", path(source))
 }
 
-fn renewal_link(source: &str) -> Markup {
-    confirm::link(&renewal_path(source), "Accept a new secret", "button")
+fn accept_secret_link(source: &str) -> Markup {
+    confirm::link(&accept_secret_path(source), "Accept a new secret", "button")
 }
 
 /// Asks whether the provider may send a new secret.
-pub(crate) async fn confirm_renewal(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn confirm_accepting(context: RequestContext) -> Result<Response, Error> {
     let name = describe(&context, context.param("source")).await?.name;
 
     let confirmation = Confirmation {
@@ -266,7 +266,7 @@ pub(crate) async fn confirm_renewal(context: RequestContext) -> Result<Response,
             "For ten minutes, anybody who sends a handshake can set it. A current secret stays \
              valid until then."
         },
-        action: renewal_path(&name),
+        action: accept_secret_path(&name),
         back: path(&name),
         button: Some("Accept a new secret".to_owned()),
         ..Confirmation::default()
@@ -274,8 +274,8 @@ pub(crate) async fn confirm_renewal(context: RequestContext) -> Result<Response,
     Ok(confirmation.respond(&context))
 }
 
-pub(crate) async fn renew_secret(context: RequestContext) -> Result<Response, Error> {
-    open_renewal(&context).await?;
+pub(crate) async fn accept_secret(context: RequestContext) -> Result<Response, Error> {
+    open_secret_window(&context).await?;
     Ok(Response::see_other(format!(
         "/sources/{}?done=renewable",
         encode(context.param("source"))

@@ -3,7 +3,9 @@
 use super::rejected::rejected_today;
 use super::{add_source, path, status};
 use crate::console::parts::problem_view;
-use crate::console::parts::routes::{self, Detail, Health, PAGE_ROWS, PageNumber, Route, Target};
+use crate::console::parts::source_wiring::{
+    self, Detail, Health, PAGE_ROWS, PageNumber, Target, Wiring,
+};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::problems::Problems;
@@ -32,19 +34,19 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     let rejected = rejected_today(&context).await?;
 
     let mut sorted = Vec::from_iter(&sources);
-    routes::sort_by_urgency(&mut sorted, &problems);
+    source_wiring::sort_by_urgency(&mut sorted, &problems);
     let rest = sorted.into_iter().skip(page.positions().start as usize);
     let listed = Vec::from_iter(rest.take(PAGE_ROWS as usize));
     if listed.is_empty() && !page.is_first() {
         return Err(Error::NotFound("page"));
     }
-    let shown = Route::read_all(&context, &listed, period, Detail::Full).await?;
+    let shown = Wiring::read_all(&context, &listed, period, Detail::Full).await?;
 
     let rejected_column = if is_admin { "Rejected" } else { "" };
     let columns = ["Goes to", "", rejected_column, "Status of the source"];
     let list = html! {
-        @for route in &shown {
-            (route.render(&context, None, &[summary(&context, route.source, &problems, &rejected)]))
+        @for wiring in &shown {
+            (wiring.render(&context, None, &[summary(&context, wiring.source, &problems, &rejected)]))
         }
         p.foot {
             (page.summary(&context, sources.len() as i64, "source"))
@@ -64,7 +66,7 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
         @if sources.is_empty() { div.card { p {
             @if is_admin { "No sources yet. A source receives the webhooks of one provider." }
             @else { "You do not have access to any source yet. Ask an administrator." }
-        } } } @else { (routes::card(columns, list)) }
+        } } } @else { (source_wiring::card(columns, list)) }
         @if let Some(problem) = unknown_sources { p.hint { (problem_view::text(problem)) } }
     };
 
@@ -101,20 +103,21 @@ fn summary(
     };
 
     let mut receivers = Vec::new();
-    if source.push_subscriptions > 0 {
-        receivers.push(counted(source.push_subscriptions, "subscription"));
+    if source.subscriptions > 0 {
+        receivers.push(counted(source.subscriptions, "subscription"));
     }
     if source.listeners > 0 {
         receivers.push(counted(source.listeners, "listener"));
     }
     if receivers.is_empty() {
-        let row = html! { div.target { (routes::no_subscription(context, source)) (cells) } };
+        let row =
+            html! { div.target { (source_wiring::no_subscription(context, source)) (cells) } };
         return Target { wire: "none", row };
     }
 
     let trouble = problems.all.iter().find(|problem| {
-        let is_on_route = problem.subject.source.as_ref() == Some(&source.name);
-        is_on_route && is_of_subscription(problem)
+        let is_of_source = problem.subject.source.as_ref() == Some(&source.name);
+        is_of_source && is_of_subscription(problem)
     });
     let wire = trouble.map_or("", |problem| problem_view::tone(problem).class());
     let row = html! { a.target href=(path(&source.name)) {

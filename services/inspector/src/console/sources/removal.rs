@@ -82,7 +82,7 @@ fn consequence(source: &Source) -> Markup {
 }
 
 fn facts(source: &Source) -> Vec<(&'static str, Markup)> {
-    let subscriptions = match source.push_subscriptions {
+    let subscriptions = match source.subscriptions {
         0 => "None".to_owned(),
         1 => "Its subscription finishes its backlog".to_owned(),
         2 => "Both finish their backlog".to_owned(),

@@ -122,7 +122,7 @@ fn overlap_choice(source: &Source, errors: &FormErrors) -> Markup {
             input type="radio" name="previous" value="now" checked[!has_worked];
             span { "Stops working now " small {
                 "For a secret that is wrong or has leaked."
-                @if source.last_sequence > 0 && source.push_subscriptions > 0 {
+                @if source.last_sequence > 0 && source.subscriptions > 0 {
                     " The signatures of its events are no longer renewed. After a leak, also "
                     a.link href=(cancel_path) { "cancel the undelivered events" } "."
                 }

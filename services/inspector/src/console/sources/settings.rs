@@ -105,9 +105,9 @@ const RARE: &[Setting] = &[
         hint: "The address that the provider calls, if it differs from the relay's.",
     },
     Setting {
-        name: "allowed_origins",
+        name: "cloudevents_origins",
         kind: FieldKind::List,
-        label: "Allowed origins",
+        label: "CloudEvents origins",
         hint: "The origins that may send CloudEvents.",
     },
     Setting {
@@ -129,7 +129,7 @@ const RARE: &[Setting] = &[
         hint: r#"JSON, such as {"status": 403}."#,
     },
     Setting {
-        name: "resign",
+        name: "renew_signatures",
         kind: FieldKind::Flag { default: true },
         label: "Renew signatures",
         hint: "Late deliveries get a new signature of the provider.",

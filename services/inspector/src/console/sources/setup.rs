@@ -254,7 +254,7 @@ impl<'a> SetupPage<'a> {
             is_connected: self.works(),
         };
 
-        let has_receiver = source.push_subscriptions > 0 || source.listeners > 0;
+        let has_receiver = source.subscriptions > 0 || source.listeners > 0;
         let receiver = FlowEnd {
             icon: "laptop",
             name: "Your receiver",
@@ -313,12 +313,12 @@ impl<'a> SetupPage<'a> {
             @if source.previous_secret_expires_at.is_some() {
                 " It may have used the previous secret."
             }
-            @if source.push_subscriptions + source.listeners == 0 {
+            @if source.subscriptions + source.listeners == 0 {
                 " To get the next ones on your laptop, run "
                 code { "hooksctl forward " (source.name) " --to 3000" } "."
             }
         };
-        let needs_receiver = source.push_subscriptions == 0;
+        let needs_receiver = source.subscriptions == 0;
         let links = html! {
             @if needs_receiver {
                 a.button.primary href=(new_subscription_path(&source.name)) { "Send events to a URL" }

@@ -5,8 +5,8 @@ use super::{path, removal, settings, settings_path, status};
 use crate::console::parts::histogram::Bars;
 use crate::console::parts::newest::NewestEvents;
 use crate::console::parts::problem_view;
-use crate::console::parts::routes::{self, Detail, Route, SUBSCRIPTION_COLUMNS};
 use crate::console::parts::source_tile::source_icon;
+use crate::console::parts::source_wiring::{self, Detail, SUBSCRIPTION_COLUMNS, Wiring};
 use crate::events::{EventFilter, EventPage};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
@@ -41,9 +41,9 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let problems = Problems::read(&context, std::slice::from_ref(&source), Some(&query)).await?;
     let handshake_until = first_handshake_until(&*context.connection().await?, name).await?;
 
-    let mut routes = Route::read_all(&context, &[&source], period, Detail::Full).await?;
-    let mut route = routes.pop().ok_or(Error::NotFound("source"))?;
-    route.read_targets(&context, &problems).await?;
+    let mut wirings = Wiring::read_all(&context, &[&source], period, Detail::Full).await?;
+    let mut wiring = wirings.pop().ok_or(Error::NotFound("source"))?;
+    wiring.read_targets(&context, &problems).await?;
 
     let newest = NewestEvents::read(&context, name, None, NEWEST_EVENTS).await?;
     let bars = read_bars(&context, name, period, &newest.events).await?;
@@ -54,7 +54,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         div.head { (heading(&context, &source, &problems)) (actions(&context, &source, period)) }
         (notice(&context))
         (findings(&context, &source, &problems, handshake_until))
-        (route_card(&context, &route))
+        (wiring_card(&context, &wiring))
         div.split {
             section { (newest.render(&context, histogram(name, &bars))) }
             (connection.render())
@@ -161,14 +161,14 @@ fn findings(
     html! { @if !lines.is_empty() { ul.findings { @for line in &lines { (line) } } } }
 }
 
-fn route_card(context: &RequestContext, route: &Route<'_>) -> Markup {
-    let source = route.source;
+fn wiring_card(context: &RequestContext, wiring: &Wiring<'_>) -> Markup {
+    let source = wiring.source;
     let content = html! {
-        (route.render(context, None, &route.targets(context)))
+        (wiring.render(context, None, &wiring.targets(context)))
         @if source.listeners == 0 && source.status != SourceStatus::Deleted { p.foot { span.cut {
             "To get events on your computer, run "
             code { "hooksctl forward " (source.name) " --to 3000" } "."
         } } }
     };
-    routes::card(SUBSCRIPTION_COLUMNS, content)
+    source_wiring::card(SUBSCRIPTION_COLUMNS, content)
 }

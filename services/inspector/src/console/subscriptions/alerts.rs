@@ -24,11 +24,11 @@ const NAME: &str = "alerts";
 pub fn offer(context: &RequestContext, sources: &[Source]) -> Markup {
     let is_missing = !sources
         .iter()
-        .any(|source| source.name == SYSTEM_SOURCE && source.push_subscriptions > 0);
+        .any(|source| source.name == SYSTEM_SOURCE && source.subscriptions > 0);
 
     html! { @if is_missing && context.caller.is_admin() {
         p.hint id="no-alerts" {
-            "No alert is sent when something fails. " a href="/push?alerts" { "Set up alerts" } "."
+            "No alert is sent when something fails. " a href="/subscriptions?alerts" { "Set up alerts" } "."
         }
     } }
 }
@@ -50,7 +50,7 @@ pub fn page(context: &RequestContext, form: &Pairs, error: Option<&Error>) -> Re
                 and paste its URL.";
 
     let content = html! {
-        form.card.stack method="post" action="/push?alerts" {
+        form.card.stack method="post" action="/subscriptions?alerts" {
             (csrf(&context.caller))
             (Field::new("url", "Webhook URL")
                 .hint(hint)
@@ -90,7 +90,9 @@ pub(crate) async fn create(context: &RequestContext, form: &Pairs) -> Result<Res
     };
 
     let test = test_requests::request(&*context.connection().await?, &context.actor(), &id).await?;
-    Ok(Response::see_other(format!("/push/{id}/tests/{test}")))
+    Ok(Response::see_other(format!(
+        "/subscriptions/{id}/tests/{test}"
+    )))
 }
 
 async fn subscribe(context: &RequestContext, form: &Pairs) -> Result<Subscription, Error> {

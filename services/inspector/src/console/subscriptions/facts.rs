@@ -28,7 +28,7 @@ pub(super) fn card(
         r#where,
         ordered,
         ordering_key,
-        latest_only,
+        debounce,
         preserve_path,
         retry,
         max_in_flight,
@@ -37,13 +37,13 @@ pub(super) fn card(
         url: _,
         // Only the form shows these.
         signing: _,
-        resign: _,
+        renew_signatures: _,
         rate: _,
         on_failure: _,
         preserve_method: _,
         forward_credentials: _,
         keep_proxy_headers: _,
-        record_response: _,
+        recorded_response_bytes: _,
         success_statuses: _,
         // "Uses" lists only the names of these.
         headers: _,
@@ -85,8 +85,8 @@ pub(super) fn card(
             @else if subscription.settings.keeps_order() { "In order" }
             @else { "Not guaranteed" }
         }
-        @if let Some(period) = latest_only {
-            dt { "Latest only" } dd { (period.describe(ordering_key.is_some())) }
+        @if let Some(period) = debounce {
+            dt { "Debounce" } dd { (period.describe(ordering_key.is_some())) }
         }
         dt { "Requests" }
         dd {

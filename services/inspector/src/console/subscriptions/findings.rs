@@ -28,7 +28,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         } } }
     };
 
-    let path = format!("/push/{}", subscription.id);
+    let path = format!("/subscriptions/{}", subscription.id);
     let back = (subscription.settings.name.as_str(), path.as_str());
     Ok(detail(&context, back, &title, content))
 }

@@ -3,7 +3,9 @@
 use super::alerts;
 use crate::console::parts::outcome::{full_text, response_preview};
 use crate::console::parts::problem_view;
-use crate::console::parts::routes::{self, Detail, PageNumber, Route, SUBSCRIPTION_COLUMNS};
+use crate::console::parts::source_wiring::{
+    self, Detail, PageNumber, SUBSCRIPTION_COLUMNS, Wiring,
+};
 use crate::console::parts::status_list::StatusRow;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, encode};
@@ -56,25 +58,27 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     let shown = group_by_source(&context, &sources, rows, period).await?;
 
     let list = html! {
-        @for route in &shown {
-            @let problem = problems.of_source(&route.source.name).next();
-            (route.render(&context, problem, &route.subscriptions(&context)))
+        @for wiring in &shown {
+            @let problem = problems.of_source(&wiring.source.name).next();
+            (wiring.render(&context, problem, &wiring.subscriptions(&context)))
         }
         p.foot { (page.summary(&context, total, "subscription")) }
     };
     let content = html! {
         (problem_view::attention_list(&context, problems.of_relay()))
         @if let Some(source) = source {
-            p { "Subscriptions of " strong { (source) } ". " a href="/push" { "Show all" } }
+            p {
+                "Subscriptions of " strong { (source) } ". " a href="/subscriptions" { "Show all" }
+            }
         }
-        @if total > 0 { (routes::card(SUBSCRIPTION_COLUMNS, list)) } @else { div.card { p {
+        @if total > 0 { (source_wiring::card(SUBSCRIPTION_COLUMNS, list)) } @else { div.card { p {
             "No subscriptions yet. A subscription sends a source's events to a URL, with retries."
             @if !context.caller.is_admin() { " Ask an administrator for one." }
         } } }
     };
 
     let filter = source.map(|name| format!("&source={}", encode(name)));
-    let new_path = source.map_or("/push/new".to_owned(), new_subscription_path);
+    let new_path = source.map_or("/subscriptions/new".to_owned(), new_subscription_path);
     let actions = html! {
         (period::links(SUBSCRIPTIONS.1, &filter.unwrap_or_default(), period))
         @if context.caller.is_admin() {
@@ -84,27 +88,29 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     Ok(page_with(&context, SUBSCRIPTIONS.0, actions, content))
 }
 
-/// Reads a route for each source of these rows, in the order of its first row.
+/// Reads a wiring for each source of these rows, in the order of its first row.
 async fn group_by_source<'a>(
     context: &RequestContext,
     sources: &'a [Source],
     rows: Vec<StatusRow>,
     period: Period,
-) -> Result<Vec<Route<'a>>, Error> {
+) -> Result<Vec<Wiring<'a>>, Error> {
     let first_row = |name: &str| rows.iter().position(|row| row.subscription.source == name);
     let mut listed = Vec::from_iter(sources);
     listed.retain(|source| first_row(&source.name).is_some());
     listed.sort_by_key(|source| first_row(&source.name));
 
-    let mut routes = Route::read_all(context, &listed, period, Detail::Full).await?;
+    let mut wirings = Wiring::read_all(context, &listed, period, Detail::Full).await?;
     for row in rows {
         let name = &row.subscription.source;
-        let route = routes.iter_mut().find(|route| route.source.name == *name);
-        if let Some(route) = route {
-            route.add_subscription(context, row).await?;
+        let wiring = wirings
+            .iter_mut()
+            .find(|wiring| wiring.source.name == *name);
+        if let Some(wiring) = wiring {
+            wiring.add_subscription(context, row).await?;
         }
     }
-    Ok(routes)
+    Ok(wirings)
 }
 
 /// Shows a rotated signing secret, which is stored encrypted and never shown again.
@@ -112,7 +118,7 @@ fn secret_page(context: &RequestContext, subscription: &Subscription, secret: &S
     let notes = notes(context, subscription);
     let secret_advice = secret_advice(context, subscription);
     let instead_of_test = instead_of_test(context, subscription);
-    let path = format!("/push/{}", subscription.id);
+    let path = format!("/subscriptions/{}", subscription.id);
 
     let content = html! {
         div.card {
@@ -144,7 +150,10 @@ fn secret_page(context: &RequestContext, subscription: &Subscription, secret: &S
 
 /// Leads back to the subscription, whose page confirms the action.
 fn back(context: &RequestContext, done: &str) -> Response {
-    Response::see_other(format!("/push/{}?done={done}", encode(context.param("id"))))
+    Response::see_other(format!(
+        "/subscriptions/{}?done={done}",
+        encode(context.param("id"))
+    ))
 }
 
 pub(crate) async fn pause(context: RequestContext) -> Result<Response, Error> {
@@ -172,7 +181,9 @@ pub(crate) async fn test(context: RequestContext) -> Result<Response, Error> {
     let test = test_requests::request(&db, &context.actor(), &context.id()).await?;
 
     let id = encode(context.param("id"));
-    Ok(Response::see_other(format!("/push/{id}/tests/{test}")))
+    Ok(Response::see_other(format!(
+        "/subscriptions/{id}/tests/{test}"
+    )))
 }
 
 fn test_tone(test: &SubscriptionTest) -> Tone {
@@ -214,7 +225,7 @@ pub(crate) async fn show_test(context: RequestContext) -> Result<Response, Error
         @for text in note.iter().chain(&advice) { " " (prose(text)) }
         @if is_redirect && context.caller.is_admin() { " " (prose(REDIRECT_ADVICE)) }
     };
-    let test_path = format!("/push/{}/test", subscription.id);
+    let test_path = format!("/subscriptions/{}/test", subscription.id);
     let repeat_button = button(&context, &test_path, "Send another test", "");
 
     let content = html! {
@@ -230,7 +241,9 @@ pub(crate) async fn show_test(context: RequestContext) -> Result<Response, Error
             "A test is one request with the type hooks.test. It is not retried, and does not \
              affect other deliveries."
         }
-        div.buttons { a.button href=(format!("/push/{}", subscription.id)) { "View subscription" } }
+        div.buttons {
+            a.button href=(format!("/subscriptions/{}", subscription.id)) { "View subscription" }
+        }
     };
 
     let title = format!("Test of {}", subscription.settings.name);
@@ -248,5 +261,5 @@ pub(crate) async fn delete(context: RequestContext) -> Result<Response, Error> {
 
     let db = context.connection().await?;
     subscriptions::delete(&db, &context.actor(), &context.id()).await?;
-    Ok(Response::see_other("/push?done=deleted"))
+    Ok(Response::see_other("/subscriptions?done=deleted"))
 }

@@ -19,7 +19,7 @@ use maud::{Markup, html};
 /// would lose the secrets that were typed into it.
 pub fn button(subscription: &Subscription) -> Markup {
     html! {
-        button.large formaction=(format!("/push/{}/preview", subscription.id)) formtarget="_blank"
+        button.large formaction=(format!("/subscriptions/{}/preview", subscription.id)) formtarget="_blank"
             formnovalidate data-into="script-preview" { "Preview script" }
     }
 }

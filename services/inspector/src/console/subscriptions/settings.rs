@@ -50,7 +50,7 @@ async fn view(
         errors: &FormErrors::new(result.as_ref().err()),
     };
 
-    let path = format!("/push/{}", subscription.id);
+    let path = format!("/subscriptions/{}", subscription.id);
     let back = (subscription.settings.name.as_str(), path.as_str());
     let page = TaskPage {
         title: &format!("Settings · {}", title(subscription)),
@@ -107,8 +107,8 @@ pub(crate) async fn confirm_rotation(context: RequestContext) -> Result<Response
             ("New secret", html! { "Shown only once, on the next page" }),
             ("Old secret", html! { "Stays valid for 24 hours" }),
         ],
-        action: format!("/push/{}/rotate-secret", subscription.id),
-        back: format!("/push/{}/settings", subscription.id),
+        action: format!("/subscriptions/{}/rotate-secret", subscription.id),
+        back: format!("/subscriptions/{}/settings", subscription.id),
         button: Some("Rotate secret".to_owned()),
         ..Confirmation::default()
     };
@@ -132,8 +132,8 @@ pub(crate) async fn confirm_deletion(context: RequestContext) -> Result<Response
             ("Backlog", backlog),
             ("Events", html! { "Readable until their retention ends" }),
         ],
-        action: format!("/push/{}/delete", subscription.id),
-        back: format!("/push/{}/settings", subscription.id),
+        action: format!("/subscriptions/{}/delete", subscription.id),
+        back: format!("/subscriptions/{}/settings", subscription.id),
         button: Some(format!("Delete {name}")),
         loses_data: true,
         ..Confirmation::default()
@@ -168,7 +168,7 @@ pub(crate) async fn change(context: RequestContext) -> Result<Response, Error> {
         .retain(|warning| Some(warning) != overtaking.as_ref());
 
     if saved.warnings.is_empty() {
-        let path = format!("/push/{}/settings?done=changed", subscription.id);
+        let path = format!("/subscriptions/{}/settings?done=changed", subscription.id);
         return Ok(Response::see_other(path));
     }
     view(

@@ -99,7 +99,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
 
         div.head id="activity" {
             h2 { "Activity" }
-            div.buttons { (period::links(&format!("/push/{id}"), "#activity", period)) }
+            div.buttons { (period::links(&format!("/subscriptions/{id}"), "#activity", period)) }
         }
         section.charts.card id="plots" data-fresh=(REFRESH_SECONDS) aria-label="Activity" {
             (attempts.attempts(&failure_list.path()))
@@ -110,7 +110,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(full_page(&context, &title(&subscription), main))
 }
 
-/// Renders the name, the route and the buttons.
+/// Renders the name, the source, the URL and the buttons.
 fn header(context: &RequestContext, subscription: &Subscription, status: &StatusPanel) -> Markup {
     let exists = subscription.state != SubscriptionState::Deleted;
     let url = listed_url(subscription);
@@ -122,7 +122,7 @@ fn header(context: &RequestContext, subscription: &Subscription, status: &Status
             span.tile.send.large { (icon("send")) }
             div {
                 h1 { (subscription.settings.name) }
-                ul.facts id="route" data-fresh=(REFRESH_SECONDS) {
+                ul.facts id="facts" data-fresh=(REFRESH_SECONDS) {
                     li {
                         span.cut { (facts::source_link(subscription)) }
                         (styled_icon("arrow", "small"))
@@ -137,14 +137,14 @@ fn header(context: &RequestContext, subscription: &Subscription, status: &Status
             a.button href=(ListAddress::of_subscription(&subscription.id).path()) { "Events" }
             @if exists && context.caller.is_operator() { (actions(context, subscription)) }
             @if exists && context.caller.is_admin() {
-                a.button href={ "/push/" (subscription.id) "/settings" } { "Settings" }
+                a.button href={ "/subscriptions/" (subscription.id) "/settings" } { "Settings" }
             }
         }
     } }
 }
 
 fn actions(context: &RequestContext, subscription: &Subscription) -> Markup {
-    let action = |name: &str| format!("/push/{}/{name}", subscription.id);
+    let action = |name: &str| format!("/subscriptions/{}/{name}", subscription.id);
     html! {
         (button(context, &action("test"), "Send test", ""))
         @if subscription.state == SubscriptionState::Active {
@@ -160,7 +160,7 @@ fn actions(context: &RequestContext, subscription: &Subscription) -> Markup {
 fn blocked_keys(subscription: &Subscription, keys: &[BlockedKey]) -> Markup {
     let source = &subscription.source;
     let settings = &subscription.settings;
-    let explanation = if settings.latest_only.is_some() {
+    let explanation = if settings.debounce.is_some() {
         "Requests for the keys of these events keep failing, although newer events have arrived."
     } else {
         "Later events with the same key wait for these deliveries, so fix the receiver and retry \

@@ -1,6 +1,6 @@
 //! Streams new events as server-sent events:
 //! - `received`: a new event that matches the filter
-//! - `changed`: a recent event was erased, or its push deliveries changed
+//! - `changed`: a recent event was erased, or its deliveries changed
 //! - `missed`: some events were skipped, because too many arrived at once or the log lost its end
 //!
 //! The `id` of a message is the position after it. A client that reconnects with that id, or opens
@@ -24,7 +24,7 @@ use futures_util::stream;
 use hooks_core::db::{Connection, PooledConnection, StoreError};
 use hooks_core::event::body_memory;
 use hooks_core::timing::day::Day;
-use hooks_inspector_api::events::{LiveEventQuery, PushState, SearchQuery};
+use hooks_inspector_api::events::{DeliverySummary, LiveEventQuery, SearchQuery};
 use hooks_subscribe_api::json_line::escape_non_ascii;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -59,7 +59,7 @@ pub enum MessageFormat {
     /// As the API lists it.
     Json,
     /// As a row of a page. Only `received` has the event's title.
-    ListRow(fn(&RequestContext, &EventRow, &PushState, &Titles) -> String),
+    ListRow(fn(&RequestContext, &EventRow, &DeliverySummary, &Titles) -> String),
     /// Without any data, for a page that only counts new events. Changes are not reported.
     Empty,
 }
@@ -69,14 +69,14 @@ impl MessageFormat {
         self,
         context: &RequestContext,
         row: &EventRow,
-        push: &PushState,
+        deliveries: &DeliverySummary,
         titles: &Titles,
     ) -> String {
         match self {
-            Self::Json => serde_json::to_string(&summary(context, row, push.clone()))
+            Self::Json => serde_json::to_string(&summary(context, row, deliveries.clone()))
                 .map(escape_non_ascii)
                 .unwrap_or_default(),
-            Self::ListRow(format) => format(context, row, push, titles),
+            Self::ListRow(format) => format(context, row, deliveries, titles),
             Self::Empty => "{}".to_owned(),
         }
     }
@@ -91,7 +91,7 @@ pub(crate) async fn live(
         source,
         q,
         event_type,
-        delivery_id,
+        provider_id,
         from,
         until,
         after: _,
@@ -100,7 +100,7 @@ pub(crate) async fn live(
         source,
         q,
         event_type,
-        delivery_id,
+        provider_id,
         from,
         until,
         ..SearchQuery::default()
@@ -173,7 +173,7 @@ fn last_seen(position: Option<&Position>, head: &Head) -> i64 {
 /// An event that was sent, and whose changes are still reported.
 struct FollowedEvent {
     row: EventRow,
-    push: PushState,
+    deliveries: DeliverySummary,
     until: Instant,
 }
 
@@ -359,8 +359,8 @@ impl EventStream {
         // Without its title, the row shows the type.
         let titles = self.titles(row).await.unwrap_or_default();
 
-        let push = PushState::default();
-        let text = self.format.text(&self.context, row, &push, &titles);
+        let deliveries = DeliverySummary::default();
+        let text = self.format.text(&self.context, row, &deliveries, &titles);
 
         if !matches!(self.format, MessageFormat::Empty) {
             self.follow(row);
@@ -374,7 +374,7 @@ impl EventStream {
         }
         self.followed.push_back(FollowedEvent {
             row: row.clone(),
-            push: PushState::default(),
+            deliveries: DeliverySummary::default(),
             until: Instant::now() + FOLLOW_FOR,
         });
     }
@@ -459,7 +459,7 @@ impl EventStream {
             return String::new();
         };
         let subscription = self.filter.subscription.as_ref();
-        let Ok(mut states) = events::push_states(&db, &rows, subscription).await else {
+        let Ok(mut states) = events::delivery_summaries(&db, &rows, subscription).await else {
             return String::new();
         };
         let keys: Vec<_> = rows
@@ -473,7 +473,7 @@ impl EventStream {
         let mut text = String::new();
         for followed in &mut self.followed {
             let key = (followed.row.source.clone(), followed.row.sequence);
-            let push = states.remove(&key).unwrap_or_default();
+            let deliveries = states.remove(&key).unwrap_or_default();
             let was_erased = followed.row.erased_at.is_none() && erased_keys.contains(&key);
             if was_erased {
                 let Some(row) = read_again(&db, &followed.row).await else {
@@ -482,12 +482,15 @@ impl EventStream {
                 followed.row = row;
             }
 
-            if was_erased || push != followed.push {
-                let row = self
-                    .format
-                    .text(&self.context, &followed.row, &push, &Titles::default());
+            if was_erased || deliveries != followed.deliveries {
+                let row = self.format.text(
+                    &self.context,
+                    &followed.row,
+                    &deliveries,
+                    &Titles::default(),
+                );
                 text.push_str(&format!("event: changed\ndata: {row}\n\n"));
-                followed.push = push;
+                followed.deliveries = deliveries;
             }
         }
 

@@ -18,8 +18,8 @@ use hooks_core::db::{Connection, StoreError};
 use hooks_core::event::{Event, stored_body};
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::events::{
-    CompletionQuery, Completions, EventDetail, EventSummary, ExcludedSubscription, Header,
-    PushState, SearchQuery,
+    CompletionQuery, Completions, DeliverySummary, EventDetail, EventSummary, ExcludedSubscription,
+    Header, SearchQuery,
 };
 use hooks_inspector_api::push::Delivery;
 use hooks_verify::mask::MASK;
@@ -31,12 +31,16 @@ const MAX_INLINE_BODY_BYTES: i64 = 1 << 20;
 const MAX_SUMMARIES: usize = 50;
 
 /// An event as the API lists it, without its title.
-pub fn summary(context: &RequestContext, row: &EventRow, push: PushState) -> EventSummary {
+pub fn summary(
+    context: &RequestContext,
+    row: &EventRow,
+    deliveries: DeliverySummary,
+) -> EventSummary {
     EventSummary {
         source: row.source.clone(),
         sequence: row.sequence,
         event_id: row.event_id.clone(),
-        delivery_id: row.delivery_id().to_owned(),
+        provider_id: row.provider_or_event_id().to_owned(),
         event_type: row.event_type.clone(),
         received_at: Timestamp(row.received_at),
         provider_timestamp: row.provider_timestamp.map(Timestamp),
@@ -46,7 +50,7 @@ pub fn summary(context: &RequestContext, row: &EventRow, push: PushState) -> Eve
         body_bytes: row.body_bytes,
         body_sha256: hex::encode(&row.body_sha256),
         erased_at: row.erased_at.map(Timestamp),
-        push,
+        delivery_summary: deliveries,
         summary: None,
     }
 }
@@ -54,7 +58,7 @@ pub fn summary(context: &RequestContext, row: &EventRow, push: PushState) -> Eve
 /// Builds the filter from the query parameters. Pages and API use the same names.
 pub fn event_filter(context: &RequestContext, query: SearchQuery) -> Result<EventFilter, Error> {
     let mut search = Search::from_parameters(query.q.as_deref(), query.event_type.as_deref())?;
-    if let Some(id) = &query.delivery_id {
+    if let Some(id) = &query.provider_id {
         search = search.with_word(id);
     }
 
@@ -66,9 +70,9 @@ pub fn event_filter(context: &RequestContext, query: SearchQuery) -> Result<Even
         search,
         schemes: context.state.schemes.clone(),
         subscription: query.subscription,
-        push: query.push,
+        state: query.state,
         includes_skipped: false,
-        without_push_states: false,
+        without_deliveries: false,
         after: None,
         below: parse_cursor_key(paging::decode(query.cursor.as_deref())?)?,
         limit: usize::try_from(query.limit.unwrap_or(paging::DEFAULT_LIMIT)).unwrap_or_default(),
@@ -133,9 +137,9 @@ pub(crate) async fn list(
         .next
         .as_ref()
         .map(|position| paging::link(&context, &cursor_key(position)));
-    let items = page.rows.into_iter().map(|(row, push)| EventSummary {
+    let items = page.rows.into_iter().map(|(row, deliveries)| EventSummary {
         summary: titles.get(&row.source, row.sequence).map(Title::text),
-        ..summary(&context, &row, push)
+        ..summary(&context, &row, deliveries)
     });
     let page = Page {
         items: items.collect(),
@@ -286,7 +290,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Json<EventDetail>, E
     let view = EventDetail {
         headers: headers.collect(),
         path: schemes.shown_target(&event.source, &event.target),
-        delivery_id: event.delivery_id().to_owned(),
+        provider_id: event.provider_or_event_id().to_owned(),
         received_at: Timestamp(event.received_at),
         provider_timestamp: event.provider_timestamp.map(Timestamp),
         remote_addr: event.remote_addr.map(|address| address.to_string()),

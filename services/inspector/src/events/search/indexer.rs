@@ -136,8 +136,8 @@ async fn index_block(state: &State, db: &Connection, source: &str) -> Result<boo
 }
 
 fn terms(row: &index::IndexInput, locations: &Locations) -> Vec<search::Term> {
-    let delivery_id = row.provider_id.as_deref().unwrap_or(&row.event_id);
-    let ids = [row.event_id.as_str(), delivery_id];
+    let provider_id = row.provider_id.as_deref().unwrap_or(&row.event_id);
+    let ids = [row.event_id.as_str(), provider_id];
     let event = EventParts {
         event_type: row.event_type.as_deref(),
         method: "",

@@ -13,7 +13,7 @@ use hooks_verify::Locations;
 /// Conditions that must all match.
 #[derive(Debug, Clone, Default)]
 pub struct Search {
-    /// Event ids, delivery ids or event types. Unlike bare values, they match nothing else.
+    /// Event ids, provider ids or event types. Unlike bare values, they match nothing else.
     words: Vec<String>,
     /// What the user has entered in the search box.
     query: EventSearch,
@@ -63,7 +63,7 @@ impl Search {
         }
     }
 
-    /// Adds an event id, a delivery id or an event type.
+    /// Adds an event id, a provider id or an event type.
     pub fn with_word(mut self, word: &str) -> Self {
         self.words.push(word.to_owned());
         self.terms.push(word_term(word));

@@ -49,7 +49,7 @@ pub fn bare_term(value: &str) -> Term {
     term(b'v', &fold_case(value), None)
 }
 
-/// The term of an event id, a delivery id or an event type.
+/// The term of an event id, a provider id or an event type.
 pub fn word_term(word: &str) -> Term {
     term(b'k', "", Some(word))
 }

@@ -50,7 +50,7 @@ hooks_core::statements! {
 
     /// A subscription of one of the sources `$visible`, or of any.
     ANY_SUBSCRIPTION =
-        "select id from hooks_relay.push_subscriptions
+        "select id from hooks_relay.subscriptions
          where deleted_at is null and ($visible::text[] is null or source = any($visible))
          limit 1";
 }
@@ -65,7 +65,7 @@ pub struct SubscriptionFacts {
     pub read_at: OffsetDateTime,
     pub has_script: bool,
     pub has_ordering_key: bool,
-    pub is_latest_only: bool,
+    pub is_debounced: bool,
     /// The encrypted settings, if they contain certificates.
     pub sealed_certificates: Option<Vec<u8>>,
     /// It may contain a credential, so no message shows it.
@@ -73,7 +73,7 @@ pub struct SubscriptionFacts {
     pub signing: SigningScheme,
     pub forward_credentials: bool,
     pub preserve_path: bool,
-    pub resign: bool,
+    pub renew_signatures: bool,
     /// Its own timeout.
     timeout_seconds: Option<f64>,
     /// Whether hooks.yaml defines it.
@@ -120,7 +120,7 @@ pub struct SubscriptionFacts {
     pub blocked_since: Option<OffsetDateTime>,
     /// The deliveries that block their keys, oldest failure first.
     pub blockers: Vec<DeliveryId>,
-    /// With `latest_only`: the last delivery that was tried for the first blocker's key.
+    /// With `debounce`: the last delivery that was tried for the first blocker's key.
     pub blocked_example: Option<Json<LastTry>>,
     /// The first failure of the open delivery that has been failing longest.
     pub retrying_since: Option<OffsetDateTime>,
@@ -322,7 +322,7 @@ pub(crate) async fn forget_processes(
     Ok(rows.first().map(|row| row.get("service")))
 }
 
-/// Whether the database is a restored dump for which nobody has run `doctor --after-restore`.
+/// Whether the database is a restored dump for which nobody has run `admin after-restore`.
 pub(crate) async fn is_restored(db: &Connection) -> Result<bool, StoreError> {
     Ok(db.row(query!(RESTORED)).await?.is_some())
 }

@@ -25,12 +25,12 @@ lag as materialized (
 subscriptions as (
     select subscription.id, subscription.name, subscription.source, subscription.updated_at,
         subscription.ordering_key is not null as has_ordering_key,
-        subscription.latest_only is not null as is_latest_only,
+        subscription.debounce is not null as is_debounced,
         'transform' = any(subscription.encrypted_names) as has_script,
         case when 'tls' = any(subscription.encrypted_names)
             then subscription.encrypted_settings end as sealed_certificates,
         subscription.url, subscription.signing, subscription.forward_credentials,
-        subscription.preserve_path, subscription.declared, subscription.resign,
+        subscription.preserve_path, subscription.declared, subscription.renew_signatures,
         extract(epoch from subscription.timeout)::float8 as timeout_seconds,
         case when subscription.encrypted_names && '{headers,basic_auth,oauth2}'
             then subscription.encrypted_settings end as sealed_headers,
@@ -56,7 +56,7 @@ subscriptions as (
         lag.is_upper_bound is true as is_upper_bound,
         extract(epoch from clock_timestamp() - lag.oldest_at)::float8 as oldest_seconds,
         lag.oldest_at, lag.lagging_since, lag.limited_by
-    from hooks_relay.push_subscriptions subscription
+    from hooks_relay.subscriptions subscription
     join hooks_relay.subscription_cursors cursor_row on cursor_row.subscription_id = subscription.id
     left join hooks_relay.renewing_subscriptions renewal on renewal.id = subscription.id
     left join selective_providers provider on provider.source = subscription.source
@@ -116,9 +116,9 @@ cross join lateral (
     select min(since) as since, array_agg(delivery_id order by since, sequence) as ids
     from hooks_relay.blocked_keys(subscription.id)
     where subscription.has_ordering_key and subscription.open > 1
-        or subscription.is_latest_only and subscription.open > 0
+        or subscription.is_debounced and subscription.open > 0
 ) blocked
--- With `latest_only`, the first blocker may be untried. The last delivery of its key that was tried
+-- With `debounce`, the first blocker may be untried. The last delivery of its key that was tried
 -- shows the failure.
 left join lateral (
     select earlier.id
@@ -131,7 +131,7 @@ left join lateral (
         order by sequence desc
         limit (select 1000)
     ) earlier
-    where subscription.is_latest_only and blocker.id = blocked.ids[1]
+    where subscription.is_debounced and blocker.id = blocked.ids[1]
         and earlier.key_hash = blocker.key_hash and earlier.tries > 0
     order by earlier.sequence desc
     limit 1
@@ -163,7 +163,7 @@ left join lateral (
         union
         (select id, attempts + unsent_total, unsent_history
          from hooks_relay.overdue_deliveries(subscription.id)
-         where subscription.is_latest_only and attempts + unsent_total > 0
+         where subscription.is_debounced and attempts + unsent_total > 0
          order by period_ends_at
          limit 10)
     ) candidate

@@ -16,7 +16,7 @@ use hooks_core::event::header;
 use hooks_http1::destination::origin;
 use hooks_inspector_api::push::{
     Attempt, BulkCancel, BulkCancelResult, BulkRetry, BulkRetryResult, Delivery, DeliveryDetail,
-    DeliveryQuery, Subscription,
+    DeliveryQuery, StateFilter, Subscription,
 };
 use hooks_outgoing::handler_error::mask_stored;
 use hooks_push_api::encrypted::EncryptedSetting;
@@ -326,7 +326,6 @@ pub(crate) async fn bulk_retry(
         until: input.until.map(Into::into),
         status: input.status,
         cause: None,
-        retrying: None,
         ids: input.ids,
         state: input.state,
         within: None,
@@ -352,11 +351,7 @@ pub(crate) async fn retry_matching(
     filter: &BulkFilter,
     mode: BulkMode,
 ) -> Result<RetrySummary, Error> {
-    if let Some(state) = filter.state
-        && !matches!(state, DeliveryState::Failed | DeliveryState::Pending)
-    {
-        return Err(Error::invalid("state: must be failed or pending"));
-    }
+    ensure_undelivered(filter.state)?;
     if filter.ids.as_ref().is_some_and(|ids| ids.len() > MAX_IDS) {
         return Err(Error::invalid(format!("ids: at most {MAX_IDS}")));
     }
@@ -386,7 +381,7 @@ pub(crate) async fn run_retry(
 
     Ok(BulkRetryResult {
         count: summary.count,
-        queued: summary.queued,
+        batches: summary.queued,
         pending: summary.pending,
         failed: summary.count - summary.pending,
         replaced: summary.replaced,
@@ -411,20 +406,30 @@ fn operator_sources(context: &RequestContext) -> Option<Vec<String>> {
     }
 }
 
-/// The state of the deliveries that a bulk cancellation takes: pending, unless it asks for failed.
-pub(crate) fn state_to_cancel(requested: Option<DeliveryState>) -> Result<DeliveryState, Error> {
-    let state = requested.unwrap_or(DeliveryState::Pending);
-    if !matches!(state, DeliveryState::Pending | DeliveryState::Failed) {
-        return Err(Error::invalid("state: must be failed or pending"));
+/// Fails if the filter selects deliveries that can be neither retried nor cancelled.
+fn ensure_undelivered(state: Option<StateFilter>) -> Result<(), Error> {
+    if state.is_some_and(|state| !StateFilter::UNDELIVERED.contains(&state)) {
+        return Err(Error::invalid(
+            "state: must be waiting, retrying, pending, failed or failures",
+        ));
     }
-    Ok(state)
+    Ok(())
+}
+
+/// The states of the deliveries that a bulk cancellation takes. The default is `pending`.
+pub(crate) fn states_to_cancel(state: Option<StateFilter>) -> Result<Vec<DeliveryState>, Error> {
+    ensure_undelivered(state)?;
+
+    let mut states = state.unwrap_or(StateFilter::Pending).states().to_vec();
+    states.retain(|state| *state != DeliveryState::Processing);
+    Ok(states)
 }
 
 pub(crate) async fn bulk_cancel(
     context: RequestContext,
     Json(input): Json<BulkCancel>,
 ) -> Result<Json<BulkCancelResult>, Error> {
-    let state = state_to_cancel(input.state)?;
+    let states = states_to_cancel(input.state)?;
     if input.state.is_some() && input.include_failed {
         return Err(Error::invalid(
             "state: cannot be combined with include_failed",
@@ -447,11 +452,11 @@ pub(crate) async fn bulk_cancel(
         source: rights::only_source(&context.caller, &subscription),
         from: input.from.map(Into::into),
         until: input.until.map(Into::into),
-        retrying: None,
+        retrying: input.state.and_then(StateFilter::retrying),
     };
 
     let mut cancelled = 0;
-    if state == DeliveryState::Pending {
+    if states.contains(&DeliveryState::Pending) {
         // The backlog comes first, so that no worker turns it into deliveries after these were
         // cancelled.
         cancelled += cancel_backlog(&context, &db, &subscription, &input).await?;
@@ -464,7 +469,7 @@ pub(crate) async fn bulk_cancel(
     }
 
     // The failed deliveries come last, because a pending one can fail meanwhile.
-    if state == DeliveryState::Failed || input.include_failed {
+    if states.contains(&DeliveryState::Failed) || input.include_failed {
         cancelled += if input.dry_run {
             count_failed(&db, scope).await?.count
         } else {
@@ -480,14 +485,15 @@ pub(crate) async fn bulk_cancel(
 
 /// Cancels the backlog: the events that have no delivery yet. Returns their number.
 ///
-/// A request with a period leaves the backlog alone.
+/// A request with a period, or for deliveries that are retrying, leaves the backlog alone.
 async fn cancel_backlog(
     context: &RequestContext,
     db: &Connection,
     subscription: &Subscription,
     input: &BulkCancel,
 ) -> Result<i64, Error> {
-    if input.from.is_some() || input.until.is_some() {
+    let is_for_retrying = input.state.and_then(StateFilter::retrying) == Some(true);
+    if input.from.is_some() || input.until.is_some() || is_for_retrying {
         return Ok(0);
     }
 

@@ -93,16 +93,7 @@ pub fn signature_advice(context: &RequestContext, subscription: &Subscription) -
 /// Keeps users from replacing the provider's secret in a handler that already works.
 pub fn secret_advice(context: &RequestContext, subscription: &Subscription) -> Option<String> {
     let provider = signing_provider(context, subscription)?;
-    let consequence = if has_signed_url(context, subscription) {
-        "which is valid only for the URL that you entered there"
-    } else {
-        "so a handler that checks it keeps the secret that it has"
-    };
-
-    Some(format!(
-        "Requests keep the signature of {provider}, {consequence}. You need the following secret \
-         only if you want to check hooks' own signature instead."
-    ))
+    Some(format!("Not needed to check the signature of {provider}."))
 }
 
 /// Warns that a test is not a form, if the subscription signs like a provider that sends forms.
@@ -181,12 +172,13 @@ fn late_events_note(context: &RequestContext, subscription: &Subscription) -> Op
         return None;
     }
 
-    let is_on = subscription.settings.resign && context.state.source(source)?.resign;
+    let is_on =
+        subscription.settings.renew_signatures && context.state.source(source)?.renew_signatures;
     if is_on || !scheme.time_protected {
         return None;
     }
 
-    let mut note = "`resign` is off, so late events keep their old signature".to_owned();
+    let mut note = "`renew_signatures` is off, so late events keep their old signature".to_owned();
     if let Some(lifetime) = scheme.signature_lifetime {
         let lifetime = phrases::duration(lifetime.as_secs_f64());
         note += &format!(", which expires after {lifetime}");
@@ -194,9 +186,9 @@ fn late_events_note(context: &RequestContext, subscription: &Subscription) -> Op
     Some(format!("{note}; turn it on, {OLD_SIGNATURE_ADVICE}"))
 }
 
-/// Warns if the provider's signature ages during the wait of `latest_only`, and is not renewed.
+/// Warns if the provider's signature ages during the wait of `debounce`, and is not renewed.
 fn ageing_warning(context: &RequestContext, subscription: &Subscription) -> Option<String> {
-    let period = subscription.settings.latest_only?;
+    let period = subscription.settings.debounce?;
     late_events_note(context, subscription)?;
 
     Some(format!(
@@ -566,8 +558,8 @@ async fn change_or_check(
     let mut edited = updated.subscription.clone();
     edited.settings = edited.settings.with(settings)?;
 
-    let replaces_other_events = edited.settings.latest_only.is_some()
-        && (has_changed("latest_only") || has_changed("where"));
+    let replaces_other_events =
+        edited.settings.debounce.is_some() && (has_changed("debounce") || has_changed("where"));
     if has_changed("ordering_key") || replaces_other_events {
         let keys = ordering::try_keys(context, &edited.source, &edited.settings).await;
         updated.warnings.extend(keys.warnings);
@@ -575,7 +567,7 @@ async fn change_or_check(
             updated.key_preview = keys.preview;
         }
     }
-    if has_changed("latest_only") || has_changed("resign") {
+    if has_changed("debounce") || has_changed("renew_signatures") {
         updated.warnings.extend(ageing_warning(context, &edited));
     }
     if has_changed("timeout") {
@@ -688,7 +680,7 @@ pub(crate) async fn test(context: RequestContext) -> Result<WithHeader<NoContent
     let db = context.connection().await?;
     let test = test_requests::request(&db, &context.actor(), &subscription.id).await?;
 
-    let location = format!("/api/push-subscriptions/{}/tests/{test}", subscription.id);
+    let location = format!("/api/subscriptions/{}/tests/{test}", subscription.id);
     Ok(WithHeader(NoContent, "Location", location))
 }
 

@@ -13,7 +13,7 @@ use hooks_core::db::Connection;
 use hooks_core::sources::Entry;
 use hooks_ingest_api::recovery::Recovery;
 use hooks_inspector_api::sources::{
-    Listener, ListenerQuery, ManagedBy, SecretRenewal, Source, SourceDetail, SourceSettings,
+    Listener, ListenerQuery, ManagedBy, SecretWindow, Source, SourceDetail, SourceSettings,
     SourceStatus, TURNED_OFF,
 };
 use hooks_inspector_api::store::captured;
@@ -131,7 +131,7 @@ fn view(
         last_provider_sequence: head.and_then(|head| head.provider_sequence),
         last_provider_received_at: head.and_then(|head| head.provider_received_at.map(Timestamp)),
         listeners: head.map_or(0, |head| head.listeners),
-        push_subscriptions: head.map_or(0, |head| head.subscriptions),
+        subscriptions: head.map_or(0, |head| head.subscriptions),
         last_hour,
     }
 }
@@ -341,7 +341,7 @@ pub(crate) async fn last_runs(
 }
 
 /// Lets the provider set or replace its secret for a while.
-pub(crate) async fn open_renewal(context: &RequestContext) -> Result<OffsetDateTime, Error> {
+pub(crate) async fn open_secret_window(context: &RequestContext) -> Result<OffsetDateTime, Error> {
     let source = context.param("source");
     // PostgreSQL rejects text with NUL.
     if source.contains('\0') {
@@ -349,15 +349,15 @@ pub(crate) async fn open_renewal(context: &RequestContext) -> Result<OffsetDateT
     }
 
     let db = context.connection().await?;
-    let until = captured::renew(&db, &context.actor(), source).await?;
+    let until = captured::accept_secret(&db, &context.actor(), source).await?;
     until.ok_or(Error::NotFound(
         "handshake: this source does not get its secret in one",
     ))
 }
 
-pub(crate) async fn renew_secret(context: RequestContext) -> Result<Json<SecretRenewal>, Error> {
-    let until = open_renewal(&context).await?;
-    let view = SecretRenewal {
+pub(crate) async fn accept_secret(context: RequestContext) -> Result<Json<SecretWindow>, Error> {
+    let until = open_secret_window(&context).await?;
+    let view = SecretWindow {
         source: context.param("source").to_owned(),
         renewable_until: Timestamp(until),
     };

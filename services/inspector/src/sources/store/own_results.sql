@@ -7,7 +7,7 @@ with unsubscribed as materialized (
     -- With `not exists`, PostgreSQL may read the subscriptions of all sources.
     left join lateral (
         select id
-        from hooks_relay.push_subscriptions
+        from hooks_relay.subscriptions
         where source = listed.source and deleted_at is null
         limit 1
     ) subscription on true

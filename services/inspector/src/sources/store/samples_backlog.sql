@@ -20,7 +20,7 @@ failures as (
         order by subscription_id desc, id desc
         limit (select 10001)
     ) failure
-    where (select deleted_at is null from hooks_relay.push_subscriptions where id = with_failed.id)
+    where (select deleted_at is null from hooks_relay.subscriptions where id = with_failed.id)
     limit 10001
 )
 select coalesce(sum(events), 0)::bigint as pending,

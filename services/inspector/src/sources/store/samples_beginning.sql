@@ -10,6 +10,6 @@ where series = 'total' and subject = 'sequence' and at >= (
             where sample.series = $series and sample.subject = request.subject
             order by sample.at limit 1)
         when 'pending' then (
-            select created_at from hooks_relay.push_subscriptions where id = request.subject)
+            select created_at from hooks_relay.subscriptions where id = request.subject)
     end))
     from unnest($subjects::text[]) as request (subject))

@@ -19,7 +19,7 @@ left join (
     where seen_at > now() - interval '20 seconds' group by source
 ) as listener_count on listener_count.source = head.source
 left join (
-    select source, count(*) as total from hooks_relay.push_subscriptions
+    select source, count(*) as total from hooks_relay.subscriptions
     where deleted_at is null group by source
 ) as subscription_count on subscription_count.source = head.source
 where $source::text is null or head.source = $source

@@ -58,7 +58,7 @@ values ('sub_busy', 'alpha'), ('sub_quiet', 'alpha'), ('sub_down', 'beta'),
     ('sub_ordered', 'gamma'), ('sub_rated', 'gamma'), ('sub_streamed', 'delta'),
         ('sub_paused', 'theta'),
     ('sub_keyed', 'gamma');
-insert into push_subscriptions (id, name, source, url, secret, ordered, rate, filter,
+insert into subscriptions (id, name, source, url, secret, ordered, rate, filter,
     created_by, created_at)
 select id, id, source, '{receiver}' || id, '', id = 'sub_ordered',
     case id when 'sub_rated' then 100 end,
@@ -68,13 +68,13 @@ from fixture.size, lateral (
     table fixture.subscriptions
     union all select 'sub_unused_' || n, 'quiet-' || 1 + n / 10
     from generate_series(0, subscriptions - 1) n) s;
-update push_subscriptions set ordering_key = '{data.id,data.kind}' where id = 'sub_keyed';
+update subscriptions set ordering_key = '{data.id,data.kind}' where id = 'sub_keyed';
 insert into subscription_cursors (subscription_id, source, cursor, filter_id, state_at,
     last_attempt_succeeded)
 select id, source, last_sequence,
     case when filter is not null or ordering_key is not null then gen_random_uuid() end,
     created_at, true
-from push_subscriptions join source_heads using (source) order by id;
+from subscriptions join source_heads using (source) order by id;
 update subscription_cursors set state = 'paused', cursor = 0 where subscription_id = 'sub_paused';
 update subscription_cursors
 set last_attempt_succeeded = false, consecutive_failures = 1000,

@@ -199,7 +199,7 @@ impl EncryptedSetting {
     }
 }
 
-/// The content of the column `push_subscriptions.encrypted_settings`.
+/// The content of the column `subscriptions.encrypted_settings`.
 /// [`SubscriptionSettings`](super::settings::SubscriptionSettings) describes the limits of the
 /// fields.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, derive_more::Debug)]

@@ -72,7 +72,7 @@ fn unknown_on_failure_is_reported_with_the_choices() {
 
     assert_eq!(
         errors,
-        [FieldError::new("on_failure", "must be park or stop")]
+        [FieldError::new("on_failure", "must be continue or stop")]
     );
 }
 
@@ -83,7 +83,7 @@ fn all_invalid_settings_are_reported() {
     bad.settings = SubscriptionSettings {
         max_in_flight: 0,
         rate: Some(-1.0),
-        record_response: 5000,
+        recorded_response_bytes: 5000,
         success_statuses: vec![302, 600],
         signing: SigningScheme::Preset("morse".into()),
         r#where: Some(json!({"body": {"$gt": true}})),
@@ -95,7 +95,7 @@ fn all_invalid_settings_are_reported() {
         "max_in_flight",
         "name",
         "rate",
-        "record_response",
+        "recorded_response_bytes",
         "retry.schedule[0]",
         "secret",
         "signing",

@@ -394,7 +394,7 @@ impl Filtering {
             } else if key.as_ref().is_some_and(|key| key.check().is_err()) {
                 store::disable_unusable(connection, id, "ordering_key").await?;
             } else {
-                let key = KeyRule::new(key, stored.is_latest_only);
+                let key = KeyRule::new(key, stored.is_debounced);
                 let rules = Arc::new(Rules { filter, key });
                 self.filters.insert(stored.filter_id, rules);
             }

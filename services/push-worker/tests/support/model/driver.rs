@@ -35,9 +35,9 @@ const MAX_INTERRUPTIONS: usize = 5;
 
 const RESET: &str =
     "delete from deliveries; delete from changed_keys; delete from cancelled_backlogs;
-    delete from events; delete from event_days; delete from push_subscriptions;
+    delete from events; delete from event_days; delete from subscriptions;
     update source_heads set last_sequence = 0;
-    insert into push_subscriptions (id, source, name, url, secret, created_by)
+    insert into subscriptions (id, source, name, url, secret, created_by)
     values ('sub_model', 'render', 'model', 'http://127.0.0.1:9/', '', 'tester');
     insert into subscription_cursors (subscription_id, source, cursor)
     values ('sub_model', 'render', 0)";
@@ -104,7 +104,11 @@ impl Driver {
         let mut settings = settings_of(story.settings.order);
         settings["max_in_flight"] = json!(story.settings.max_in_flight);
         settings["where"] = json!(story.settings.has_filter.then_some("n?"));
-        settings["on_failure"] = json!(if story.settings.stops { "stop" } else { "park" });
+        settings["on_failure"] = json!(if story.settings.stops {
+            "stop"
+        } else {
+            "continue"
+        });
         change(&self.setup, settings).await;
 
         let mut play = Play {
@@ -209,7 +213,7 @@ impl Play<'_> {
         let filter = filters.expect("filters").remove(0);
         let rule = KeyRule::new(
             filter.ordering_key.map(OrderingKey::from),
-            filter.is_latest_only,
+            filter.is_debounced,
         );
 
         let page = store::next_events(db, SOURCE, subscription.cursor, subscription.newest, PAGE);

@@ -12,7 +12,7 @@ use hooks_core::db::{Connection, ConnectionOptions, Target, connect, transaction
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_filter::{Document, EventParts};
 use hooks_inspector_api::bulk_replay::BulkReplay;
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy, Trip};
 use serde_json::{Value, json};
@@ -55,7 +55,7 @@ pub fn settings_of(order: Order) -> Value {
     json!({
         "ordered": order == Order::Ordered,
         "ordering_key": order.has_ordering_key().then_some("key"),
-        "latest_only": order.is_latest_only().then(|| format!("{PERIOD}m")),
+        "debounce": order.is_debounced().then(|| format!("{PERIOD}m")),
     })
 }
 
@@ -144,7 +144,7 @@ impl Operator {
     /// The client of a bulk replay requests one batch after another (ADR 48).
     async fn replay_in_batches(&self, events: &[NamedEvent]) -> Result<(), OperatorError> {
         let actor = &tester();
-        let recipients = find_recipients(&self.db, actor, SOURCE, &PushTargets::All).await?;
+        let recipients = find_recipients(&self.db, actor, SOURCE, &ReplayTargets::All).await?;
         let recipient = &recipients[0];
         let request = BulkReplay {
             source: SOURCE.to_owned(),

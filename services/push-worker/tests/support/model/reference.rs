@@ -676,7 +676,7 @@ impl Reference {
         self.events[index].state = State::Pending;
 
         let event = &mut self.events[index];
-        if self.settings.order.is_latest_only() && event.key.is_some() {
+        if self.settings.order.is_debounced() && event.key.is_some() {
             event.has_period = true;
             event.cycle.due = Deadline::at(self.now + PERIOD);
         }
@@ -721,7 +721,7 @@ impl Reference {
         Ok(())
     }
 
-    /// With `latest_only`, a bulk retry "sends only the newest event of each key".
+    /// With `debounce`, a bulk retry "sends only the newest event of each key".
     fn retry_in_bulk(&mut self, index: usize, new_state: State) -> Checked {
         let key = self.key_of(self.events[index].customer);
         let supersedes = |newer: &Event| {
@@ -731,7 +731,7 @@ impl Reference {
             );
             // It "doesn't recognise newer events that were sent before the change".
             let has_same_key = key == Some(Key::SameForAll) || key.is_some() && newer.key == key;
-            self.settings.order.is_latest_only() && has_same_key && counts
+            self.settings.order.is_debounced() && has_same_key && counts
         };
 
         if let State::Replaced(by) = new_state {

@@ -8,7 +8,7 @@ use proptest::sample::select;
 /// itself takes make nothing due.
 pub type Minutes = u64;
 
-/// The period of `latest_only`.
+/// The period of `debounce`.
 pub const PERIOD: Minutes = 30;
 /// The retry schedule. One wait ends before a period, and one after it.
 pub const SCHEDULE: [Minutes; 2] = [5, 60];
@@ -45,12 +45,12 @@ impl Order {
         matches!(self, Self::ByKey | Self::LatestByKey)
     }
 
-    pub fn is_latest_only(self) -> bool {
+    pub fn is_debounced(self) -> bool {
         matches!(self, Self::Latest | Self::LatestByKey)
     }
 
     pub fn has_keys(self) -> bool {
-        self.has_ordering_key() || self.is_latest_only()
+        self.has_ordering_key() || self.is_debounced()
     }
 }
 

@@ -293,7 +293,7 @@ fn ordering_section(preset: &Preset, ordering: &OrderingSetup) -> [String; 3] {
     );
 
     let mut lines = vec![format!(
-        "hooksctl push add {} https://app.example.com/webhooks",
+        "hooksctl subscriptions add {} https://app.example.com/webhooks",
         source_name(preset)
     )];
     lines.extend(
@@ -330,7 +330,7 @@ fn credential_section(preset: &Preset, credential: &SourceCredential) -> [String
         credential.risk()
     );
     let command = format!(
-        "hooksctl push add {} https://app.example.com/webhooks {}",
+        "hooksctl subscriptions add {} https://app.example.com/webhooks {}",
         source_name(preset),
         credential.options()
     );

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 const SUBSCRIPTION: &str = "sub_01kdy2r8n0f5j3p7s1v6y9a4ce";
 /// Replaces `PAUSED` in the data of an event.
 const PAUSED: &str = "Subscription shop has been paused for 60 minutes. 227 events are in the backlog. \
-    Run `hooksctl push resume shop` to send them.";
+    Run `hooksctl subscriptions resume shop` to send them.";
 
 struct SystemEvent {
     kind: &'static str,
@@ -24,8 +24,8 @@ struct SystemEvent {
 const EVENTS: &[SystemEvent] = &[
     SystemEvent {
         kind: "subscription.failing",
-        when: "Every try of an active subscription has failed for five minutes, including blocked \
-            and unsendable ones. `status` and `error` describe the last try. `pending` counts the \
+        when: "Every try of an active subscription has failed for five minutes, including those \
+            that sent no request. `status` and `error` describe the last try. `pending` counts the \
             events that wait; if it `is_upper_bound`, there may be fewer. The incident stays open \
             while any delivery keeps failing, so a [repeated](#repeated-alerts) event can also \
             mean that many do while others succeed. Its `error` is then null.",
@@ -68,8 +68,8 @@ const EVENTS: &[SystemEvent] = &[
             key](../concepts/ordering.md) wait for it. `data` names the one that has been failing \
             longest; `pending` counts up to 1,000, and `blocked_keys` up to 20. The event never \
             contains a key's value. It is not sent during `subscription.failing`. With \
-            `latest_only`, it is enough that a key keeps failing while its events are replaced. \
-            Then `data.latest_only` is true, and the delivery may already have been replaced.",
+            `debounce`, it is enough that a key keeps failing while its events are replaced. \
+            Then `data.debounce` is true, and the delivery may already have been replaced.",
         subject: SUBSCRIPTION,
         count: 1,
         data: r#"{"delivery_id": "dlv_01kdy3v5g0c8w2m6q9t4x7z1bh", "source": "github",
@@ -297,7 +297,7 @@ pub async fn check(db: &TestDb) -> Findings {
     let partitions = "select ensure_events_partition((now() at time zone 'UTC')::date + n)
         from generate_series(0, 1) n";
     db.execute(partitions, &[]).await;
-    let subscription = "insert into push_subscriptions (id, name, source, url, secret, created_by)
+    let subscription = "insert into subscriptions (id, name, source, url, secret, created_by)
         values ($1, 'shop', 'github', 'https://shop.example.com/webhooks', '', 'test')";
     db.execute(subscription, &[&SUBSCRIPTION]).await;
 

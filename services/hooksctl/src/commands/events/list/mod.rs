@@ -8,6 +8,7 @@ use super::hints::search_hints;
 use super::plan;
 use crate::args::Global;
 use crate::args::search::{SearchArgs, Selection};
+use crate::args::state::one_of;
 use crate::args::when::Period;
 use crate::error::CommandError;
 use crate::output::fields::List;
@@ -15,7 +16,7 @@ use crate::output::{Hint, hooksctl, note, printable, quoted, step, with_commands
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::events::PushFilter;
+use hooks_inspector_api::events::EventState;
 use rows::{COLUMNS, ListedEvent, PAGE_COLUMNS, Remainder, cells, page_cells};
 
 fn event_number(text: &str) -> Result<i64, String> {
@@ -68,13 +69,19 @@ pub struct ListArgs {
     /// Only events for this subscription (name or id)
     #[arg(long, short = 's', value_name = "NAME", conflicts_with = "containing")]
     subscription: Option<String>,
-    /// Only in this state, such as failed or undelivered
+    /// Only in this state, such as retrying
     ///
-    /// One of `delivered`, `failed` (given up), `pending` (waiting or retrying) and `cancelled`, or
-    /// `undelivered` for the last three. `none` finds events without deliveries. With
-    /// --subscription, only its state counts.
-    #[arg(long, conflicts_with = "containing")]
-    state: Option<PushFilter>,
+    /// One of `waiting`, `retrying`, `given-up`, `delivered`, `cancelled` and `replaced`. `backlog`
+    /// means waiting or retrying, and `failures` means retrying or given up. `undelivered` finds
+    /// what a subscription lacks, and `none` finds events without deliveries. With --subscription,
+    /// only its state counts.
+    #[arg(
+        long,
+        value_parser = one_of(&EventState::ALL),
+        hide_possible_values = true,
+        conflicts_with = "containing"
+    )]
+    state: Option<EventState>,
     /// Oldest first
     #[arg(long)]
     asc: bool,

@@ -1,6 +1,6 @@
 //! The rows of the list, and the two tables that show them.
 
-use crate::output::delivery::push_state;
+use crate::output::delivery::event_state;
 use crate::output::fields::{optional, time};
 use crate::output::{Colour, Column, Paint, printable, size};
 use hooks_inspector_api::events;
@@ -40,7 +40,7 @@ pub fn page_cells(event: &events::EventSummary) -> Vec<String> {
             &format!("{}/{}", printable(&event.source), event.sequence),
         ),
         paint.paint(Colour::Strong, &optional(event.summary.as_deref())),
-        push_state(paint, &event.source, &event.push),
+        event_state(paint, &event.source, &event.delivery_summary),
         paint.paint(Colour::Faint, &time(event.received_at)),
     ]
 }
@@ -63,6 +63,6 @@ pub fn cells(ListedEvent { source, event }: &ListedEvent) -> Vec<String> {
         ),
         size(event.body_bytes.unsigned_abs()),
         paint.paint(Colour::Faint, &time(event.received_at)),
-        paint.paint(Colour::Faint, &printable(&event.delivery_id)),
+        paint.paint(Colour::Faint, &printable(&event.provider_id)),
     ]
 }

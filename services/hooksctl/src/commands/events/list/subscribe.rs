@@ -69,7 +69,7 @@ async fn list_source(
         before: args.before,
         from,
         until,
-        delivery_id: args.provider_id.clone(),
+        provider_id: args.provider_id.clone(),
         event_type: args.event_type.clone(),
         filter: None,
         q: search.map(str::to_owned),

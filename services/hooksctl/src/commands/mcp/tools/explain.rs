@@ -10,7 +10,9 @@ use crate::output::delivery::error_headline;
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::events::{EventDetail, ExcludedSubscription};
-use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, DeliveryQuery, Subscription};
+use hooks_inspector_api::push::{
+    Attempt, Delivery, DeliveryDetail, DeliveryQuery, StateFilter, Subscription,
+};
 use hooks_inspector_api::sources::RejectedRequestDetail;
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
@@ -38,9 +40,10 @@ pub struct ListDeliveries {
     source: Option<Source>,
     /// The name of a subscription.
     subscription: Option<String>,
-    /// Only deliveries in this state. `pending` is waiting or retrying, and `failed` is given up.
-    #[schemars(with = "Option<String>", extend("enum" = DeliveryState::ALL))]
-    state: Option<DeliveryState>,
+    /// Only deliveries in this state. `failed` is given up, and `failures` adds those that are
+    /// retrying.
+    #[schemars(with = "Option<String>", extend("enum" = StateFilter::ALL))]
+    state: Option<StateFilter>,
     limit: Option<Limit>,
 }
 

@@ -11,10 +11,10 @@ use crate::output::delivery::is_stopped;
 use crate::output::{hooksctl, quoted};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use hooks_inspector_api::bulk_replay::{BulkReplay, EventRange};
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::push::Subscription;
 use hooks_outgoing::handler_error::is_error;
-use hooks_push_api::LatestOnly;
+use hooks_push_api::Debounce;
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -68,7 +68,7 @@ async fn queue(context: &Context, event: &EventArgument, name: &str) -> Result<V
             first: event.sequence,
             last: event.sequence,
         }]),
-        push: PushTargets::Only(vec![subscription.id]),
+        subscriptions: ReplayTargets::Only(vec![subscription.id]),
         ..BulkReplay::default()
     };
     let mut batch = inspector.replay_batch(&request).await?;
@@ -105,8 +105,8 @@ async fn queue(context: &Context, event: &EventArgument, name: &str) -> Result<V
         queued["advice"] =
             format!("{name} is {state}, so it sends nothing until it is resumed").into();
     }
-    if subscription.settings.latest_only.is_some() {
-        queued["resend_warning"] = LatestOnly::RESEND_WARNING.into();
+    if subscription.settings.debounce.is_some() {
+        queued["resend_warning"] = Debounce::RESEND_WARNING.into();
     }
     Ok(queued)
 }

@@ -98,7 +98,7 @@ impl FileReplay<'_> {
         let is_early = from.is_some_and(|from| message.received_at.0 < from.0);
         let is_late = until.is_some_and(|until| message.received_at.0 >= until.0);
         let wanted_id = self.args.provider_id.as_ref();
-        let has_other_id = wanted_id.is_some_and(|id| *id != message.delivery_id);
+        let has_other_id = wanted_id.is_some_and(|id| *id != message.provider_id);
         if is_early || is_late || has_other_id {
             return false;
         }

@@ -102,7 +102,9 @@ struct Line<'a> {
     source: String,
     sequence: i64,
     event_id: String,
-    delivery_id: String,
+    /// The exports of 1.x call it `delivery_id`.
+    #[serde(alias = "delivery_id")]
+    provider_id: String,
     event_type: Option<String>,
     received_at: Timestamp,
     method: String,
@@ -139,7 +141,7 @@ impl<'a> Line<'a> {
         for (name, text) in [
             ("source", self.source.as_str()),
             ("event_id", &self.event_id),
-            ("delivery_id", &self.delivery_id),
+            ("provider_id", &self.provider_id),
             ("event_type", self.event_type.as_deref().unwrap_or_default()),
             ("method", &self.method),
             ("path", &self.path),
@@ -194,7 +196,7 @@ impl<'a> Line<'a> {
             source: self.source,
             sequence: self.sequence,
             moves_cursor: false,
-            delivery_id: self.delivery_id,
+            provider_id: self.provider_id,
             event_id: self.event_id,
             event_type: self.event_type,
             received_at: self.received_at,

@@ -25,7 +25,7 @@ use time::OffsetDateTime;
 /// With a file, checks a recorded request: {"method", "url", "headers": [[name, value] …],
 /// "body_base64"}. It can also contain what the options set: `provider` or `config`, `secret` or
 /// `secrets`, `now`, and `tolerance`, `max_future`, `public_key`, `verify_token`, `cert_pem`,
-/// `allowed_origins`, `allow` and `remote_addr`.
+/// `cloudevents_origins`, `allow` and `remote_addr`.
 ///
 /// The exit code is 0 if the request verifies, and 1 if it does not.
 ///

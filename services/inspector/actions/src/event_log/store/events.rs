@@ -6,7 +6,7 @@ use hooks_core::event::Event;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::query;
 use hooks_core::timing::day::Day;
-use hooks_inspector_api::events::PushState;
+use hooks_inspector_api::events::DeliverySummary;
 use hooks_inspector_api::push::Delivery;
 use hooks_subscribe_api::duplicates::{self, Duplicates};
 use std::cmp::{Ordering, Reverse};
@@ -22,10 +22,10 @@ hooks_core::statements! {
     NEWEST = include_str!("newest.sql");
     OLDEST = include_str!("oldest.sql");
     LAST_BEFORE = include_str!("last_before.sql");
-    PUSH = include_str!("push.sql");
+    DELIVERY_SUMMARIES = include_str!("delivery_summaries.sql");
 
     /// One subscription, even if it is deleted.
-    SUBSCRIPTION = "select id, name, source from hooks_relay.push_subscriptions where id = $id";
+    SUBSCRIPTION = "select id, name, source from hooks_relay.subscriptions where id = $id";
 
     /// One event, unless it was erased. A body that is too large is omitted.
     SHOW =
@@ -91,13 +91,13 @@ impl EventRow {
     }
 
     /// The provider's id, else the relay's event id.
-    pub fn delivery_id(&self) -> &str {
+    pub fn provider_or_event_id(&self) -> &str {
         self.provider_id.as_deref().unwrap_or(&self.event_id)
     }
 
     /// The ids by which a search finds the event.
     pub fn ids(&self) -> [&str; 2] {
-        [&self.event_id, self.delivery_id()]
+        [&self.event_id, self.provider_or_event_id()]
     }
 }
 
@@ -385,16 +385,16 @@ pub async fn duplicates(
     Ok(duplicates::for_event(db, source, sequence).await?)
 }
 
-/// Counts the push deliveries of these events, by source and sequence. Events without any are left
+/// Counts the deliveries of these events, by source and sequence. Events without any are left
 /// out. With a subscription, only its deliveries count.
 ///
 /// # Errors
 /// If a statement fails.
-pub async fn push_states(
+pub async fn delivery_summaries(
     db: &Connection,
     rows: &[EventRow],
     subscription_id: Option<&SubscriptionId>,
-) -> Result<HashMap<(String, i64), PushState>, StoreError> {
+) -> Result<HashMap<(String, i64), DeliverySummary>, StoreError> {
     if rows.is_empty() {
         return Ok(HashMap::new());
     }
@@ -403,14 +403,14 @@ pub async fn push_states(
     let sequences: Vec<i64> = rows.iter().map(|row| row.sequence).collect();
 
     let mut states = HashMap::new();
-    let query = query!(PUSH {
+    let query = query!(DELIVERY_SUMMARIES {
         sources,
         sequences,
         subscription_id
     });
     for row in db.rows(query).await? {
         let event_key = (row.try_get("source")?, row.try_get("sequence")?);
-        states.insert(event_key, PushState::try_from_row(&row)?);
+        states.insert(event_key, DeliverySummary::try_from_row(&row)?);
     }
     Ok(states)
 }

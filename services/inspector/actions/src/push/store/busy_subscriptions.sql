@@ -51,7 +51,7 @@ from unnest($subscription_ids::text[]) as requested (id)
 cross join lateral (
     select definition.id, definition.name, cursor_row.state, cursor_row.source, cursor_row.cursor,
         cursor_row.failing_since is not null as is_failing
-    from hooks_relay.push_subscriptions definition
+    from hooks_relay.subscriptions definition
     join hooks_relay.subscription_cursors cursor_row on cursor_row.subscription_id = definition.id
     where definition.id = requested.id
     offset 0

@@ -3,7 +3,7 @@
 with
 -- Deletes the secrets at once. A trigger deletes the encrypted settings.
 deleted_subscription as (
-    update hooks_relay.push_subscriptions
+    update hooks_relay.subscriptions
     set deleted_at = clock_timestamp(), secret = '', previous_secret = null,
         previous_secret_until = null
     where id = $id and deleted_at is null

@@ -5,7 +5,7 @@ use crate::push::cause::Cause;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::query;
-use hooks_inspector_api::push::{Attempt, Delivery, MAX_COUNTED, Subscription};
+use hooks_inspector_api::push::{Attempt, Delivery, MAX_COUNTED, StateFilter, Subscription};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
@@ -19,7 +19,10 @@ hooks_core::statements! {
     /// filter.
     FOR_SUBSCRIPTION =
         "select id, sequence,
-             ($state::text is null or state = $state)
+             ($states::text[] is null or state = any($states))
+                 and ($retrying::bool is null or state = 'failed'
+                     or $retrying = (cycle_attempts + unsent > 0))
+                 and (not $only_replaced::bool or replaced_by is not null)
                  and ($from::timestamptz is null or received_at >= $from)
                  and ($until::timestamptz is null or received_at < $until) as wanted
          from hooks_relay.deliveries
@@ -31,7 +34,10 @@ hooks_core::statements! {
     /// The next deliveries of all subscriptions, newest first, and whether each matches the filter.
     NEWEST =
         "select id, sequence,
-             ($state::text is null or state = $state)
+             ($states::text[] is null or state = any($states))
+                 and ($retrying::bool is null or state = 'failed'
+                     or $retrying = (cycle_attempts + unsent > 0))
+                 and (not $only_replaced::bool or replaced_by is not null)
                  and ($from::timestamptz is null or received_at >= $from)
                  and ($until::timestamptz is null or received_at < $until)
                  and ($sources::text[] is null or source = any($sources)) as wanted
@@ -43,8 +49,7 @@ hooks_core::statements! {
     /// As [`NEWEST`], using the index of failed deliveries.
     NEWEST_FAILED =
         "select id, sequence,
-             ($state::text is null or state = $state)
-                 and ($from::timestamptz is null or received_at >= $from)
+             ($from::timestamptz is null or received_at >= $from)
                  and ($until::timestamptz is null or received_at < $until)
                  and ($sources::text[] is null or source = any($sources)) as wanted
          from hooks_relay.deliveries
@@ -55,7 +60,7 @@ hooks_core::statements! {
     /// The deliveries of an event.
     FOR_EVENT =
         "select delivery.id
-         from hooks_relay.push_subscriptions subscription
+         from hooks_relay.subscriptions subscription
          join hooks_relay.deliveries delivery on delivery.subscription_id = subscription.id
              and delivery.source = $source and delivery.sequence = $sequence
          where subscription.source = $source
@@ -109,7 +114,7 @@ pub struct DeliveryFilter<'a> {
     /// Only events of these sources.
     pub sources: Option<&'a [String]>,
     /// Only deliveries in this state.
-    pub state: Option<DeliveryState>,
+    pub state: Option<StateFilter>,
     /// Only events received at or after this time.
     pub from: Option<OffsetDateTime>,
     /// Only events received before this time.
@@ -215,11 +220,17 @@ async fn scan_subscription(
     filter: &DeliveryFilter<'_>,
 ) -> Result<Vec<DeliveryPosition>, StoreError> {
     let limit = filter.scan_limit();
+    let states = filter.state.map(StateFilter::states);
+    let retrying = filter.state.and_then(StateFilter::retrying);
+    let only_replaced = filter.state == Some(StateFilter::Replaced);
+
     let query = query!(FOR_SUBSCRIPTION {
         subscription_id,
         source,
         before_sequence: filter.before_sequence,
-        state: filter.state,
+        states,
+        retrying,
+        only_replaced,
         from: filter.from,
         until: filter.until,
         limit
@@ -242,10 +253,9 @@ async fn scan_all(
     } = *filter;
     let limit = filter.scan_limit();
 
-    if state == Some(DeliveryState::Failed) {
+    if state == Some(StateFilter::Failed) {
         let query = query!(NEWEST_FAILED {
             before_id,
-            state,
             from,
             until,
             sources,
@@ -253,9 +263,14 @@ async fn scan_all(
         });
         Ok(db.list(query).await?)
     } else {
+        let states = state.map(StateFilter::states);
+        let retrying = state.and_then(StateFilter::retrying);
+        let only_replaced = state == Some(StateFilter::Replaced);
         let query = query!(NEWEST {
             before_id,
-            state,
+            states,
+            retrying,
+            only_replaced,
             from,
             until,
             sources,

@@ -15,7 +15,7 @@ select delivery.id, delivery.subscription_id, subscription.name as subscription_
                 where earlier.delivery_id = delivery.id and earlier.outcome = 'succeeded')
         else false
     end as delivered_before_cancel,
-    subscription.latest_only is not null as is_latest_only,
+    subscription.debounce is not null as is_debounced,
     case when delivery.state = 'cancelled' then delivery.replaced_by end as replaced_by,
     delivery.state = 'pending'
         and hooks_relay.waits_for_period(delivery.next_attempt_at, delivery.period_ends_at)
@@ -27,7 +27,7 @@ select delivery.id, delivery.subscription_id, subscription.name as subscription_
     attempt.error_kind as last_error_kind
 from unnest($ids::text[]) with ordinality as requested (id, ordinal)
 join hooks_relay.deliveries delivery on delivery.id = requested.id
-join hooks_relay.push_subscriptions subscription on subscription.id = delivery.subscription_id
+join hooks_relay.subscriptions subscription on subscription.id = delivery.subscription_id
 join hooks_relay.subscription_cursors cursor_row
     on cursor_row.subscription_id = delivery.subscription_id
 left join hooks_relay.attempts attempt

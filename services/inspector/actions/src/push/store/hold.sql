@@ -7,6 +7,6 @@ set held_until = clock_timestamp() + interval '30 seconds',
         case when held_until > clock_timestamp() then array_remove(held_by, $action_id::uuid) end,
         $action_id)
 where subscription_id = $subscription_id and (
-    select ordered or hooks_relay.has_keys(ordering_key, latest_only)
-    from hooks_relay.push_subscriptions
+    select ordered or hooks_relay.has_keys(ordering_key, debounce)
+    from hooks_relay.subscriptions
     where id = $subscription_id)

@@ -3,7 +3,7 @@
 --
 -- Returns the cursor and the newest sequence, or no row if the source does not exist.
 with new_subscription as (
-    insert into hooks_relay.push_subscriptions (id, source, name, url, secret, created_by, declared)
+    insert into hooks_relay.subscriptions (id, source, name, url, secret, created_by, declared)
     values ($id, $source, $name, $url, $secret, $created_by, $declared)
     returning id, source
 )

@@ -20,7 +20,7 @@ lag as materialized (
 select subscription.id, subscription.source,
     -- Keep this in step with `status_page.sql`.
     to_jsonb(subscription) - '{secret, previous_secret, encrypted_settings, filter}'::text[]
-        || jsonb_build_object('latest_only', hooks_relay.duration_text(subscription.latest_only))
+        || jsonb_build_object('debounce', hooks_relay.duration_text(subscription.debounce))
         || jsonb_build_object('timeout', hooks_relay.duration_text(subscription.timeout))
         || jsonb_build_object('where', subscription.filter) as settings,
     subscription.encrypted_names, subscription.created_at, subscription.created_by,
@@ -65,7 +65,7 @@ select subscription.id, subscription.source,
     case when renewal.id is not null
         then renewal.has_secrets or subscription.updated_at > now() - interval '10 seconds'
     end as renews_signatures
-from hooks_relay.push_subscriptions subscription
+from hooks_relay.subscriptions subscription
 join hooks_relay.subscription_cursors cursor_row on cursor_row.subscription_id = subscription.id
 left join hooks_relay.renewing_subscriptions renewal on renewal.id = subscription.id
 left join lag on lag.subscription_id = subscription.id

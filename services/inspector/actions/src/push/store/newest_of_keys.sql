@@ -4,7 +4,7 @@
 with subscription as materialized (
     -- Without an ordering key, all events have the same key, also those from before the setting.
     select source, case when ordering_key is null then ($key_hashes::uuid[])[1] end as shared_key
-    from hooks_relay.push_subscriptions
+    from hooks_relay.subscriptions
     where id = $subscription_id
 )
 select

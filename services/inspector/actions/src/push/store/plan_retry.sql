@@ -11,9 +11,9 @@ select candidate.subscription_id, candidate.state, count(*) as count,
     bool_or(candidate.matched_filter_id is distinct from candidate.filter_id) as predates_settings,
     min(candidate.source) as source,
     (
-        select latest_only is not null from hooks_relay.push_subscriptions
+        select debounce is not null from hooks_relay.subscriptions
         where id = candidate.subscription_id
-    ) as is_latest_only,
+    ) as is_debounced,
     coalesce((array_agg(candidate.source) filter (where is_unchecked))[:1000], '{}') as sources,
     coalesce((array_agg(candidate.sequence) filter (where is_unchecked))[:1000], '{}') as sequences
 from (
@@ -56,7 +56,7 @@ cross join lateral (
         and candidate.matched_filter_id is distinct from candidate.filter_id
         -- A subscription with only an ordering key has a `filter_id`, too.
         and candidate.subscription_id in (
-            select id from hooks_relay.push_subscriptions where filter is not null)
+            select id from hooks_relay.subscriptions where filter is not null)
 ) filter_check (is_unchecked)
 where ($subscription_id::text is null or candidate.subscription_id = $subscription_id)
     and ($source::text is null or candidate.source = $source)
@@ -68,7 +68,7 @@ where ($subscription_id::text is null or candidate.subscription_id = $subscripti
         order by attempt.number desc
         limit 1))
     and ($ids::text[] is null or candidate.id = any($ids))
-    and ($state::text is null or candidate.state = $state)
+    and ($states::text[] is null or candidate.state = any($states))
     and ($within_sources::text[] is null
         or candidate.source = any($within_sources) and not candidate.from_other_source)
 group by candidate.subscription_id, candidate.state

@@ -8,18 +8,18 @@ insert into hooks_relay.deliveries as delivery (
     replayed, from_other_source, matched_filter_id, key_hash)
 select event.new_id, $subscription_id::text, $source::text, event.sequence,
     event.received_at, 'pending', clock_timestamp(), 'replay', true,
-    $source <> (select source from hooks_relay.push_subscriptions where id = $subscription_id),
+    $source <> (select source from hooks_relay.subscriptions where id = $subscription_id),
     case when event.is_match then $filter_id::uuid end, event.key_hash
 from unnest(
     $new_ids::text[], $sequences::bigint[], $received_ats::timestamptz[], $matches::bool[],
     $key_hashes::uuid[]
 ) as event (new_id, sequence, received_at, is_match, key_hash)
 where not exists (
-    select from hooks_relay.push_subscriptions subscription
+    select from hooks_relay.subscriptions subscription
     join hooks_relay.subscription_cursors cursor_row on cursor_row.subscription_id = subscription.id
     where subscription.id = $subscription_id
         and (subscription.ordered
-            or hooks_relay.has_keys(subscription.ordering_key, subscription.latest_only))
+            or hooks_relay.has_keys(subscription.ordering_key, subscription.debounce))
         and cursor_row.source = $source and cursor_row.cursor < event.sequence)
 order by event.sequence
 on conflict (subscription_id, source, sequence) do update

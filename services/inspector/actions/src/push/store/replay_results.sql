@@ -14,7 +14,7 @@ from (
     select definition.id, definition.name, definition.ordered, cursor_row.state,
         cursor_row.failing_since is not null as is_failing,
         coalesce(cursor_row.backoff_until > statement_timestamp(), false) as is_backing_off
-    from hooks_relay.push_subscriptions definition
+    from hooks_relay.subscriptions definition
     join hooks_relay.subscription_cursors cursor_row on cursor_row.subscription_id = definition.id
     where definition.id = $subscription_id::text
 ) subscription

@@ -1,6 +1,6 @@
 -- Stores a new secret. The previous one stays valid during the overlap; 0 removes it at once.
 -- If $previous_secret is null, that column keeps its value.
-update hooks_relay.push_subscriptions
+update hooks_relay.subscriptions
 set secret = $secret,
     previous_secret = case when $overlap_seconds::float8 > 0
         then coalesce($previous_secret::bytea, previous_secret) end,

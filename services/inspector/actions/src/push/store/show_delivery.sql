@@ -31,7 +31,7 @@ select delivery.id, delivery.lost_claims, delivery.unsent, delivery.unsent_reaso
         else same_key.id
     end as blocked_by
 from hooks_relay.deliveries delivery
-join hooks_relay.push_subscriptions subscription on subscription.id = delivery.subscription_id
+join hooks_relay.subscriptions subscription on subscription.id = delivery.subscription_id
 join hooks_relay.subscription_cursors cursor_row
     on cursor_row.subscription_id = delivery.subscription_id
 -- With a plain join, PostgreSQL computes the view for all subscriptions.

@@ -5,7 +5,7 @@ hooks_core::statements! {
     pub(crate) WRITE_SETTINGS = include_str!("write_settings.sql");
 
     pub(crate) SOURCE_OF =
-        "select source from hooks_relay.push_subscriptions where name = $name and deleted_at is null";
+        "select source from hooks_relay.subscriptions where name = $name and deleted_at is null";
 
     pub(crate) ROTATE_SECRET = include_str!("rotate_secret.sql");
 
@@ -13,13 +13,13 @@ hooks_core::statements! {
     pub(crate) SECRETS =
         "select id, secret, previous_secret, signing,
              coalesce(previous_secret_until > clock_timestamp(), false) as previous_holds
-         from hooks_relay.push_subscriptions
+         from hooks_relay.subscriptions
          where ($id::text is null or id = $id) and deleted_at is null
          order by id";
 
     /// The encrypted settings of the given subscriptions.
     pub(crate) ENCRYPTED_SETTINGS =
-        "select id, encrypted_settings from hooks_relay.push_subscriptions
+        "select id, encrypted_settings from hooks_relay.subscriptions
          where id = any($ids::text[])";
 
     pub(crate) LOCK_CURSOR = include_str!("lock_cursor.sql");
@@ -131,19 +131,19 @@ hooks_core::statements! {
     /// The filter and the ordering key of a subscription, unless it is deleted.
     pub(crate) RECIPIENT =
         "select subscription.id, subscription.ordering_key, subscription.filter,
-             subscription.latest_only is not null as is_latest_only, cursor_row.filter_id
-         from hooks_relay.push_subscriptions subscription
+             subscription.debounce is not null as is_debounced, cursor_row.filter_id
+         from hooks_relay.subscriptions subscription
          join hooks_relay.subscription_cursors cursor_row
              on cursor_row.subscription_id = subscription.id
          where subscription.id = $subscription_id and subscription.deleted_at is null";
 
     /// As [`RECIPIENT`], for all subscriptions of a source.
     pub(crate) RECIPIENTS =
-        "select id, ordering_key, filter, latest_only is not null as is_latest_only, (
+        "select id, ordering_key, filter, debounce is not null as is_debounced, (
                  select filter_id from hooks_relay.subscription_cursors
                  where subscription_id = subscription.id
              ) as filter_id
-         from hooks_relay.push_subscriptions subscription
+         from hooks_relay.subscriptions subscription
          where source = $source and deleted_at is null
          order by name";
 

@@ -19,7 +19,7 @@ hooks_core::statements! {
         "select delivery.subscription_id, delivery.source, delivery.sequence, delivery.key_hash,
              subscription.ordering_key
          from hooks_relay.deliveries delivery
-         join hooks_relay.push_subscriptions subscription
+         join hooks_relay.subscriptions subscription
              on subscription.id = delivery.subscription_id and subscription.source = delivery.source
          where delivery.id = $id and subscription.ordering_key is not null";
 
@@ -40,7 +40,7 @@ pub struct Activity {
     pub next_due: Option<OffsetDateTime>,
     /// Seconds since then by the database's clock; negative if the time has not come yet.
     pub due_seconds: Option<f64>,
-    /// Whether that delivery waits only for the period of `latest_only`.
+    /// Whether that delivery waits only for the period of `debounce`.
     pub waits_for_period: bool,
     /// How many of the newest deliveries were tried.
     pub tried: i64,

@@ -19,9 +19,9 @@ left join lateral (
          join hooks_relay.subscription_cursors cursor_row
              on cursor_row.subscription_id = failed.subscription_id
          where (slots.ordered or (
-                 select hooks_relay.has_keys(subscription.ordering_key, subscription.latest_only)
+                 select hooks_relay.has_keys(subscription.ordering_key, subscription.debounce)
                      and subscription.on_failure = 'stop'
-                 from hooks_relay.push_subscriptions subscription
+                 from hooks_relay.subscriptions subscription
                  where subscription.id = requested.id))
              and failed.subscription_id = requested.id and failed.state = 'failed'
              and cursor_row.state = 'disabled'

@@ -2,7 +2,7 @@
 -- That order changes with the problems, so it pages by offset instead of by key.
 with page as (
     select subscription.id, subscription.name, preferred.position, count(*) over () as total
-    from hooks_relay.push_subscriptions subscription
+    from hooks_relay.subscriptions subscription
     left join unnest($first_ids::text[]) with ordinality as preferred (id, position)
         on preferred.id = subscription.id
     where subscription.deleted_at is null
@@ -21,9 +21,9 @@ select subscription.id, subscription.source, page.total,
     ) is null as has_no_match,
     -- Keep this in step with `list_subscriptions.sql`.
     to_jsonb(subscription) - '{secret, previous_secret, encrypted_settings, filter}'::text[]
-        || jsonb_build_object('latest_only', hooks_relay.duration_text(subscription.latest_only))
+        || jsonb_build_object('debounce', hooks_relay.duration_text(subscription.debounce))
         || jsonb_build_object('timeout', hooks_relay.duration_text(subscription.timeout))
         || jsonb_build_object('where', subscription.filter) as settings
 from page
-join hooks_relay.push_subscriptions subscription on subscription.id = page.id
+join hooks_relay.subscriptions subscription on subscription.id = page.id
 order by page.position, page.name

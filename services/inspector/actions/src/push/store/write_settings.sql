@@ -2,26 +2,26 @@
 -- filter applies to the events after the cursor.
 --
 -- $settings is JSON with a member for each column, except that `filter` is called `where`.
-update hooks_relay.push_subscriptions subscription
+update hooks_relay.subscriptions subscription
 set (
-    name, url, filter, signing, resign,
+    name, url, filter, signing, renew_signatures,
     max_in_flight, rate, ordered, on_failure, preserve_method,
-    forward_credentials, keep_proxy_headers, record_response, retry,
-    preserve_path, success_statuses, ordering_key, latest_only,
+    forward_credentials, keep_proxy_headers, recorded_response_bytes, retry,
+    preserve_path, success_statuses, ordering_key, debounce,
     encrypted_settings, encrypted_names, format, timeout,
     previous_secret, previous_secret_until, updated_at
 ) = (
     select edit.name, edit.url, nullif($settings::jsonb -> 'where', 'null'), edit.signing,
-        edit.resign,
+        edit.renew_signatures,
         edit.max_in_flight, edit.rate, edit.ordered, edit.on_failure, edit.preserve_method,
-        edit.forward_credentials, edit.keep_proxy_headers, edit.record_response, edit.retry,
-        edit.preserve_path, edit.success_statuses, edit.ordering_key, edit.latest_only,
+        edit.forward_credentials, edit.keep_proxy_headers, edit.recorded_response_bytes, edit.retry,
+        edit.preserve_path, edit.success_statuses, edit.ordering_key, edit.debounce,
         $encrypted_settings::bytea, $encrypted_names::text[], edit.format, edit.timeout,
         -- A new signing scheme ends the overlap of a rotated secret. The old secret may not fit the
         -- scheme, and the receiver must be reconfigured anyway.
         case when edit.signing = subscription.signing then subscription.previous_secret end,
         case when edit.signing = subscription.signing then subscription.previous_secret_until end,
         clock_timestamp()
-    from jsonb_populate_record(null::hooks_relay.push_subscriptions, $settings) edit
+    from jsonb_populate_record(null::hooks_relay.subscriptions, $settings) edit
 )
 where subscription.id = $id and subscription.deleted_at is null

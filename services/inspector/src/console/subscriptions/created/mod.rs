@@ -87,7 +87,9 @@ async fn page(
             a.button.primary.large id="watch" href=(list.path()) {
                 "Watch events arrive"
             }
-            a.button.plain.large href={ "/push/" (subscription.id) "/settings" } { "Edit settings" }
+            a.button.plain.large href={ "/subscriptions/" (subscription.id) "/settings" } {
+                "Edit settings"
+            }
         }
     };
 
@@ -177,7 +179,7 @@ fn test(context: &RequestContext, subscription: &Subscription, picks: &[Pick]) -
         div {
             h2 { "Test it with a real event" }
             p { "Your handler will act on it, so choose one that is safe to repeat." }
-            form id="trial" method="post" action={ "/push/" (subscription.id) "/trial" } target="_blank" {
+            form id="trial" method="post" action={ "/subscriptions/" (subscription.id) "/trial" } target="_blank" {
                 (csrf(&context.caller))
                 fieldset.picks {
                     legend.sr { "Event to deliver" }

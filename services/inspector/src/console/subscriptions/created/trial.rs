@@ -17,7 +17,7 @@ use crate::ui::task::{TaskPage, heading, section};
 use crate::ui::words::{Tone, took};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_inspector_api::bulk_replay::BulkReplay;
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::problems::Severity;
 use hooks_inspector_api::push::{DeliveryDetail, Subscription};
 use hooks_push_api::Outcome;
@@ -39,7 +39,7 @@ pub(crate) async fn start(context: RequestContext) -> Result<Response, Error> {
 
     let request = BulkReplay {
         source: subscription.source.clone(),
-        push: PushTargets::Only(vec![subscription.id.clone()]),
+        subscriptions: ReplayTargets::Only(vec![subscription.id.clone()]),
         ..BulkReplay::default()
     };
     let results = replay_one(&context, sequence, request).await?;

@@ -29,11 +29,14 @@ pub fn show(entered: &Entered<'_>, mut changes: Map<String, Value>) -> Markup {
         (None, Some(url)) if url.starts_with('-') => return html! {},
         (None, Some(url)) => {
             let source = quoted(entered.source);
-            vec![format!("hooksctl push add {source} {}", quoted(url))]
+            vec![format!(
+                "hooksctl subscriptions add {source} {}",
+                quoted(url)
+            )]
         }
         (Some(subscription), _) => {
             let name = quoted(&subscription.settings.name);
-            let mut parts = vec![format!("hooksctl push update {name}")];
+            let mut parts = vec![format!("hooksctl subscriptions update {name}")];
             parts.extend(url.iter().map(|url| option("url", url)));
             parts
         }

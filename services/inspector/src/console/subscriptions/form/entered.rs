@@ -188,7 +188,7 @@ fn read_duration(text: &str) -> Value {
 /// optional setting.
 fn read_setting(name: &str, stored: &Value, text: &str) -> Value {
     match (name, stored) {
-        ("latest_only" | "timeout", _) => read_duration(text),
+        ("debounce" | "timeout", _) => read_duration(text),
         ("max_in_flight", _) => read_whole_number(text),
         ("rate", _) if !text.is_empty() => text.parse().map_or(0.into(), Value::Number),
         (_, Value::Bool(_)) => Value::from(text == "true"),

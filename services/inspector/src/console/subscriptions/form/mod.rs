@@ -54,8 +54,8 @@ impl Form<'_> {
         let shows_conditions = !filter.conditions.is_empty();
 
         let action = match entered.subscription {
-            Some(subscription) => format!("/push/{}/change", subscription.id),
-            None => "/push".to_owned(),
+            Some(subscription) => format!("/subscriptions/{}/change", subscription.id),
+            None => "/subscriptions".to_owned(),
         };
         // With `autocomplete`, Back would restore the ticks by position, and so tick other types.
         let form = html! { form.subscription autocomplete="off" method="post" action=(action) {
@@ -182,8 +182,8 @@ impl Form<'_> {
         let Some(subscription) = self.entered.subscription else {
             return html! { div.buttons {
                 button.primary.large { "Create subscription" }
-                (preview_button("/push/new"))
-                a.button.plain.large href="/push" { "Back" }
+                (preview_button("/subscriptions/new"))
+                a.button.plain.large href="/subscriptions" { "Back" }
             } };
         };
 
@@ -192,7 +192,7 @@ impl Form<'_> {
         html! {
             div.buttons.sticky {
                 button.large.primary[is_active] { "Save" }
-                (preview_button(&format!("/push/{}/try", subscription.id)))
+                (preview_button(&format!("/subscriptions/{}/try", subscription.id)))
                 (script_preview::button(subscription))
             }
             div id="script-preview" aria-live="polite" {}

@@ -30,17 +30,22 @@ const SIGNING: [(&str, &str); 2] = [
 /// The title of each fold, and the settings in it.
 const SPEED: (&str, &[&str]) = (
     "Speed and order",
-    &["max_in_flight", "rate", "timeout", "ordered", "latest_only"],
+    &["max_in_flight", "rate", "timeout", "ordered", "debounce"],
 );
 const FAILURES: (&str, &[&str]) = (
     "Retries and failures",
-    &["retry", "on_failure", "success_statuses", "record_response"],
+    &[
+        "retry",
+        "on_failure",
+        "success_statuses",
+        "recorded_response_bytes",
+    ],
 );
 const REQUESTS: (&str, &[&str]) = (
     "Signature and request",
     &[
         "signing",
-        "resign",
+        "renew_signatures",
         "forward_credentials",
         "keep_proxy_headers",
         "preserve_method",
@@ -70,18 +75,18 @@ impl<'a> Options<'a> {
             r#where: _,
             format: _,
             signing: _,
-            resign: _,
+            renew_signatures: _,
             max_in_flight: _,
             rate: _,
             timeout: _,
             ordered: _,
             ordering_key: _,
-            latest_only: _,
+            debounce: _,
             on_failure: _,
             preserve_method: _,
             forward_credentials: _,
             keep_proxy_headers: _,
-            record_response: _,
+            recorded_response_bytes: _,
             success_statuses: _,
             preserve_path: _,
             retry: _,
@@ -203,7 +208,7 @@ impl<'a> Options<'a> {
         let entered = self.entered;
         let settings = &self.settings;
         let rate = settings.rate.map(|rate| rate.to_string());
-        let period = settings.latest_only.map(String::from);
+        let period = settings.debounce.map(String::from);
 
         let state = &self.context.state;
         let own_timeout = settings.timeout.map(String::from);
@@ -246,10 +251,10 @@ impl<'a> Options<'a> {
                  can’t combine it with an ordering key.",
                 settings.ordered,
             ))
-            (Field::new("latest_only", "Latest only")
+            (Field::new("debounce", "Debounce")
                 .hint("Waits this long, 1s to 1h, then sends only the newest event, or the newest \
                        of each key. The others are not sent. Leave empty to send every event.")
-                .value(&entered.typed_or("latest_only", period.unwrap_or_default()))
+                .value(&entered.typed_or("debounce", period.unwrap_or_default()))
                 .placeholder("e.g. 30s")
                 .short()
                 .input(self.errors))
@@ -267,14 +272,14 @@ impl<'a> Options<'a> {
             .map(u16::to_string)
             .collect();
         let reactions = [
-            ("park", "Continue with the next event"),
+            ("continue", "Continue with the next event"),
             ("stop", "Disable the subscription"),
         ];
 
         html! {
             (retry_field(self.context, &schedule, self.errors))
             (Field::new("on_failure", "After the last attempt")
-                .hint("Only if events are sent in order, or with “Latest only”.")
+                .hint("Only if events are sent in order, or with “Debounce”.")
                 .value(settings.on_failure.as_str())
                 .select(&reactions, self.errors))
             (Field::new("success_statuses", "Other successful statuses")
@@ -283,15 +288,15 @@ impl<'a> Options<'a> {
                 .value(&self.entered.typed_or("success_statuses", statuses.join(", ")))
                 .short()
                 .input(self.errors))
-            div id="record-response" { (self.record_response_field()) }
+            div id="recorded-responses" { (self.recorded_responses_field()) }
         }
     }
 
     /// Renders a checkbox whose value is a number of bytes, or 0 if it is not checked.
-    fn record_response_field(&self) -> Markup {
-        let is_on = self.settings.record_response > 0;
+    fn recorded_responses_field(&self) -> Markup {
+        let is_on = self.settings.recorded_response_bytes > 0;
         let bytes = if is_on {
-            self.settings.record_response
+            self.settings.recorded_response_bytes
         } else {
             DEFAULT_RECORDED_BYTES
         };
@@ -307,8 +312,8 @@ impl<'a> Options<'a> {
         }
 
         html! {
-            input type="hidden" name="record_response" value="0";
-            (Field::new("record_response", "Record responses")
+            input type="hidden" name="recorded_response_bytes" value="0";
+            (Field::new("recorded_response_bytes", "Record responses")
                 .hint(&hint)
                 .value(&bytes.to_string())
                 .checkbox(is_on, self.errors))
@@ -321,11 +326,11 @@ impl<'a> Options<'a> {
         html! {
             (self.signing_field())
             (self.switch(
-                "resign",
+                "renew_signatures",
                 "Renew the provider's signature",
                 "Signs late events again as the provider does, where that is possible. Otherwise \
                  the provider's SDK rejects them as too old.",
-                settings.resign,
+                settings.renew_signatures,
             ))
             div id="forward-credentials" data-of-source {
                 (self.switch(

@@ -1,4 +1,4 @@
--- Counts the push deliveries of events, and names the subscription that needs attention most: a
+-- Counts the deliveries of events, and names the subscription that needs attention most: a
 -- failed one, else the open one with the most attempts, else one for which somebody has cancelled
 -- the event. It visits every subscription of the source, or only $subscription_id.
 --
@@ -7,8 +7,8 @@
 --
 -- A replaced delivery counts neither as cancelled nor as delivered. A cancelled replay counts as
 -- delivered if the subscription has received the event before.
-select event.source, event.sequence, event.delivered, event.failed, event.open, event.cancelled,
-    event.cancelled_by_script, event.replaced, event.replaced_by,
+select event.source, event.sequence, event.delivered, event.failed, event.open, event.retrying,
+    event.cancelled, event.cancelled_by_script, event.replaced, event.replaced_by,
     event.undelivered[1][1] as subscription,
     coalesce(event.undelivered[1][5]::bool, false) as filter_unchecked,
     attempt.status as last_status,
@@ -21,6 +21,8 @@ from (
         count(*) filter (where result.state = 'delivered') as delivered,
         count(*) filter (where result.state = 'failed') as failed,
         count(*) filter (where result.state in ('pending', 'processing')) as open,
+        count(*) filter (where result.state in ('pending', 'processing') and delivery.is_tried)
+            as retrying,
         count(*) filter (where result.state = 'cancelled') as cancelled,
         count(*) filter (where result.state = 'cancelled' and delivery.cancelled_by_script)
             as cancelled_by_script,
@@ -50,7 +52,7 @@ from (
         offset 0
     ) cursor_row
     cross join lateral (
-        select id, name, filter from hooks_relay.push_subscriptions
+        select id, name, filter from hooks_relay.subscriptions
         where id = cursor_row.subscription_id
         offset 0
     ) subscription
@@ -67,6 +69,7 @@ from (
     ) requested
     left join lateral (
         select id, state, attempts, unsent_reason, replaced_by,
+            cycle_attempts + unsent > 0 as is_tried,
             script_cancelled_at = completed_at as cancelled_by_script,
             case when state = 'cancelled' and replayed then (
                 select bool_or(outcome = 'succeeded') from hooks_relay.attempts

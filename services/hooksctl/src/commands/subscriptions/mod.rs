@@ -1,4 +1,4 @@
-//! `hooksctl push`: subscriptions, through the inspector's API.
+//! `hooksctl subscriptions`: subscriptions, through the inspector's API.
 
 mod apply;
 mod change;

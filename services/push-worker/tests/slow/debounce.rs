@@ -1,11 +1,11 @@
-//! Conformance: `latest_only` (services/push-worker/README.md, invariant "the newest event wins").
+//! Conformance: `debounce` (services/push-worker/README.md, invariant "the newest event wins").
 
 use crate::support::credentials::delivered;
-use crate::support::keyed::{KeyedSubscription, WorkerProcesses, sequence_and_attempt};
-use crate::support::latest_only::{
-    EARLY_RETRY, LATE_RETRY, PERIOD, claim_after, claim_first, fail, latest_only, received,
+use crate::support::debounce::{
+    EARLY_RETRY, LATE_RETRY, PERIOD, claim_after, claim_first, debounce, fail, received,
     replacements, start_receiver, wait_for_replaced,
 };
+use crate::support::keyed::{KeyedSubscription, WorkerProcesses, sequence_and_attempt};
 use crate::support::rig::{LONG_WAIT, SOURCE, backlog_size, claim_up_to, record, result, success};
 use hooks_core::event::delivery::FailureReason;
 use hooks_push_api::Outcome;
@@ -28,7 +28,7 @@ async fn redeliver_first(keyed: &KeyedSubscription) {
 
 #[tokio::test]
 async fn steady_stream_gets_a_request_in_every_period() {
-    let keyed = latest_only(100, "7").await;
+    let keyed = debounce(100, "7").await;
 
     let mut sent = Vec::new();
     for _ in 0..100 {
@@ -56,7 +56,7 @@ async fn newest_event_of_each_key_arrives_last_despite_failures_and_kills() {
     });
     let retry = json!({"schedule": ["10ms", "10ms"]});
     keyed
-        .change(json!({"url": receiver.url("/"), "latest_only": "1s", "retry": retry}))
+        .change(json!({"url": receiver.url("/"), "debounce": "1s", "retry": retry}))
         .await;
 
     // One event for each key, so that a key remains the remainder of the sequence.
@@ -97,7 +97,7 @@ async fn newest_event_of_each_key_arrives_last_despite_failures_and_kills() {
 #[tokio::test]
 async fn event_replaces_a_waiting_retry_and_is_due_at_the_earlier_time() {
     for retry in [EARLY_RETRY, LATE_RETRY] {
-        let keyed = latest_only(2, "7").await;
+        let keyed = debounce(2, "7").await;
         let first = claim_first(&keyed).await;
         fail(&keyed, &first, retry).await;
 
@@ -112,7 +112,7 @@ async fn event_replaces_a_waiting_retry_and_is_due_at_the_earlier_time() {
 async fn all_keys_arrive_after_one_period_at_any_size() {
     // Always more than the 1,000 untried deliveries that a subscription may have.
     let keys = (backlog_size() / 40).max(1_210);
-    let keyed = latest_only(keys, "sequence").await;
+    let keyed = debounce(keys, "sequence").await;
     let receiver = start_receiver(&keyed).await;
 
     let _worker = keyed.rig.worker(LONG_WAIT).await;
@@ -128,7 +128,7 @@ async fn all_keys_arrive_after_one_period_at_any_size() {
 
 #[tokio::test]
 async fn last_attempt_fails_the_delivery_only_if_no_newer_event_waits() {
-    let keyed = latest_only(2, "7").await;
+    let keyed = debounce(2, "7").await;
     keyed.change(json!({"on_failure": "stop"})).await;
     let fail_last_attempt = async |claim: &ClaimedDelivery| {
         let verdict = Verdict::Failed(FailureReason::Exhausted);
@@ -148,7 +148,7 @@ async fn last_attempt_fails_the_delivery_only_if_no_newer_event_waits() {
 
 #[tokio::test]
 async fn all_events_have_one_key_without_an_ordering_key() {
-    let keyed = latest_only(11, "sequence").await;
+    let keyed = debounce(11, "sequence").await;
     keyed.change(json!({"ordering_key": null})).await;
     keyed.rig.event(b"\xff not JSON", &[]).await;
     let receiver = start_receiver(&keyed).await;
@@ -163,7 +163,7 @@ async fn all_events_have_one_key_without_an_ordering_key() {
 
 #[tokio::test]
 async fn events_without_a_key_are_sent_at_once() {
-    let keyed = latest_only(3, "case when sequence = 1 then 7 end").await;
+    let keyed = debounce(3, "case when sequence = 1 then 7 end").await;
     keyed.create(3).await;
 
     keyed.claims([2, 3]).await;
@@ -172,7 +172,7 @@ async fn events_without_a_key_are_sent_at_once() {
 
 #[tokio::test]
 async fn redelivery_by_the_provider_revives_no_replaced_event() {
-    let keyed = latest_only(2, "7").await;
+    let keyed = debounce(2, "7").await;
     keyed.create(2).await;
 
     redeliver_first(&keyed).await;
@@ -183,7 +183,7 @@ async fn redelivery_by_the_provider_revives_no_replaced_event() {
 
 #[tokio::test]
 async fn pending_event_is_still_replaced_after_its_redelivery() {
-    let keyed = latest_only(2, "7").await;
+    let keyed = debounce(2, "7").await;
     keyed.create(1).await;
     redeliver_first(&keyed).await;
     let [first] = keyed.claims([1]).await;
@@ -197,7 +197,7 @@ async fn pending_event_is_still_replaced_after_its_redelivery() {
 
 #[tokio::test]
 async fn changing_the_key_ends_periods() {
-    let keyed = latest_only(1, "7").await;
+    let keyed = debounce(1, "7").await;
     keyed.create(1).await;
     keyed.claims([]).await;
 
@@ -208,11 +208,11 @@ async fn changing_the_key_ends_periods() {
 
 #[tokio::test]
 async fn removing_the_setting_ends_periods_but_keeps_the_order_of_a_key() {
-    let keyed = latest_only(3, "sequence % 2").await;
+    let keyed = debounce(3, "sequence % 2").await;
     let first = claim_first(&keyed).await;
     keyed.create(2).await;
 
-    keyed.change(json!({"latest_only": null})).await;
+    keyed.change(json!({"debounce": null})).await;
 
     keyed.claims([2]).await;
     record(&keyed.worker, success(&first)).await;
@@ -221,22 +221,22 @@ async fn removing_the_setting_ends_periods_but_keeps_the_order_of_a_key() {
 
 #[tokio::test]
 async fn removing_the_setting_ends_the_period_without_an_ordering_key() {
-    let keyed = latest_only(2, "sequence").await;
+    let keyed = debounce(2, "sequence").await;
     keyed.change(json!({"ordering_key": null})).await;
     keyed.create(2).await;
     keyed.claims([]).await;
 
-    keyed.change(json!({"latest_only": null})).await;
+    keyed.change(json!({"debounce": null})).await;
 
     keyed.claims([2]).await;
 }
 
 #[tokio::test]
 async fn changing_the_setting_leaves_due_times() {
-    let keyed = latest_only(2, "sequence").await;
+    let keyed = debounce(2, "sequence").await;
     keyed.create(1).await;
 
-    keyed.change(json!({"latest_only": "30m"})).await;
+    keyed.change(json!({"debounce": "30m"})).await;
     keyed.create(1).await;
 
     let second = claim_after(&keyed, PERIOD / 2.0, 2).await;
@@ -253,7 +253,7 @@ async fn next_event_replaces_a_backlog_from_before_the_setting() {
     let [first] = keyed.claims([1]).await;
     fail(&keyed, &first, LATE_RETRY).await;
 
-    keyed.change(json!({"latest_only": "1h"})).await;
+    keyed.change(json!({"debounce": "1h"})).await;
     let worker = keyed.rig.worker(LONG_WAIT).await;
     wait_for_replaced(&keyed, &worker, 300).await;
 
@@ -264,7 +264,7 @@ async fn next_event_replaces_a_backlog_from_before_the_setting() {
 
 #[tokio::test]
 async fn event_that_is_erased_before_its_delivery_exists_replaces_nothing() {
-    let keyed = latest_only(2, "7").await;
+    let keyed = debounce(2, "7").await;
     keyed.create(1).await;
 
     keyed.create_after(1, keyed.erase(2)).await;
@@ -275,7 +275,7 @@ async fn event_that_is_erased_before_its_delivery_exists_replaces_nothing() {
 
 #[tokio::test]
 async fn locked_delivery_is_skipped_and_replaced_by_the_next_claim() {
-    let keyed = latest_only(2, "7").await;
+    let keyed = debounce(2, "7").await;
     keyed.create(1).await;
     keyed.rig.advance(PERIOD).await;
 
@@ -292,7 +292,7 @@ async fn locked_delivery_is_skipped_and_replaced_by_the_next_claim() {
 
 #[tokio::test]
 async fn full_batch_is_replaced_only_by_its_last_event_that_fits() {
-    let keyed = latest_only(1_200, "7").await;
+    let keyed = debounce(1_200, "7").await;
 
     keyed.create(1_200).await;
 
@@ -303,7 +303,7 @@ async fn full_batch_is_replaced_only_by_its_last_event_that_fits() {
 
 #[tokio::test]
 async fn batch_is_not_replaced_by_an_erased_event() {
-    let keyed = latest_only(3, "7").await;
+    let keyed = debounce(3, "7").await;
 
     keyed.create_after(3, keyed.erase(3)).await;
 
@@ -312,7 +312,7 @@ async fn batch_is_not_replaced_by_an_erased_event() {
 
 #[tokio::test]
 async fn erased_event_in_a_batch_keeps_no_key() {
-    let keyed = latest_only(3, "7").await;
+    let keyed = debounce(3, "7").await;
 
     keyed.create_after(3, keyed.erase(2)).await;
 
@@ -328,10 +328,10 @@ async fn batch_is_not_replaced_by_an_event_that_was_replayed_before() {
     let replayed = "insert into deliveries (
             id, subscription_id, source, sequence, received_at, state, next_attempt_at, replayed)
         select 'dlv_early', subscription.id, source, sequence, received_at, 'pending', now(), true
-        from push_subscriptions subscription join events using (source)
+        from subscriptions subscription join events using (source)
         where sequence = 3";
     keyed.run(replayed).await;
-    keyed.change(json!({"latest_only": "1h"})).await;
+    keyed.change(json!({"debounce": "1h"})).await;
 
     keyed.create(3).await;
 
@@ -341,7 +341,7 @@ async fn batch_is_not_replaced_by_an_event_that_was_replayed_before() {
 #[tokio::test]
 async fn burst_reads_few_index_entries_under_an_old_snapshot() {
     const EVENTS: i64 = 2_000;
-    let keyed = latest_only(EVENTS as i32, "7").await;
+    let keyed = debounce(EVENTS as i32, "7").await;
     let dump = keyed.rig.db.client().await;
     let snapshot = "begin isolation level repeatable read; select 1";
     dump.batch_execute(snapshot).await.expect(snapshot);

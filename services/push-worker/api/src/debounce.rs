@@ -1,4 +1,4 @@
-//! The setting `latest_only`: one request for a burst of events (ADR 51).
+//! The setting `debounce`: one request for a burst of events (ADR 51).
 
 use hooks_core::FieldError;
 use hooks_core::timing::duration::{self, ExactDuration};
@@ -18,15 +18,15 @@ const EXPECTED: &str = "must be a duration from 1s to 1h, such as 30s or 5m";
 /// It is written like `30s`, which PostgreSQL also reads as an interval.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Value", into = "String")]
-pub struct LatestOnly(pub Duration);
+pub struct Debounce(pub Duration);
 
-impl LatestOnly {
+impl Debounce {
     /// What to say wherever an ended delivery can be sent again, because nothing replaces a replay.
-    pub const RESEND_WARNING: &str = "With latest_only, a retry or replay can send older state \
+    pub const RESEND_WARNING: &str = "With debounce, a retry or replay can send older state \
                                       last, so choose only the newest event of each key.";
 
     /// What to say before a retry by filter, which does not have that risk.
-    pub const BULK_RETRY_NOTE: &str = "With latest_only, a bulk retry sends only the newest event \
+    pub const BULK_RETRY_NOTE: &str = "With debounce, a bulk retry sends only the newest event \
                                        of each key, and marks older given-up ones as replaced.";
 
     /// Checks the setting.
@@ -53,7 +53,7 @@ impl LatestOnly {
     }
 }
 
-impl FromStr for LatestOnly {
+impl FromStr for Debounce {
     type Err = FieldError;
 
     fn from_str(text: &str) -> Result<Self, FieldError> {
@@ -62,7 +62,7 @@ impl FromStr for LatestOnly {
 }
 
 /// Takes any value, so that the error for `true` or `30` also says what to write.
-impl TryFrom<Value> for LatestOnly {
+impl TryFrom<Value> for Debounce {
     type Error = FieldError;
 
     fn try_from(value: Value) -> Result<Self, FieldError> {
@@ -70,14 +70,14 @@ impl TryFrom<Value> for LatestOnly {
     }
 }
 
-impl fmt::Display for LatestOnly {
+impl fmt::Display for Debounce {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", ExactDuration::from(self.0))
     }
 }
 
-impl From<LatestOnly> for String {
-    fn from(setting: LatestOnly) -> Self {
+impl From<Debounce> for String {
+    fn from(setting: Debounce) -> Self {
         setting.to_string()
     }
 }

@@ -1,4 +1,4 @@
-//! `push`: how operators manage subscriptions.
+//! `subscriptions`: how operators manage subscriptions.
 
 use crate::support::relay::{
     add_subscription, as_admin, assert_says, push_relay, store_demo, whole_relay, yaml,
@@ -31,7 +31,7 @@ async fn subscription_is_created_paused_changed_and_deleted() {
 
 async fn check_listing(relay: &Relay, url: &str) {
     let list = as_admin(relay)
-        .run(&["push", "list"])
+        .run(&["subscriptions", "list"])
         .await
         .expect_success()
         .stdout;
@@ -40,7 +40,10 @@ async fn check_listing(relay: &Relay, url: &str) {
         "{list}"
     );
 
-    let made = as_admin(relay).json(&["push", "show", "a"]).await.remove(0);
+    let made = as_admin(relay)
+        .json(&["subscriptions", "show", "a"])
+        .await
+        .remove(0);
     assert_eq!(made["max_in_flight"], json!(3));
     assert_eq!(made["rate"], json!(50.0));
 }
@@ -48,11 +51,11 @@ async fn check_listing(relay: &Relay, url: &str) {
 /// Pauses the subscription `a`, changes its settings, and renames it to `b`.
 async fn pause_and_update(relay: &Relay) {
     as_admin(relay)
-        .run(&["push", "pause", "a", "--reason", "moving house"])
+        .run(&["subscriptions", "pause", "a", "--reason", "moving house"])
         .await
         .expect_success();
     let shown = as_admin(relay)
-        .run(&["push", "show", "a"])
+        .run(&["subscriptions", "show", "a"])
         .await
         .expect_success()
         .stdout;
@@ -67,11 +70,11 @@ async fn pause_and_update(relay: &Relay) {
         "--keep-proxy-headers",
     ];
     as_admin(relay)
-        .run(&[&["push", "update", "a"][..], &switches[..]].concat())
+        .run(&[&["subscriptions", "update", "a"][..], &switches[..]].concat())
         .await
         .expect_success();
     let switched = as_admin(relay)
-        .run(&["push", "show", "a"])
+        .run(&["subscriptions", "show", "a"])
         .await
         .expect_success()
         .stdout;
@@ -83,7 +86,7 @@ async fn pause_and_update(relay: &Relay) {
     }
 
     let args = [
-        "push",
+        "subscriptions",
         "update",
         "a",
         "--name",
@@ -97,14 +100,17 @@ async fn pause_and_update(relay: &Relay) {
     assert_says(&both, 2, &["`rate` is given twice"]);
 
     as_admin(relay).run(&args).await.expect_success();
-    let changed = as_admin(relay).json(&["push", "show", "b"]).await.remove(0);
+    let changed = as_admin(relay)
+        .json(&["subscriptions", "show", "b"])
+        .await
+        .remove(0);
     assert_eq!(changed["rate"], json!(null));
     assert_eq!(changed["ordered"], json!(true));
 }
 
 async fn rotate_secret(relay: &Relay, old_secret: &str) {
     let rotated = as_admin(relay)
-        .run(&["push", "set-secret", "b", "--generate-secret"])
+        .run(&["subscriptions", "set-secret", "b", "--generate-secret"])
         .await
         .expect_success();
     assert!(
@@ -118,26 +124,32 @@ async fn rotate_secret(relay: &Relay, old_secret: &str) {
     );
 
     let shown = as_admin(relay)
-        .run(&["push", "show", "b"])
+        .run(&["subscriptions", "show", "b"])
         .await
         .expect_success()
         .stdout;
     assert!(shown.contains("both secrets sign until 20"), "{shown}");
 
     let output = as_admin(relay)
-        .run(&["push", "set-secret", "b", "--generate-secret", "--now"])
+        .run(&[
+            "subscriptions",
+            "set-secret",
+            "b",
+            "--generate-secret",
+            "--now",
+        ])
         .await;
     assert_says(&output, 0, &["only the new secret signs"]);
 }
 
 async fn resume_and_test(relay: &Relay, receiver: &Receiver) {
     as_admin(relay)
-        .run(&["push", "resume", "b"])
+        .run(&["subscriptions", "resume", "b"])
         .await
         .expect_success();
 
     let tested = as_admin(relay)
-        .run(&["push", "test", "b"])
+        .run(&["subscriptions", "test", "b"])
         .await
         .expect_success()
         .stdout;
@@ -149,19 +161,19 @@ async fn resume_and_test(relay: &Relay, receiver: &Receiver) {
 }
 
 async fn delete_subscription(relay: &Relay) {
-    let output = as_admin(relay).run(&["push", "rm", "b"]).await;
+    let output = as_admin(relay).run(&["subscriptions", "rm", "b"]).await;
     assert_says(&output, 2, &["nothing was done", "--yes"]);
 
     as_admin(relay)
-        .run(&["push", "rm", "b", "--yes"])
+        .run(&["subscriptions", "rm", "b", "--yes"])
         .await
         .expect_success();
     let none = as_admin(relay)
-        .run(&["push", "list"])
+        .run(&["subscriptions", "list"])
         .await
         .expect_success();
     assert!(
-        none.stdout.is_empty() && none.stderr.contains("push add"),
+        none.stdout.is_empty() && none.stderr.contains("subscriptions add"),
         "{none:?}"
     );
 }
@@ -205,7 +217,7 @@ async fn filters_route_events_to_subscriptions() {
     );
 
     let list = as_admin(&relay)
-        .run(&["push", "list"])
+        .run(&["subscriptions", "list"])
         .await
         .expect_success()
         .stdout;
@@ -274,7 +286,7 @@ async fn try_filters_on_stored_events(relay: &Relay) {
 async fn update_filter(relay: &Relay) {
     let wrong = as_admin(relay)
         .run(&[
-            "push",
+            "subscriptions",
             "update",
             "large",
             "--where",
@@ -288,11 +300,13 @@ async fn update_filter(relay: &Relay) {
     );
 
     as_admin(relay)
-        .run(&["push", "update", "large", "--unset=where"])
+        .run(&["subscriptions", "update", "large", "--unset=where"])
         .await
         .expect_success();
     assert_eq!(
-        as_admin(relay).json(&["push", "show", "large"]).await[0]["where"],
+        as_admin(relay)
+            .json(&["subscriptions", "show", "large"])
+            .await[0]["where"],
         json!(null)
     );
 }
@@ -307,12 +321,12 @@ async fn apply_declared_filter(relay: &Relay, receiver: &Receiver) {
     };
 
     declare("{body: {amount: {$lt: 1000}}}");
-    let output = as_admin(relay).run(&["push", "apply"]).await;
+    let output = as_admin(relay).run(&["subscriptions", "apply"]).await;
     assert_says(&output, 0, &["nothing to do"]);
 
     declare("amount<1000");
     let done = as_admin(relay)
-        .run(&["push", "apply", "--yes"])
+        .run(&["subscriptions", "apply", "--yes"])
         .await
         .expect_success();
     assert!(
@@ -323,7 +337,11 @@ async fn apply_declared_filter(relay: &Relay, receiver: &Receiver) {
     );
     declare("{body: {amount: {$lt: true}}}");
     let path = "push.subscriptions.small.where.body.amount.$lt";
-    assert_says(&as_admin(relay).run(&["push", "apply"]).await, 1, &[path]);
+    assert_says(
+        &as_admin(relay).run(&["subscriptions", "apply"]).await,
+        1,
+        &[path],
+    );
 }
 
 #[tokio::test]
@@ -346,17 +364,19 @@ async fn apply_plans_and_creates_declared_subscriptions() {
     add_subscription(&relay, "old", &receiver.url("/old"), &[]).await;
 
     declare("");
-    let plan = as_admin(&relay).run(&["push", "apply", "--dry-run"]).await;
+    let plan = as_admin(&relay)
+        .run(&["subscriptions", "apply", "--dry-run"])
+        .await;
     assert_eq!(plan.code(), 1, "{plan:?}");
     for part in ["+ a: demo to", "+ b: demo to", "old", "not changed"] {
         assert!(plan.stdout.contains(part), "no {part:?} in {}", plan.stdout);
     }
 
-    let output = as_admin(&relay).run(&["push", "apply"]).await;
+    let output = as_admin(&relay).run(&["subscriptions", "apply"]).await;
     assert_says(&output, 2, &["nothing was done", "--yes"]);
 
     let done = as_admin(&relay)
-        .run(&["push", "apply", "--yes"])
+        .run(&["subscriptions", "apply", "--yes"])
         .await
         .expect_success();
     assert_eq!(
@@ -370,12 +390,12 @@ async fn apply_plans_and_creates_declared_subscriptions() {
         "{done:?}"
     );
 
-    let output = as_admin(&relay).run(&["push", "apply"]).await;
+    let output = as_admin(&relay).run(&["subscriptions", "apply"]).await;
     assert_says(&output, 0, &["nothing to do", "keep their signing secrets"]);
 
     declare(", max_in_flight: '${MOST:-2}'");
     let done = as_admin(&relay)
-        .run(&["push", "apply", "--yes", "--prune"])
+        .run(&["subscriptions", "apply", "--yes", "--prune"])
         .await
         .expect_success();
     assert!(
@@ -384,7 +404,7 @@ async fn apply_plans_and_creates_declared_subscriptions() {
         done.stdout
     );
 
-    let all = as_admin(&relay).json(&["push", "list"]).await;
+    let all = as_admin(&relay).json(&["subscriptions", "list"]).await;
     let names: Vec<_> = all
         .iter()
         .map(|push| (&push["name"], &push["max_in_flight"]))
@@ -401,24 +421,24 @@ async fn apply_plans_and_creates_declared_subscriptions() {
     for missing in ["", "  subscriptions:\n"] {
         relay.config.rewrite(&yaml(missing));
         let output = as_admin(&relay)
-            .run(&["push", "apply", "--yes", "--prune"])
+            .run(&["subscriptions", "apply", "--yes", "--prune"])
             .await;
         assert_says(&output, 1, &["`{}`"]);
     }
 
     relay.config.rewrite(&yaml("  subscriptions: {}\n"));
     let output = as_admin(&relay)
-        .run(&["push", "apply", "--yes", "--prune"])
+        .run(&["subscriptions", "apply", "--yes", "--prune"])
         .await;
     assert_says(&output, 0, &["has not created"]);
 
-    let left = as_admin(&relay).json(&["push", "list"]).await;
+    let left = as_admin(&relay).json(&["subscriptions", "list"]).await;
     assert_eq!(left.len(), 1);
     assert_eq!(left[0]["name"], json!("old"));
 
     relay.config.rewrite(&yaml(
         "  subscriptions:\n    c: {source: demo, url: x, speed: 9}\n",
     ));
-    let output = as_admin(&relay).run(&["push", "apply"]).await;
+    let output = as_admin(&relay).run(&["subscriptions", "apply"]).await;
     assert_says(&output, 1, &["push.subscriptions.c", "speed"]);
 }

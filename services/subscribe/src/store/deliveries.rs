@@ -1,4 +1,4 @@
-//! The push deliveries of an event. This service only reads them.
+//! The deliveries of an event. This service only reads them.
 
 use hooks_core::db::Connection;
 use hooks_core::query;
@@ -6,7 +6,7 @@ use hooks_subscribe_api::EventDelivery;
 use tokio_postgres::Error;
 
 hooks_core::statements! {
-    PUSH_STATE = include_str!("push_state.sql");
+    DELIVERIES = include_str!("deliveries.sql");
 }
 
 /// Reads the deliveries of an event, one for each subscription.
@@ -15,6 +15,6 @@ pub async fn deliveries(
     source: &str,
     sequence: i64,
 ) -> Result<Vec<EventDelivery>, Error> {
-    let query = query!(PUSH_STATE { source, sequence });
+    let query = query!(DELIVERIES { source, sequence });
     connection.list(query).await
 }

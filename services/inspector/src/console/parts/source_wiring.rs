@@ -1,4 +1,4 @@
-//! Where the events of each source go, and the state of each route. The overview, both lists and a
+//! A source with a wire to each of its subscriptions and listeners. The overview, both lists and a
 //! source's page consist of these.
 
 use super::chart::AttemptChart;
@@ -41,7 +41,8 @@ const MAX_FANNED_OUT: usize = 9;
 /// The names of the columns beside the wires, if the targets are subscriptions.
 pub const SUBSCRIPTION_COLUMNS: [&str; 4] = ["Subscription", "Delivered", "Response", "Status"];
 
-/// Moves the sources with a problem on their route to the front. The others keep their order.
+/// Moves the sources that have a problem, or whose subscriptions have one, to the front. The others
+/// keep their order.
 pub fn sort_by_urgency(sources: &mut [&Source], problems: &Problems) {
     let mut ranks: HashMap<&str, usize> = HashMap::new();
     for (rank, problem) in problems.all.iter().enumerate() {
@@ -58,7 +59,7 @@ pub fn sort_by_urgency(sources: &mut [&Source], problems: &Problems) {
     });
 }
 
-/// How much a route says about its targets.
+/// How much a wiring says about its targets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Detail {
     /// A few targets, on a page that lists their problems itself.
@@ -68,7 +69,7 @@ pub enum Detail {
 }
 
 /// A source with its traffic in a period, and the targets that have been read.
-pub struct Route<'a> {
+pub struct Wiring<'a> {
     pub source: &'a Source,
     detail: Detail,
     period: Period,
@@ -86,8 +87,8 @@ pub struct Target {
     pub row: Markup,
 }
 
-impl<'a> Route<'a> {
-    /// Reads a route without targets for each source. Takes its own connection.
+impl<'a> Wiring<'a> {
+    /// Reads a wiring without targets for each source. Takes its own connection.
     pub async fn read_all(
         context: &RequestContext,
         sources: &[&'a Source],
@@ -110,10 +111,10 @@ impl<'a> Route<'a> {
         heads.retain(|head| names.contains(&head.source.as_str()));
         let (received, _) = count_received(&db, &heads, span.to - length).await?;
 
-        let mut routes = Vec::new();
+        let mut wirings = Vec::new();
         for &source in sources {
             let rate = series::rate(&db, "sequence", &[&source.name], span).await?;
-            routes.push(Self {
+            wirings.push(Self {
                 source,
                 detail,
                 period,
@@ -124,7 +125,7 @@ impl<'a> Route<'a> {
                 listeners: Vec::new(),
             });
         }
-        Ok(routes)
+        Ok(wirings)
     }
 
     /// Reads the most urgent subscriptions, and the listeners with the caller's own first.
@@ -140,7 +141,7 @@ impl<'a> Route<'a> {
             Detail::Full => (PAGE_ROWS, PAGE_ROWS as usize),
         };
 
-        if source.push_subscriptions > 0 {
+        if source.subscriptions > 0 {
             for row in StatusRow::read_page(context, problems, name, 0..max_subscriptions).await? {
                 self.add_subscription(context, row).await?;
             }
@@ -186,12 +187,12 @@ impl<'a> Route<'a> {
         let name = encode(&source.name);
 
         let mut targets = self.subscriptions(context);
-        let unlisted = source.push_subscriptions - self.subscriptions.len() as i64;
+        let unlisted = source.subscriptions - self.subscriptions.len() as i64;
         if unlisted > 0 {
             let text = counted(unlisted, "more subscription");
             targets.push(Target {
                 wire: "none",
-                row: html! { a.target href={ "/push?source=" (name) } { span.link { (text) } } },
+                row: html! { a.target href={ "/subscriptions?source=" (name) } { span.link { (text) } } },
             });
         }
 
@@ -224,7 +225,7 @@ impl<'a> Route<'a> {
     ) -> Markup {
         let name = &self.source.name;
 
-        html! { div.route.long[targets.len() > MAX_FANNED_OUT] {
+        html! { div.wiring.long[targets.len() > MAX_FANNED_OUT] {
             a.source href={ "/sources/" (encode(name)) } {
                 (source_tile(&context.state.schemes, name))
                 span {
@@ -243,10 +244,10 @@ impl<'a> Route<'a> {
     }
 }
 
-/// The card around some routes and their foot, with the names of the columns beside the wires.
+/// The card around some wirings and their foot, with the names of the columns beside the wires.
 pub fn card([target, first_number, second_number, status]: [&str; 4], content: Markup) -> Markup {
-    html! { section.routes.card aria-label="Routes" {
-        div.route.route-head aria-hidden="true" {
+    html! { section.wirings.card aria-label="Sources and their subscriptions" {
+        div.wiring.wiring-head aria-hidden="true" {
             p.line { span { "Source" } span.end { "Events" } }
             p.target {
                 span { (target) } span {} span.right { (first_number) } span.right { (second_number) }
@@ -388,7 +389,7 @@ fn subscription(
 
     Target {
         wire: health.colour(),
-        row: html! { a.target href=(format!("/push/{}", row.subscription.id)) {
+        row: html! { a.target href=(format!("/subscriptions/{}", row.subscription.id)) {
             span { b.cut { (settings.name) } " " span.hint.cut { (details.join(" · ")) } }
             (chart.spark())
             " " span.num { (grouped(total.succeeded)) span.sr { " delivered" } }
@@ -444,7 +445,7 @@ fn listener(context: &RequestContext, listener: &Listener) -> Target {
     }
 }
 
-/// The first cell of a route that leads nowhere.
+/// The first cell of a wiring that leads nowhere.
 pub fn no_subscription(context: &RequestContext, source: &Source) -> Markup {
     html! { span.quiet {
         "No subscription"

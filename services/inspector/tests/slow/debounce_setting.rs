@@ -1,6 +1,6 @@
-//! Tests `latest_only` without a worker: the setting, its warning, and the keys of replays.
+//! Tests `debounce` without a worker: the setting, its warning, and the keys of replays.
 
-use crate::support::latest_only_setting::{RANGE, Site};
+use crate::support::debounce_setting::{RANGE, Site};
 use crate::support::test_app::{As, Stored};
 use hooks_actions::push::subscriptions::MAX_REKEYED;
 use serde_json::json;
@@ -16,17 +16,17 @@ async fn several_types_for_one_key_get_a_warning() {
     assert!(site.created["key_preview"].is_null());
 
     for (change, warns) in [
-        (json!({"latest_only": "1m"}), true),
+        (json!({"debounce": "1m"}), true),
         (json!({"where": "site=7"}), true),
         (json!({"where": "type=saved"}), false),
         (json!({"ordering_key": "site"}), true),
         (json!({"ordering_key": "body.id"}), false),
-        (json!({"ordering_key": "site", "latest_only": null}), false),
+        (json!({"ordering_key": "site", "debounce": null}), false),
         // The warning would reveal that two credentials are equal.
         (json!({"ordering_key": "password"}), false),
     ] {
         let tried = site.patch("?dry_run=true", change.clone()).await;
-        assert_eq!(tried["latest_only"], "30s", "{tried}");
+        assert_eq!(tried["debounce"], "30s", "{tried}");
 
         let warnings = tried["warnings"].to_string();
         assert_eq!(warnings.contains("can be replaced"), warns, "{change}");
@@ -37,15 +37,15 @@ async fn several_types_for_one_key_get_a_warning() {
 async fn forms_set_and_remove_the_period() {
     let site = Site::open().await;
     let ada = site.app.user("admin", "ada@example.com", &[]).await;
-    let change = format!("/push/{}/change", site.id);
-    let with_period = "select count(latest_only) from push_subscriptions";
+    let change = format!("/subscriptions/{}/change", site.id);
+    let with_period = "select count(debounce) from subscriptions";
 
     for (path, text, says, count) in [
         (change.as_str(), "soon", RANGE, 1),
         (change.as_str(), "5m", "can be replaced", 1),
         (change.as_str(), " ", "", 0),
-        ("/push", "soon", r#"value="soon""#, 0),
-        ("/push", "5m", "can be replaced", 1),
+        ("/subscriptions", "soon", r#"value="soon""#, 0),
+        ("/subscriptions", "5m", "can be replaced", 1),
     ] {
         let fields = [
             ("source", "alpha"),
@@ -57,7 +57,7 @@ async fn forms_set_and_remove_the_period() {
                     "http://127.0.0.1:9/new"
                 },
             ),
-            ("latest_only", text),
+            ("debounce", text),
         ];
         let page = site.app.form(Some(&ada), path, &fields).await.text();
 
@@ -69,13 +69,13 @@ async fn forms_set_and_remove_the_period() {
 #[tokio::test]
 async fn replays_and_retries_share_one_key_and_replace_nothing() {
     let site = Site::open().await;
-    site.patch("", json!({"latest_only": null})).await;
+    site.patch("", json!({"debounce": null})).await;
     site.replay(1).await;
     let fail =
         "update deliveries set state = 'failed', failure = 'exhausted', completed_at = now()";
     site.app.db.execute(fail, &[]).await;
 
-    site.patch("", json!({"latest_only": "1h"})).await;
+    site.patch("", json!({"debounce": "1h"})).await;
     let all = json!({"subscription": site.id});
     site.app
         .call(As::Token(&site.admin), "POST", "/api/deliveries/retry", all)
@@ -97,24 +97,24 @@ async fn replays_and_retries_share_one_key_and_replace_nothing() {
 #[tokio::test]
 async fn change_warns_if_new_events_can_overtake_open_deliveries() {
     let site = Site::open().await;
-    let remove = json!({"latest_only": null});
+    let remove = json!({"debounce": null});
     assert_eq!(site.warnings("?dry_run=true", &remove).await, "[]");
 
     site.replay(1).await;
     // Each change builds on the one before.
     for (change, warns) in [
-        (json!({"latest_only": "1m"}), false),
-        (json!({"latest_only": null}), true),
-        (json!({"latest_only": "1m"}), true),
+        (json!({"debounce": "1m"}), false),
+        (json!({"debounce": null}), true),
+        (json!({"debounce": "1m"}), true),
         (json!({"ordering_key": "site"}), true),
         (json!({"ordering_key": "body.id"}), true),
-        (json!({"latest_only": null}), false),
+        (json!({"debounce": null}), false),
         (json!({"ordering_key": "site"}), true),
-        (json!({"latest_only": "1m"}), false),
+        (json!({"debounce": "1m"}), false),
         (json!({"ordering_key": null}), true),
-        (json!({"latest_only": null, "ordered": true}), false),
-        (json!({"latest_only": "1m", "ordered": false}), false),
-        (json!({"latest_only": null, "ordered": true}), false),
+        (json!({"debounce": null, "ordered": true}), false),
+        (json!({"debounce": "1m", "ordered": false}), false),
+        (json!({"debounce": null, "ordered": true}), false),
         (json!({"rate": 5}), false),
         (json!({"ordered": false}), true),
         (json!({"rate": 6}), false),
@@ -133,7 +133,7 @@ async fn change_warns_if_new_events_can_overtake_open_deliveries() {
 #[tokio::test]
 async fn change_from_ordered_warns_if_too_many_deliveries_need_a_key() {
     let site = Site::open().await;
-    site.patch("", json!({"latest_only": null, "ordered": true}))
+    site.patch("", json!({"debounce": null, "ordered": true}))
         .await;
     let to_key = json!({"ordering_key": "site", "ordered": false});
     let insert = "insert into deliveries (id, subscription_id, source, sequence, received_at,
@@ -155,8 +155,8 @@ async fn form_asks_before_it_lets_events_overtake() {
     let site = Site::open().await;
     site.replay(1).await;
     let ada = site.app.user("admin", "ada@example.com", &[]).await;
-    let path = format!("/push/{}/change", site.id);
-    let with_key = "select count(ordering_key) from push_subscriptions";
+    let path = format!("/subscriptions/{}/change", site.id);
+    let with_key = "select count(ordering_key) from subscriptions";
     let mut fields = vec![("order", "key"), ("ordering_key", "site")];
 
     let page = site.app.form(Some(&ada), &path, &fields).await.text();
@@ -176,11 +176,11 @@ async fn period_warns_if_the_signature_ages_and_is_not_renewed() {
     let site = Site::with_verifier("stripe").await;
 
     for (change, warns) in [
-        (json!({"latest_only": "5m"}), false),
-        (json!({"resign": false}), true),
+        (json!({"debounce": "5m"}), false),
+        (json!({"renew_signatures": false}), true),
         (json!({"rate": 5}), false),
-        (json!({"latest_only": null}), false),
-        (json!({"latest_only": "10m"}), true),
+        (json!({"debounce": null}), false),
+        (json!({"debounce": "10m"}), true),
     ] {
         let warnings = site.warnings("", &change).await;
         assert_eq!(warnings.contains("is not renewed"), warns, "{change}");

@@ -28,7 +28,7 @@ impl Inspector {
     }
 
     async fn find_subscriptions(&self, query: SubscriptionQuery) -> Result<Vec<Subscription>> {
-        self.pages(&["api", "push-subscriptions"], &query, "subscriptions")?
+        self.pages(&["api", "subscriptions"], &query, "subscriptions")?
             .all()
             .await
     }
@@ -55,7 +55,7 @@ impl Inspector {
         }
 
         let text = format!("there is no subscription `{}`", printable(name));
-        let message = with_commands(&text, &[("list them", &hooksctl!("push list"))]);
+        let message = with_commands(&text, &[("list them", &hooksctl!("subscriptions list"))]);
         Err(CommandError::not_found(message).into())
     }
 
@@ -81,7 +81,7 @@ impl Inspector {
         &self,
         request: &CreateSubscriptionRequest,
     ) -> Result<SubscriptionWithSecret> {
-        let url = self.url(&["api", "push-subscriptions"]);
+        let url = self.url(&["api", "subscriptions"]);
         self.post(url, request, "subscriptions").await
     }
 
@@ -101,7 +101,7 @@ impl Inspector {
         change: &SettingsChange,
     ) -> Result<UpdatedSubscription> {
         let query = UpdateSubscriptionQuery { dry_run: true };
-        let url = self.query_url(&["api", "push-subscriptions", id.as_str()], &query)?;
+        let url = self.query_url(&["api", "subscriptions", id.as_str()], &query)?;
         self.patch(url, change, &about(id)).await
     }
 
@@ -165,7 +165,7 @@ impl Inspector {
     }
 
     fn subscription_url(&self, id: &SubscriptionId, subpath: &[&str]) -> Url {
-        self.url(&[&["api", "push-subscriptions", id.as_str()], subpath].concat())
+        self.url(&[&["api", "subscriptions", id.as_str()], subpath].concat())
     }
 
     /// Lists deliveries, newest first.

@@ -1,4 +1,4 @@
-//! Subscriptions with `latest_only`, and the deliveries that they replace.
+//! Subscriptions with `debounce`, and the deliveries that they replace.
 
 use super::keyed::{KeyedSubscription, sequence_and_attempt};
 use super::rig::{Worker, record, result};
@@ -18,9 +18,9 @@ pub const EARLY_RETRY: f64 = PERIOD / 4.0;
 pub const LATE_RETRY: f64 = PERIOD * 4.0;
 
 /// As [`KeyedSubscription::new`], with a period of [`PERIOD`].
-pub async fn latest_only(events: i32, key: &str) -> KeyedSubscription {
+pub async fn debounce(events: i32, key: &str) -> KeyedSubscription {
     let keyed = KeyedSubscription::new(events, key).await;
-    keyed.change(json!({"latest_only": "1h"})).await;
+    keyed.change(json!({"debounce": "1h"})).await;
     keyed
 }
 

@@ -150,7 +150,7 @@ async fn step(
         Some(current) if !current.declared => bail!(
             "a subscription with this name has another source, and `apply` has not created it: \
              use another name, or delete it with `{}`",
-            hooksctl!("push rm {}", current.id)
+            hooksctl!("subscriptions rm {}", current.id)
         ),
         Some(current) => Step::Replace {
             id: current.id.clone(),

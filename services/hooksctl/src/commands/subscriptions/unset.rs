@@ -1,4 +1,4 @@
-//! `push update --unset`: removes settings, or restores their defaults.
+//! `subscriptions update --unset`: removes settings, or restores their defaults.
 
 use crate::error::CommandError;
 use clap::ValueEnum;
@@ -13,7 +13,7 @@ pub enum Setting {
     Rate,
     Timeout,
     OrderingKey,
-    LatestOnly,
+    Debounce,
     Retry,
     SuccessStatuses,
     PreservePath,
@@ -34,7 +34,7 @@ pub fn apply(key: Setting, change: &mut SettingsChange) -> Result<(), CommandErr
         Setting::Rate => change.rate.replace(None).is_some(),
         Setting::Timeout => change.timeout.replace(None).is_some(),
         Setting::OrderingKey => change.ordering_key.replace(None).is_some(),
-        Setting::LatestOnly => change.latest_only.replace(None).is_some(),
+        Setting::Debounce => change.debounce.replace(None).is_some(),
         Setting::Retry => change.retry.replace(None).is_some(),
         Setting::SuccessStatuses => change.success_statuses.replace(Vec::new()).is_some(),
         Setting::PreservePath => change.preserve_path.replace(false).is_some(),

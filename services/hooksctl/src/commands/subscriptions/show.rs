@@ -1,4 +1,4 @@
-//! `hooksctl push list` and `hooksctl push show`.
+//! `hooksctl subscriptions list` and `hooksctl subscriptions show`.
 
 use crate::args::Global;
 use crate::client::Inspector;
@@ -23,7 +23,8 @@ use hooks_push_api::encrypted::{EncryptedSetting, MASK, Tls};
 use hooks_push_api::settings::SubscriptionSettings;
 use serde::Serialize;
 
-/// `push show` mentions the longest wait only from this length on. Shorter ones are normal.
+/// `subscriptions show` mentions the longest wait only from this length on. Shorter ones are
+/// normal.
 const MIN_NOTABLE_WAIT_SECONDS: f64 = 60.0;
 
 /// The columns that are left out if no subscription has such a setting.
@@ -66,7 +67,10 @@ pub(crate) async fn list(global: &Global, args: ListArgs) -> Result<()> {
         let hint = "No subscriptions. Send every event of a source to a URL, with retries:";
         note(&with_commands(
             hint,
-            &[("", &hooksctl!("push add SOURCE URL").needs(Role::Admin))],
+            &[(
+                "",
+                &hooksctl!("subscriptions add SOURCE URL").needs(Role::Admin),
+            )],
         ));
     }
 
@@ -411,18 +415,18 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
     let SubscriptionSettings {
         url,
         signing,
-        resign,
+        renew_signatures,
         max_in_flight,
         rate,
         timeout,
         ordered,
         ordering_key,
-        latest_only,
+        debounce,
         on_failure,
         preserve_method,
         forward_credentials,
         keep_proxy_headers,
-        record_response,
+        recorded_response_bytes,
         success_statuses,
         retry,
         preserve_path,
@@ -445,10 +449,10 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
     let credentials = text_if(*forward_credentials, "sends the provider's credentials");
     let proxy_headers = text_if(*keep_proxy_headers, "sends the headers of your proxies");
     let format = subscription.alert_format().map(|format| format.title());
-    let renewal = text_if(!resign, "does not renew the provider's signature");
+    let renewal = text_if(!renew_signatures, "does not renew the provider's signature");
     let describe = |setting| describe_encrypted(subscription, setting);
 
-    let has_one_key = latest_only.is_some() && ordering_key.is_none();
+    let has_one_key = debounce.is_some() && ordering_key.is_none();
     let concurrency = if *ordered {
         format!("one at a time, in order (on failure: {on_failure})")
     } else if has_one_key {
@@ -463,12 +467,12 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
     let ordering = ordering_key
         .as_ref()
         .map(|key| printable(&format!("{key} (on failure: {on_failure})")));
-    let waiting = latest_only.map(|period| period.describe(ordering_key.is_some()));
+    let waiting = debounce.map(|period| period.describe(ordering_key.is_some()));
 
     let statuses: Vec<String> = success_statuses.iter().map(u16::to_string).collect();
 
     let success = format!("2xx, {}", statuses.join(", "));
-    let responses = format!("stores the first {record_response} bytes");
+    let responses = format!("stores the first {recorded_response_bytes} bytes");
 
     vec![
         ("URL", printable(url)),
@@ -488,11 +492,14 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
         ("Limits", format!("{concurrency}{rate}")),
         ("Timeout", timeout.map(String::from).unwrap_or_default()),
         ("Ordering key", ordering.unwrap_or_default()),
-        ("Latest only", waiting.unwrap_or_default()),
+        ("Debounce", waiting.unwrap_or_default()),
         ("Currently", text_if(!ordered && !has_one_key, &window)),
         ("Success", text_if(!statuses.is_empty(), &success)),
         ("Retries", retry.as_ref().map(waits).unwrap_or_default()),
-        ("Responses", text_if(*record_response > 0, &responses)),
+        (
+            "Responses",
+            text_if(*recorded_response_bytes > 0, &responses),
+        ),
     ]
 }
 

@@ -1,10 +1,10 @@
-//! An inspector with events and subscriptions for `latest_only`.
+//! An inspector with events and subscriptions for `debounce`.
 
 use super::test_app::{As, Stored, TestApp};
 use hooks_testkit::relay::replay_request;
 use serde_json::{Value, json};
 
-const SUBSCRIPTIONS: &str = "/api/push-subscriptions";
+const SUBSCRIPTIONS: &str = "/api/subscriptions";
 pub const RANGE: &str = "must be a duration from 1s to 1h";
 
 /// An inspector with two events of different types, and a subscription that waits 30 seconds.
@@ -38,7 +38,7 @@ impl Site {
         }
 
         let admin = app.admin_token().await;
-        let new = json!({"source": "alpha", "url": "http://127.0.0.1:9/", "latest_only": "30s"});
+        let new = json!({"source": "alpha", "url": "http://127.0.0.1:9/", "debounce": "30s"});
         let created = app
             .call(As::Token(&admin), "POST", SUBSCRIPTIONS, new)
             .await

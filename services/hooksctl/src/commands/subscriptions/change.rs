@@ -149,7 +149,7 @@ pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
         printable(&subscription.settings.url)
     ));
     report_alert_format(subscription);
-    if let Some(period) = subscription.settings.latest_only {
+    if let Some(period) = subscription.settings.debounce {
         note(&period.describe(subscription.settings.ordering_key.is_some()));
     }
 
@@ -177,7 +177,7 @@ pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
             )
         }
         None => {
-            let test = hooksctl!("push test {name}").needs(Role::Operator);
+            let test = hooksctl!("subscriptions test {name}").needs(Role::Operator);
             format!("\n{}", step("Check that it arrives", &test))
         }
     };
@@ -186,12 +186,9 @@ pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
 }
 
 /// Prints a generated secret, and says what it is for.
-fn print_secret(secret: &str, advice: Option<&str>) -> Result<()> {
+pub(super) fn print_secret(secret: &str, advice: Option<&str>) -> Result<()> {
     match advice {
-        Some(advice) => note(&format!(
-            "\n{}\nSigning secret (shown only once):",
-            printable(advice)
-        )),
+        Some(advice) => note(&format!("\nSecret, shown only once. {}", printable(advice))),
         None => note("\nSigning secret, for your receiver to verify requests (shown only once):"),
     }
     line(secret)
@@ -205,7 +202,7 @@ fn report_alert_format(subscription: &Subscription) {
 
     if format == AlertFormat::Json && subscription.settings.format == AlertFormat::Auto {
         let name = quoted(&printable(&subscription.settings.name));
-        let update = hooksctl!("push update {name} --format slack").needs(Role::Admin);
+        let update = hooksctl!("subscriptions update {name} --format slack").needs(Role::Admin);
         note("Alerts are sent as JSON, because the URL is not that of a known chat service.");
         note(&step("For a self-hosted chat", &update));
     } else {
@@ -269,7 +266,7 @@ pub struct UpdateArgs {
     settings: SubscriptionOptions,
     /// Remove a setting, or restore its default
     ///
-    /// KEY is `where`, `rate`, `timeout`, `ordering_key`, `latest_only`, `retry`,
+    /// KEY is `where`, `rate`, `timeout`, `ordering_key`, `debounce`, `retry`,
     /// `success_statuses`, `preserve_path`, `headers`, `basic_auth`, `oauth2`, `tls` or `transform`.
     /// Other settings have a value for each choice. With `headers` or `tls`, only those that other
     /// options give remain.
@@ -327,7 +324,7 @@ async fn confirm_new_order(
     patch: &SettingsChange,
     yes: bool,
 ) -> Result<Vec<String>> {
-    if patch.ordered.is_none() && patch.ordering_key.is_none() && patch.latest_only.is_none() {
+    if patch.ordered.is_none() && patch.ordering_key.is_none() && patch.debounce.is_none() {
         return Ok(Vec::new());
     }
 
@@ -399,7 +396,7 @@ pub(crate) async fn resume(global: &Global, args: ResumeArgs) -> Result<()> {
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
 #[command(mut_group("new_secret", |group| group.required(true)))]
-#[command(override_usage = "hooksctl push set-secret [OPTIONS] <SUBSCRIPTION>")]
+#[command(override_usage = "hooksctl subscriptions set-secret [OPTIONS] <SUBSCRIPTION>")]
 pub struct SetSecretArgs {
     /// Name or id
     subscription: String,

@@ -1,4 +1,5 @@
-//! `hooksctl push export`: prints the subscriptions in the form that `push apply` reads.
+//! `hooksctl subscriptions export`: prints the subscriptions in the form that `subscriptions apply`
+//! reads.
 
 use super::masks::{UrlPaths, mask_secrets, members};
 use crate::args::Global;
@@ -10,10 +11,10 @@ use hooks_inspector_api::push::Subscription;
 use hooks_push_api::settings::SubscriptionSettings;
 use serde_json::{Map, Value, json};
 
-/// Print the subscriptions as YAML for `push apply`
+/// Print the subscriptions as YAML for `subscriptions apply`
 ///
 /// Leaves out signing secrets. Credentials, scripts and the paths of URLs become `***`, for which
-/// `push apply` keeps the stored value.
+/// `subscriptions apply` keeps the stored value.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]

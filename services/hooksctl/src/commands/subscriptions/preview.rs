@@ -1,4 +1,4 @@
-//! `hooksctl push preview`: what a script does with stored events.
+//! `hooksctl subscriptions preview`: what a script does with stored events.
 
 use super::change::report_matches;
 use crate::args::{Global, value};

@@ -13,7 +13,7 @@ pub struct Destination {
     /// Add a header: 'Name: VALUE'
     ///
     /// VALUE is @FILE, env:NAME, or a text, which others on this machine can see. Repeat the option
-    /// for more headers. `push update` keeps the headers with other names.
+    /// for more headers. `subscriptions update` keeps the headers with other names.
     #[arg(long, value_name = "HEADER")]
     header: Vec<String>,
     /// Send a username and a password
@@ -43,7 +43,7 @@ pub struct Destination {
     key: Option<PathBuf>,
     /// Change each request with this JavaScript
     ///
-    /// `hooksctl push preview` shows what a script does with stored events.
+    /// `hooksctl subscriptions preview` shows what a script does with stored events.
     #[arg(long, value_name = "FILE")]
     transform: Option<PathBuf>,
 }

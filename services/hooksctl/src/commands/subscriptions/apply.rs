@@ -1,4 +1,4 @@
-//! `hooksctl push apply`: brings the subscriptions in line with `hooks.yaml`.
+//! `hooksctl subscriptions apply`: brings the subscriptions in line with `hooks.yaml`.
 
 use super::masks::UrlPaths;
 use super::plan::{Declaration, Step, plan};
@@ -9,7 +9,7 @@ use crate::error::{CommandError, Exit};
 use crate::output::confirm::confirm;
 use crate::output::fields::{json_line, warn_about};
 use crate::output::{
-    Colour, Paint, counted, done, hooksctl, indented_prose, labelled, line, note, printable,
+    Colour, Paint, counted, done, hooksctl, indented_prose, labelled, note, printable,
 };
 use crate::whole_config::WholeConfig;
 use anyhow::{Context as _, Result};
@@ -30,8 +30,8 @@ use std::path::{Path, PathBuf};
 ///
 /// Shows the changes, then asks. Subscriptions are matched by name; others are only deleted with
 /// --prune. A secret in the file applies when the subscription is created; later, use
-/// `push set-secret`. Generated secrets are printed once. Only this command expands the variables
-/// and reads the files in `push.subscriptions`.
+/// `subscriptions set-secret`. Generated secrets are printed once. Only this command expands the
+/// variables and reads the files in `push.subscriptions`.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -90,7 +90,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     if args.prune && changes.len() < plan.len() {
         note(&format!(
             "--prune keeps subscriptions that `apply` has not created. `{}` deletes them.",
-            hooksctl!("push rm")
+            hooksctl!("subscriptions rm")
         ));
     }
     if declarations
@@ -100,7 +100,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         note(&format!(
             "Existing subscriptions keep their signing secrets, even if `secret` differs. `{}` \
              changes one.",
-            hooksctl!("push set-secret")
+            hooksctl!("subscriptions set-secret")
         ));
     }
 
@@ -458,11 +458,7 @@ async fn create(
 
     done(&format!("created {}", printable(name)));
     if is_generated {
-        if let Some(advice) = secret_advice {
-            note(&printable(&advice));
-        }
-        note("Signing secret (shown only once):");
-        line(&signing_secret)?;
+        super::change::print_secret(&signing_secret, secret_advice.as_deref())?;
     }
     Ok(id)
 }

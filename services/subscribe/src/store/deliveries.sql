@@ -5,7 +5,7 @@ select subscription.id as subscription_id, subscription.name as subscription,
     case when delivery.state = 'pending' then delivery.next_attempt_at end as next_attempt_at,
     delivery.completed_at, delivery.failure,
     case when delivery.state = 'cancelled' then delivery.replaced_by end as replaced_by
-from hooks_relay.push_subscriptions subscription
+from hooks_relay.subscriptions subscription
 join hooks_relay.deliveries delivery
     on delivery.subscription_id = subscription.id
     and delivery.source = $source

@@ -1,4 +1,4 @@
-//! `hooksctl push test`: sends one test request to a subscription's receiver.
+//! `hooksctl subscriptions test`: sends one test request to a subscription's receiver.
 
 use crate::args::Global;
 use crate::client::Inspector;

@@ -1,17 +1,17 @@
-//! Conformance: `latest_only` (services/push-worker/README.md, invariant "the newest event wins").
+//! Conformance: `debounce` (services/push-worker/README.md, invariant "the newest event wins").
 
 use crate::support::again;
 use crate::support::credentials::delivered;
-use crate::support::latest_only::{
-    EARLY_RETRY, LATE_RETRY, PERIOD, claim_after, claim_first, fail, latest_only, received,
+use crate::support::debounce::{
+    EARLY_RETRY, LATE_RETRY, PERIOD, claim_after, claim_first, debounce, fail, received,
     replacements, start_receiver, wait_for_replaced,
 };
 use crate::support::rig::{LONG_WAIT, SOURCE, record, success};
-use hooks_inspector_api::events::PushTargets;
+use hooks_inspector_api::events::ReplayTargets;
 
 #[tokio::test]
 async fn burst_causes_one_request_for_each_key() {
-    let keyed = latest_only(1_000, "sequence % 10").await;
+    let keyed = debounce(1_000, "sequence % 10").await;
     let receiver = start_receiver(&keyed).await;
 
     let worker = keyed.rig.worker(LONG_WAIT).await;
@@ -28,7 +28,7 @@ async fn burst_causes_one_request_for_each_key() {
 
 #[tokio::test]
 async fn event_waits_for_an_open_request_and_for_its_own_period() {
-    let keyed = latest_only(4, "7").await;
+    let keyed = debounce(4, "7").await;
     let first = claim_first(&keyed).await;
 
     // The request ends before the period.
@@ -51,10 +51,10 @@ async fn event_waits_for_an_open_request_and_for_its_own_period() {
 
 #[tokio::test]
 async fn replay_of_a_replaced_event_neither_waits_nor_is_replaced() {
-    let keyed = latest_only(4, "7").await;
+    let keyed = debounce(4, "7").await;
     keyed.create(2).await;
 
-    again::replay(&keyed.operator, SOURCE, 1, PushTargets::All)
+    again::replay(&keyed.operator, SOURCE, 1, ReplayTargets::All)
         .await
         .expect("replayed");
     let [replay] = keyed.claims([1]).await;
@@ -70,7 +70,7 @@ async fn replay_of_a_replaced_event_neither_waits_nor_is_replaced() {
 #[tokio::test]
 async fn waiting_event_replaces_a_request_that_fails() {
     for retry in [EARLY_RETRY, LATE_RETRY] {
-        let keyed = latest_only(2, "7").await;
+        let keyed = debounce(2, "7").await;
         let first = claim_first(&keyed).await;
         keyed.create(1).await;
         keyed.claims([]).await;

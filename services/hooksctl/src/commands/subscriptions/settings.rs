@@ -6,7 +6,7 @@ use hooks_core::FieldError;
 use hooks_filter::{Filter, FilterErrors};
 use hooks_inspector_api::push::SettingsChange;
 use hooks_push_api::alerts::AlertFormat;
-use hooks_push_api::{LatestOnly, OnFailure, RetrySchedule, SigningScheme, Timeout};
+use hooks_push_api::{Debounce, OnFailure, RetrySchedule, SigningScheme, Timeout};
 use serde_json::Value;
 
 /// How a subscription is served.
@@ -41,7 +41,7 @@ pub struct SubscriptionOptions {
         hide_possible_values = true,
         hide_short_help = true
     )]
-    resign: Option<bool>,
+    renew_signatures: Option<bool>,
     /// Most concurrent requests [default: 256]
     ///
     /// The relay starts with 10, and sends more only if the receiver keeps up.
@@ -74,14 +74,14 @@ pub struct SubscriptionOptions {
     ordering_key: Option<Vec<String>>,
     /// Wait, then send only the newest event: 30s
     ///
-    /// Debounces a burst of events. A delivery waits this long, from 1s to 1h, and a newer event
-    /// with the same --ordering-key replaces it. Without that option, all events have one key.
-    /// Replaced events are not sent.
+    /// A delivery waits this long, from 1s to 1h, and a newer event with the same --ordering-key
+    /// replaces it. Without that option, all events have one key. Replaced events are not sent.
     #[arg(long, value_name = "DURATION")]
-    latest_only: Option<LatestOnly>,
-    /// With --ordered, --ordering-key or --latest-only: park or stop after a failure
+    debounce: Option<Debounce>,
+    /// With --ordered, --ordering-key or --debounce: continue or stop after a failure
     ///
-    /// `park` continues with the next event, `stop` disables the subscription until you resume it.
+    /// Once a delivery is given up, `continue` sends the next event, and `stop` disables the
+    /// subscription until you resume it.
     #[arg(long, value_name = "WHAT", hide_short_help = true)]
     on_failure: Option<OnFailure>,
     /// Use the event's method instead of POST
@@ -131,7 +131,7 @@ pub struct SubscriptionOptions {
     keep_proxy_headers: Option<bool>,
     /// Bytes to store of each response, up to 1024
     #[arg(long, value_name = "N", hide_short_help = true)]
-    record_response: Option<i32>,
+    recorded_response_bytes: Option<i32>,
     /// Statuses that count as success besides 2xx, such as 302,409
     ///
     /// Google Apps Script responds with 302 after it has done the work. So does an application
@@ -187,19 +187,19 @@ impl SubscriptionOptions {
             url: None,
             r#where: self.r#where.map(Some),
             signing: self.signing.map(SigningScheme::from),
-            resign: self.resign,
+            renew_signatures: self.renew_signatures,
             max_in_flight: self.max_in_flight,
             rate: self.rate.map(Some),
             timeout: self.timeout.map(Some),
             ordered: self.ordered,
             ordering_key: self.ordering_key.map(|fields| Some(fields.into())),
-            latest_only: self.latest_only.map(Some),
+            debounce: self.debounce.map(Some),
             on_failure: self.on_failure,
             preserve_method: self.preserve_method,
             preserve_path: self.preserve_path,
             forward_credentials: self.forward_credentials,
             keep_proxy_headers: self.keep_proxy_headers,
-            record_response: self.record_response,
+            recorded_response_bytes: self.recorded_response_bytes,
             success_statuses: self.success_statuses,
             retry: self.retry.map(Some),
             headers,

@@ -1,4 +1,4 @@
-//! `push`: how operators manage subscriptions.
+//! `subscriptions`: how operators manage subscriptions.
 
 use crate::support::relay::{
     add_subscription, as_admin, assert_says, push_relay, show_delivery, store_demo,
@@ -68,41 +68,47 @@ async fn errors_name_the_cause_and_have_their_own_exit_codes() {
     add_subscription(&relay, "a", url, &[]).await;
 
     let output = as_admin(&relay)
-        .run(&["push", "add", "demo", url, "--name", "a"])
+        .run(&["subscriptions", "add", "demo", url, "--name", "a"])
         .await;
     assert_says(&output, 4, &["already has this name"]);
 
-    let output = as_admin(&relay).run(&["push", "add", "nosuch", url]).await;
+    let output = as_admin(&relay)
+        .run(&["subscriptions", "add", "nosuch", url])
+        .await;
     assert_says(&output, 2, &["nosuch"]);
 
     let output = as_admin(&relay)
-        .run(&["push", "add", "demo", "http://10.0.0.1/"])
+        .run(&["subscriptions", "add", "demo", "http://10.0.0.1/"])
         .await;
     assert_says(&output, 2, &["url", "private"]);
 
     let output = as_admin(&relay)
-        .run(&["push", "add", "demo", "http://169.254.169.254/"])
+        .run(&["subscriptions", "add", "demo", "http://169.254.169.254/"])
         .await;
     assert_says(&output, 2, &["url"]);
 
     let output = as_admin(&relay)
-        .run(&["push", "add", "demo", url, "--signing", "morse"])
+        .run(&["subscriptions", "add", "demo", url, "--signing", "morse"])
         .await;
     assert_says(&output, 2, &["signing", "morse"]);
 
     let output = as_admin(&relay)
-        .run(&["push", "add", "demo", url, "--retry", "soon"])
+        .run(&["subscriptions", "add", "demo", url, "--retry", "soon"])
         .await;
     assert_says(&output, 2, &["--retry", "not a duration"]);
 
-    let output = as_admin(&relay).run(&["push", "update", "a"]).await;
+    let output = as_admin(&relay)
+        .run(&["subscriptions", "update", "a"])
+        .await;
     assert_says(&output, 2, &["nothing to change"]);
 
-    let output = as_admin(&relay).run(&["push", "show", "nosuch"]).await;
-    assert_says(&output, 3, &["nosuch", "push list"]);
+    let output = as_admin(&relay)
+        .run(&["subscriptions", "show", "nosuch"])
+        .await;
+    assert_says(&output, 3, &["nosuch", "subscriptions list"]);
 
     let output = as_admin(&relay)
-        .run(&["push", "pause", "sub_00000000000000000000000000"])
+        .run(&["subscriptions", "pause", "sub_00000000000000000000000000"])
         .await;
     assert_says(&output, 3, &["sub_0000"]);
 
@@ -112,15 +118,15 @@ async fn errors_name_the_cause_and_have_their_own_exit_codes() {
     assert_says(&output, 3, &["dlv_nosuch"]);
 
     let nobody = as_admin(&relay)
-        .run_with(&["push", "list"], &[("HOOKS_TOKEN", "hk_wrong")])
+        .run_with(&["subscriptions", "list"], &[("HOOKS_TOKEN", "hk_wrong")])
         .await;
     assert_says(&nobody, 4, &["401", "scope admin"]);
 
     let away = format!("http://127.0.0.1:{}", port::free());
     let away = as_admin(&relay)
-        .run_with(&["push", "list"], &[("HOOKS_INSPECTOR", &away)])
+        .run_with(&["subscriptions", "list"], &[("HOOKS_INSPECTOR", &away)])
         .await;
-    assert_says(&away, 5, &["inspector", "push list --inspector"]);
+    assert_says(&away, 5, &["inspector", "subscriptions list --inspector"]);
 }
 
 #[tokio::test]
@@ -185,7 +191,7 @@ async fn disabled_subscription_shows_how_to_resume_it_and_to_retry_its_events() 
     }
     let disabled = async || {
         let shown = as_admin(&relay)
-            .run(&["push", "show", "shop"])
+            .run(&["subscriptions", "show", "shop"])
             .await
             .expect_success()
             .stdout;
@@ -199,10 +205,13 @@ async fn disabled_subscription_shows_how_to_resume_it_and_to_retry_its_events() 
         }
     };
     let shown = until(TIMEOUT, "the subscription to be disabled", disabled).await;
-    assert!(shown.contains("hooksctl push resume shop"), "{shown}");
+    assert!(
+        shown.contains("hooksctl subscriptions resume shop"),
+        "{shown}"
+    );
 
     receiver.respond("/", Script::status(200));
-    let resumed = relay.ctl(&["push", "resume", "shop"]).await;
+    let resumed = relay.ctl(&["subscriptions", "resume", "shop"]).await;
     let retry = "deliveries retry --subscription shop --status 410";
     assert!(resumed.stderr.contains(retry), "{resumed:?}");
 
@@ -229,7 +238,7 @@ async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
     store_demo(&relay, "two", br#"{"customer": "cus_1"}"#).await;
     let blocked = async || {
         let shown = as_admin(&relay)
-            .run(&["push", "show", "shop"])
+            .run(&["subscriptions", "show", "shop"])
             .await
             .expect_success()
             .stdout;
@@ -254,7 +263,7 @@ async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
     );
 
     let update = [
-        "push",
+        "subscriptions",
         "update",
         "shop",
         "--ordering-key",
@@ -269,7 +278,7 @@ async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
     );
 
     as_admin(&relay)
-        .run(&["push", "update", "shop", "--unset=ordering_key"])
+        .run(&["subscriptions", "update", "shop", "--unset=ordering_key"])
         .await
         .expect_success();
     receiver.wait_for(2, TIMEOUT).await;
@@ -296,11 +305,12 @@ async fn advice_for_a_stopped_subscription_keeps_the_order() {
             .remove(0);
 
         let advice = format!(
-            "hooksctl deliveries retry -s {name} --state failed && hooksctl push resume {name}"
+            "hooksctl deliveries retry -s {name} --state given-up && hooksctl subscriptions \
+             resume {name}"
         );
         for command in [
             &["doctor"][..],
-            &["push", "show", name],
+            &["subscriptions", "show", name],
             &["deliveries", "show", &id],
         ] {
             let output = as_admin(&relay).run(command).await;
@@ -315,13 +325,13 @@ async fn advice_for_a_stopped_subscription_keeps_the_order() {
                 "-s",
                 name,
                 "--state",
-                "failed",
+                "given-up",
                 "--yes",
             ])
             .await
             .expect_success();
         as_admin(&relay)
-            .run(&["push", "resume", name])
+            .run(&["subscriptions", "resume", name])
             .await
             .expect_success();
         let requests = receiver.wait_for(4, TIMEOUT).await;
@@ -343,12 +353,12 @@ async fn apply_replaces_only_its_own_subscriptions_and_loses_none() {
         let entry = format!("  subscriptions:\n    {name}: {{source: {source}, url: '{url}'}}\n");
         relay.config.rewrite(&yaml(&entry));
         as_admin(&relay)
-            .run(&["push", "apply", "--yes", "--prune"])
+            .run(&["subscriptions", "apply", "--yes", "--prune"])
             .await
     };
     let listed = async |field: &str| -> Vec<_> {
         as_admin(&relay)
-            .json(&["push", "list"])
+            .json(&["subscriptions", "list"])
             .await
             .iter()
             .map(|push| push[field].clone())
@@ -368,14 +378,14 @@ async fn apply_replaces_only_its_own_subscriptions_and_loses_none() {
     }
 
     let output = apply("manual", "hooks.system", url).await;
-    assert_says(&output, 1, &["hooksctl push rm"]);
+    assert_says(&output, 1, &["hooksctl subscriptions rm"]);
     assert_eq!(listed("id").await, before);
 
     apply("a", "hooks.system", url).await.expect_success();
     assert_eq!(listed("id").await.len(), 2);
 
     let shown = as_admin(&relay)
-        .run(&["push", "show", "a"])
+        .run(&["subscriptions", "show", "a"])
         .await
         .expect_success()
         .stdout;

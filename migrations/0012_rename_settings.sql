@@ -1,0 +1,108 @@
+-- Gives what is stored the names of 2.0.0. Events, verifiers and `recover` stay as they are, the
+-- last two because encryption authenticates their text.
+
+insert into hooks_relay.schema_versions (version, oldest_build) values (12, 12);
+
+select hooks_relay.lock_for_migration(
+    'hooks_relay.push_subscriptions', 'hooks_relay.sources', 'hooks_relay.attempts',
+    'hooks_relay.subscription_tests'
+);
+
+-- Renames the settings in an object, and keeps its other members.
+create function hooks_relay.with_new_names(settings jsonb) returns jsonb language sql as $$
+    select coalesce(jsonb_object_agg(
+        case key
+            when 'resign' then 'renew_signatures'
+            when 'latest_only' then 'debounce'
+            when 'record_response' then 'recorded_response_bytes'
+            when 'allowed_origins' then 'cloudevents_origins'
+            else key
+        end,
+        case when key = 'on_failure' and value = '"park"' then '"continue"' else value end
+    ), '{}')
+    from jsonb_each(settings)
+$$;
+
+-- Managed sources.
+update hooks_relay.sources
+set settings = hooks_relay.with_new_names(settings)
+where settings ?| array['resign', 'allowed_origins'];
+
+-- Subscriptions. The value changes first, while the triggers of 1.2.0 still find their columns.
+alter table hooks_relay.push_subscriptions drop constraint push_subscriptions_on_failure_check;
+update hooks_relay.push_subscriptions set on_failure = 'continue' where on_failure = 'park';
+
+alter table hooks_relay.push_subscriptions rename to subscriptions;
+alter table hooks_relay.subscriptions rename resign to renew_signatures;
+alter table hooks_relay.subscriptions rename latest_only to debounce;
+alter table hooks_relay.subscriptions rename record_response to recorded_response_bytes;
+alter table hooks_relay.subscriptions
+    alter on_failure set default 'continue',
+    add check (on_failure in ('continue', 'stop'));
+
+alter index hooks_relay.push_subscriptions_name rename to subscriptions_name;
+alter index hooks_relay.push_subscriptions_by_source rename to subscriptions_by_source;
+alter index hooks_relay.push_subscriptions_deleted rename to subscriptions_deleted;
+alter index hooks_relay.push_subscriptions_latest_only rename to subscriptions_debounced;
+
+do $$
+declare
+    old_name text;
+    new_name text;
+begin
+    for old_name in
+        select conname from pg_constraint where conrelid = 'hooks_relay.subscriptions'::regclass
+    loop
+        new_name := replace(old_name, 'push_subscriptions', 'subscriptions');
+        new_name := replace(new_name, 'resign', 'renew_signatures');
+        new_name := replace(new_name, 'latest_only', 'debounce');
+        new_name := replace(new_name, 'record_response', 'recorded_response_bytes');
+
+        continue when new_name = old_name;
+        execute format(
+            'alter table hooks_relay.subscriptions rename constraint %I to %I', old_name, new_name
+        );
+    end loop;
+end
+$$;
+
+-- These have old names in their signatures. The repeatable files create them again, together with
+-- the views and triggers that depend on them.
+drop function if exists
+    hooks_relay.has_keys, hooks_relay.latest_only_subscriptions, hooks_relay.blocked_latest_keys
+    cascade;
+
+-- The outcome of a request whose destination is not allowed.
+alter table hooks_relay.subscription_tests drop constraint subscription_tests_outcome_check;
+update hooks_relay.subscription_tests set outcome = 'not_allowed' where outcome = 'blocked';
+alter table hooks_relay.subscription_tests add check (outcome in (
+    'succeeded', 'gone', 'http_error', 'timeout', 'network_error', 'not_allowed', 'unsendable'));
+
+alter table hooks_relay.attempts drop constraint attempts_outcome_check;
+update hooks_relay.attempts set outcome = 'not_allowed' where outcome = 'blocked';
+alter table hooks_relay.attempts add check (outcome in (
+    'succeeded', 'gone', 'http_error', 'timeout', 'network_error', 'not_allowed', 'unsendable'));
+
+-- The audit log.
+update hooks_relay.audit
+set action = case action
+    when 'push.paused' then 'subscription.pause'
+    when 'push.active' then 'subscription.resume'
+    when 'source.renew_secret' then 'source.accept_secret'
+    else replace(action, 'push.', 'subscription.')
+end
+where action like 'push.%' or action = 'source.renew_secret';
+
+update hooks_relay.audit
+set details = hooks_relay.with_new_names(details)
+where action = 'subscription.update' and jsonb_typeof(details) = 'object';
+
+-- These entries list the names of the changed settings.
+update hooks_relay.audit
+set details = replace(
+    replace(details::text, '"resign"', '"renew_signatures"'),
+    '"allowed_origins"', '"cloudevents_origins"'
+)::jsonb
+where action = 'source.update';
+
+drop function hooks_relay.with_new_names;
