@@ -25,7 +25,7 @@ pub async fn upgrade_delivers_the_backlog_of_the_previous_release() {
     let stack = releases::start_previous("backlog.yaml").await;
     existing::add_source_and_subscriptions(&stack).await;
     let outage = Outage::start(&stack).await;
-    let debounced = start_debouncing(&stack).await;
+    let debounced = Debounced::start(&stack).await;
     let session = Session::start(&stack).await;
     let token = stack.token().await;
 
@@ -48,7 +48,7 @@ pub async fn upgrade_delivers_the_backlog_of_the_previous_release() {
     existing::until_inspector_evaluates(&stack).await;
     outage.assert_unchanged(&stack).await;
     outage.end(&stack).await;
-    end_debouncing(&stack, debounced).await;
+    debounced.end(&stack).await;
 
     assert_all_delivered(&stack).await;
     assert_keys_in_order(&stack).await;
@@ -68,36 +68,47 @@ async fn until_new_events_are_delivered(stack: &Stack, traffic: &BackgroundLoad)
     stack.until_psql(TIMEOUT, &delivering, "2").await;
 }
 
-/// Sends a burst to a subscription with `latest_only`. Returns the newest event, which then waits.
-async fn start_debouncing(stack: &Stack) -> u64 {
-    let options = ["--where=sender=burst", "--latest-only=1h"];
-    existing::add_subscription(stack, "debounced", &options).await;
-    load::send(stack.ingest(), "burst", BURST, 1).await;
-
-    let newest = sequences_of(stack, "burst").await[BURST - 1];
-    until_debounced_is(stack, newest, "pending").await;
-    newest
+/// A subscription with `latest_only`, for which the newest event of a burst waits.
+struct Debounced {
+    subscription_id: String,
+    newest: u64,
 }
 
-/// Checks that the newest event still waits, and that removing `debounce` sends only that one.
-async fn end_debouncing(stack: &Stack, newest: u64) {
-    until_debounced_is(stack, newest, "pending").await;
+impl Debounced {
+    async fn start(stack: &Stack) -> Self {
+        let options = ["--where=sender=burst", "--latest-only=1h"];
+        existing::add_subscription(stack, "debounced", &options).await;
+        load::send(stack.ingest(), "burst", BURST, 1).await;
 
-    stack
-        .operate(&["subscriptions", "update", "debounced", "--unset=debounce"])
-        .await;
-    until_debounced_is(stack, newest, "delivered").await;
+        let id = "select id from push_subscriptions where name = 'debounced'";
+        let debounced = Self {
+            subscription_id: stack.psql(id).await,
+            newest: sequences_of(stack, "burst").await[BURST - 1],
+        };
+        debounced.until_newest_is(stack, "pending").await;
+        debounced
+    }
 
-    let received = ledger::received(stack).await;
-    assert_eq!(sequences_at(&received, "/debounced"), [newest]);
-}
+    /// Checks that the newest event still waits, and that removing `debounce` sends only that one.
+    async fn end(self, stack: &Stack) {
+        self.until_newest_is(stack, "pending").await;
 
-async fn until_debounced_is(stack: &Stack, sequence: u64, state: &str) {
-    let sql = format!(
-        "select state from deliveries where sequence = {sequence} \
-         and subscription_id = (select id from push_subscriptions where name = 'debounced')"
-    );
-    stack.until_psql(TIMEOUT, &sql, state).await;
+        stack
+            .operate(&["subscriptions", "update", "debounced", "--unset=debounce"])
+            .await;
+        self.until_newest_is(stack, "delivered").await;
+
+        let received = ledger::received(stack).await;
+        assert_eq!(sequences_at(&received, "/debounced"), [self.newest]);
+    }
+
+    async fn until_newest_is(&self, stack: &Stack, state: &str) {
+        let sql = format!(
+            "select state from deliveries where subscription_id = '{}' and sequence = {}",
+            self.subscription_id, self.newest
+        );
+        stack.until_psql(TIMEOUT, &sql, state).await;
+    }
 }
 
 /// Checks that the upgraded database was not mistaken for a restored one.

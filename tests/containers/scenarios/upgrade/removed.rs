@@ -3,11 +3,10 @@
 
 use super::existing::{self, Session};
 use super::releases::{self, SERVICES};
+use crate::engine::docker;
 use crate::ledger;
 use crate::stack::{Stack, tag};
-use hooks_testkit::process::Launch;
-use hooks_testkit::receiver::Receiver;
-use hooks_testkit::{TIMEOUT, http};
+use hooks_testkit::{TIMEOUT, http, until};
 
 const WITH_OUTBOX: &str = "./tests/containers/upgrade/with-outbox.yaml";
 const WITHOUT_OUTBOX: &str = "./tests/containers/upgrade/without-outbox.yaml";
@@ -85,18 +84,12 @@ async fn send_to_laptop(stack: &Stack) {
         "update tokens set owner_id = (select id from users) where kind = 'listener'";
     stack.psql(give_to_user).await;
 
-    let laptop = Receiver::start().await;
-    let _forward = Launch::binary("hooksctl")
-        .args([
-            "forward",
-            "demo",
-            "--after=latest",
-            "--to",
-            &laptop.url("/"),
-        ])
-        .env("HOOKS_SERVER", format!("http://{}", stack.subscribe()))
-        .env("HOOKS_TOKEN", token)
-        .start();
+    // In a container, because today's hooksctl can't read the stream of 1.2.0.
+    let token = format!("--env=HOOKS_TOKEN={token}");
+    let run = ["run", "--rm", "--detach", "--no-deps", &token, "hooksctl"];
+    let to = "--to=http://receiver:8090/laptop";
+    let forward = ["forward", "demo", "--after=latest", to];
+    let container = stack.compose(&[&run[..], &forward].concat()).await;
     let connected = "select count(forward_target) from listeners";
     stack.until_psql(TIMEOUT, connected, "1").await;
 
@@ -106,7 +99,13 @@ async fn send_to_laptop(stack: &Stack) {
     session
         .submit(stack, "/events/demo/2/forward", &fields)
         .await;
-    laptop.wait_for(1, TIMEOUT).await;
+
+    until(TIMEOUT, "the event on the laptop", async || {
+        let received = ledger::received(stack).await;
+        received.iter().any(|request| request.path == "/laptop")
+    })
+    .await;
+    docker(&["stop", container.trim()]).await;
 }
 
 /// Leaves an event in the outbox, and follows the advice of both errors.
