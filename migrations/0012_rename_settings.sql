@@ -8,25 +8,15 @@ select hooks_relay.lock_for_migration(
     'hooks_relay.subscription_tests'
 );
 
--- Renames the settings in an object, and keeps its other members.
-create function hooks_relay.with_new_names(settings jsonb) returns jsonb language sql as $$
-    select coalesce(jsonb_object_agg(
-        case key
-            when 'resign' then 'renew_signatures'
-            when 'latest_only' then 'debounce'
-            when 'record_response' then 'recorded_response_bytes'
-            when 'allowed_origins' then 'cloudevents_origins'
-            else key
-        end,
-        case when key = 'on_failure' and value = '"park"' then '"continue"' else value end
-    ), '{}')
-    from jsonb_each(settings)
-$$;
-
 -- Managed sources.
 update hooks_relay.sources
-set settings = hooks_relay.with_new_names(settings)
-where settings ?| array['resign', 'allowed_origins'];
+set settings = settings - 'resign' || jsonb_build_object('renew_signatures', settings -> 'resign')
+where settings ? 'resign';
+
+update hooks_relay.sources
+set settings = settings - 'allowed_origins'
+    || jsonb_build_object('cloudevents_origins', settings -> 'allowed_origins')
+where settings ? 'allowed_origins';
 
 -- Subscriptions. The value changes first, while the triggers of 1.2.0 still find their columns.
 alter table hooks_relay.push_subscriptions drop constraint push_subscriptions_on_failure_check;
@@ -93,8 +83,20 @@ set action = case action
 end
 where action like 'push.%' or action = 'source.renew_secret';
 
+-- These entries have the changed settings with their values.
 update hooks_relay.audit
-set details = hooks_relay.with_new_names(details)
+set details = (
+    select coalesce(jsonb_object_agg(
+        case key
+            when 'resign' then 'renew_signatures'
+            when 'latest_only' then 'debounce'
+            when 'record_response' then 'recorded_response_bytes'
+            else key
+        end,
+        case when key = 'on_failure' and value = '"park"' then '"continue"' else value end
+    ), '{}')
+    from jsonb_each(details)
+)
 where action = 'subscription.update' and jsonb_typeof(details) = 'object';
 
 -- These entries list the names of the changed settings.
@@ -104,5 +106,3 @@ set details = replace(
     '"allowed_origins"', '"cloudevents_origins"'
 )::jsonb
 where action = 'source.update';
-
-drop function hooks_relay.with_new_names;
