@@ -231,7 +231,7 @@ mod tests {
             (
                 "state=lost",
                 "state: must be delivered, failed, pending, waiting, retrying, failures, \
-                 cancelled, undelivered or none",
+                 cancelled, replaced, undelivered or none",
             ),
             (
                 "until=soon",

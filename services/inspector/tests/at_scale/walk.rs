@@ -164,7 +164,7 @@ fn queries_for(route: &Route, path: &str) -> Option<Vec<&'static str>> {
         "/listeners" => queries(&["", "source=alpha"]),
         "/rejected" => queries(&["", "source=alpha", "source=alpha&cause=bad_signature"]),
         "/subscriptions/new" => queries(&["", "source=theta", "source=alpha&where=type=nothing"]),
-        "/subscriptions" => queries(&["", "source=alpha"]),
+        "/subscriptions" if !route.is_page() => queries(&["", "source=alpha"]),
         "/tokens" => queries(&[
             "",
             "include_revoked=1",
@@ -234,8 +234,6 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
         "/subscriptions/{id}"
         | "/subscriptions/{id}/status"
         | "/subscriptions/{id}/findings"
-        | "/subscriptions/{id}/findings"
-        | "/subscriptions/{id}"
         | "/subscriptions/{id}/rotate-secret"
         | "/subscriptions/{id}/delete"
         | "/subscriptions/{id}/settings" => Some(
@@ -250,7 +248,7 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
             .map(|id| route.path.replace("{id}", id))
             .to_vec(),
         ),
-        "/subscriptions/{id}/tests/{test}" | "/subscriptions/{id}/tests/{test}" => Some(vec![
+        "/subscriptions/{id}/tests/{test}" => Some(vec![
             route
                 .path
                 .replace("{id}", "sub_busy")
