@@ -172,28 +172,27 @@ async fn erasure_removes_only_its_own_events_from_the_waiting_replays() {
     .start()
     .await;
     let mut stream = slow_listener(&relay).await;
-    for sequence in [31, 2] {
+
+    // The socket may still have room for a few replays, so the last two wait behind 30 others.
+    for sequence in (1..=31).chain([60]) {
         crate::support::replays::request_replay(&relay, "render", sequence).await;
     }
     relay
         .wait_metric(
             "hooks_subscribe_replays_total{source=\"render\"}",
-            |replays| replays == 2.0,
+            |replays| replays == 32.0,
         )
         .await;
 
     erase(&relay, 31..=59).await;
     relay.wait_metric(RING_BYTES, |bytes| bytes < 5e6).await;
 
-    let messages = stream.collect_until(32, TIMEOUT).await;
-    let replays = messages
+    let messages = stream.collect_until(62, TIMEOUT).await;
+    let replayed: Vec<_> = messages
         .iter()
         .map(|message| message.json())
-        .filter(|json| json["replay"] == true);
-    assert_eq!(
-        replays
-            .map(|json| json["sequence"].clone())
-            .collect::<Vec<_>>(),
-        [2]
-    );
+        .filter(|json| json["replay"] == true)
+        .map(|json| json["sequence"].clone())
+        .collect();
+    assert_eq!(replayed, (1..=30).chain([60]).collect::<Vec<_>>());
 }
