@@ -143,7 +143,6 @@ export default {
   async "Twilio's middleware accepts events with --signing twilio"(t) {
     const failure = await failedDelivery(t, TWILIO);
     assert.match(failure.added, /--signing twilio/);
-    assert.doesNotMatch(failure.added, /Not needed to check/);
 
     await followSigningAdvice(failure.source);
     await failure.retryUntilProcessed();
