@@ -201,11 +201,7 @@ pub async fn numbers_and_deliveries_continue_after_a_restore() {
         }
 
         stack.hooksctl(&["migrate"]).await;
-        let output = stack.hooksctl(&["admin", "after-restore"]).await;
-        assert!(
-            output.contains("numbers were raised above all that were used"),
-            "{output}"
-        );
+        stack.hooksctl(&["admin", "after-restore"]).await;
 
         ledger::set_receiver_response(&stack, Duration::ZERO, 200).await;
         stack

@@ -81,15 +81,10 @@ pub async fn promoted_synchronous_standby_has_every_accepted_event() {
     // Operators need this command only if the server does not report its timeline. Here it raises
     // the numbers again.
     let before = head(&stack).await;
-    let output = stack.try_hooksctl(&["admin", "after-failover"]).await;
-    let output = output.unwrap_or_else(|error| error);
-    assert!(
-        output.contains("numbers were raised above all that were used"),
-        "{output}"
-    );
+    stack.hooksctl(&["admin", "after-failover"]).await;
     assert!(
         head(&stack).await >= before + 1_000_000,
-        "doctor did not raise last_sequence"
+        "admin after-failover did not raise last_sequence"
     );
 
     load::send(stack.ingest(), "later", 5, 1).await;

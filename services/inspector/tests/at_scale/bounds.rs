@@ -20,7 +20,7 @@ const HIGHER_LIMITS: &[(&str, i64)] = &[
     // Sources times 200 candidates.
     ("events::SEARCH", 16_000),
     // Events per page times subscriptions of their source, and the last attempt of one of them.
-    ("events::PUSH", 6_000),
+    ("events::DELIVERY_SUMMARIES", 6_000),
     // A batch of 500 events: a few index look-ups for each.
     ("statements::CHECK_BATCH", 6_000),
     ("statements::LOCK_BATCH", 6_000),
