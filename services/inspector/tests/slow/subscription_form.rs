@@ -108,7 +108,7 @@ async fn command_beside_the_form_masks_credentials() {
         .expect("a command");
     assert!(!command.contains("hunter2"), "{command}");
     for part in [
-        "alpha 'https://example.com/in?***'",
+        "'https://example.com/in?***'",
         "--header 'X-Api-Key: ***'",
         "--basic-auth '***:***'",
     ] {

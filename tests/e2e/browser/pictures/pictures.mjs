@@ -81,6 +81,9 @@ async function outage(page, relay, accounting) {
     givenUp += amounts.length;
     await reloadUntil(page, subscription, page.locator(`.stat.bad > b:text-is("${givenUp}")`));
   }
+
+  // The page may have loaded while the last delivery was ending.
+  await page.reload();
   await saveForGuide(page, "failures-by-cause", 496);
 
   await page.goto("/");

@@ -10,8 +10,8 @@ use hooks_push_api::encrypted::{EncryptedSetting, MASK};
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
-/// An option begins a new line if its line would become longer than this.
-const LINE_LENGTH: usize = 72;
+/// The URL or an option begins a new line if its line would become longer than this.
+const LINE_LENGTH: usize = 60;
 
 /// Renders the command for these changes. Empty if there is nothing to run, or if a command cannot
 /// contain them.
@@ -29,10 +29,8 @@ pub fn show(entered: &Entered<'_>, mut changes: Map<String, Value>) -> Markup {
         (None, Some(url)) if url.starts_with('-') => return html! {},
         (None, Some(url)) => {
             let source = quoted(entered.source);
-            vec![format!(
-                "hooksctl subscriptions add {source} {}",
-                quoted(url)
-            )]
+            let command = format!("hooksctl subscriptions add {source}");
+            vec![command, quoted(url)]
         }
         (Some(subscription), _) => {
             let name = quoted(&subscription.settings.name);
