@@ -315,12 +315,11 @@ async fn named_deliveries_are_retried_together_and_cancelled_newest_first() {
     wait_for_deliveries(&relay, "a", "pending", 3, 1).await;
     let names = ["demo/2", "demo/3", "demo/1"];
 
+    // The command stops waiting when most have failed, so it may not see the third attempt.
     let retry = [&["deliveries", "retry", "--yes"][..], &names].concat();
-    assert_says(
-        &as_admin(&relay).run(&retry).await,
-        1,
-        &["3 deliveries: 0 delivered, 3 retrying"],
-    );
+    let output = as_admin(&relay).run(&retry).await;
+    assert_says(&output, 1, &["3 deliveries: 0 delivered"]);
+    wait_for_deliveries(&relay, "a", "pending", 3, 2).await;
 
     let cancel = [&["deliveries", "cancel"][..], &names].concat();
     as_admin(&relay).run(&cancel).await.expect_success();

@@ -119,7 +119,7 @@ async fn advice_that_two_problems_share_is_shown_once() {
 #[tokio::test]
 async fn retry_asks_and_reports_its_results() {
     let relay = relay_with_failures().await;
-    let responses = [200, 500, 500].map(Script::status);
+    let responses = [200, 500, 200].map(Script::status);
     relay.receiver.respond_in_turn("/", responses);
 
     let retry = as_admin(&relay).launch(&["deliveries", "retry", "--subscription", "billing"]);
@@ -133,7 +133,7 @@ async fn retry_asks_and_reports_its_results() {
 
     let expected = "
 Retry 3 deliveries to billing? [y/N] y
-3 deliveries to billing: 1 delivered, 2 retrying";
+3 deliveries to billing: 2 delivered, 1 retrying";
     let shown = screen::shown(&running);
     assert!(shown.contains(expected), "{shown}");
 }
