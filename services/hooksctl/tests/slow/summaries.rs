@@ -119,8 +119,10 @@ async fn advice_that_two_problems_share_is_shown_once() {
 #[tokio::test]
 async fn retry_asks_and_reports_its_results() {
     let relay = relay_with_failures().await;
-    let responses = [200, 500, 200].map(Script::status);
-    relay.receiver.respond_in_turn("/", responses);
+    relay.receiver.respond_with("/", |request| {
+        let is_last = request.header("x-hooks-provider-id") == Some("three");
+        Script::status(if is_last { 500 } else { 200 })
+    });
 
     let retry = as_admin(&relay).launch(&["deliveries", "retry", "--subscription", "billing"]);
     let running = retry.terminal(screen::COLUMNS).start();
@@ -141,9 +143,20 @@ Retry 3 deliveries to billing? [y/N] y
 #[tokio::test]
 async fn ctrl_c_only_stops_watching_a_retry() {
     let relay = relay_with_failures().await;
+
+    // With the default timeout, the requests would end just when the wait is first reported.
     relay
-        .receiver
-        .respond_in_turn("/", [Script::status(200), Script::hang(), Script::hang()]);
+        .ctl(&["subscriptions", "update", "billing", "--timeout", "25s"])
+        .await;
+
+    // The command follows the delivery that was given up first, and then the two of the backlog.
+    relay.receiver.respond_with("/", |request| {
+        if request.header("x-hooks-provider-id") == Some("one") {
+            Script::status(200)
+        } else {
+            Script::hang()
+        }
+    });
 
     let retry = as_admin(&relay).launch(&RETRY);
     let running = retry.terminal(screen::COLUMNS).start();
