@@ -1,11 +1,13 @@
 //! Reads a Python traceback, which has the error and the place where it was raised at its end.
 
 const HEADING: &str = "Traceback (most recent call last):";
+const GROUP_HEADING: &str = "Exception Group Traceback (most recent call last):";
 /// How many lines of an exception's message are kept. Pydantic's third says what is wrong.
 const MAX_MESSAGE_LINES: usize = 3;
 
 /// Puts a traceback into the order of other languages: the exception, and then its frames from the
-/// innermost one, without their source code. Of chained exceptions, only the last one remains.
+/// innermost one, without their source code. Of chained exceptions, only the last one remains,
+/// and an `ExceptionGroup` gives way to the last exception inside it.
 ///
 /// `None` if the body is no traceback, or is cut off before the exception.
 pub fn reversed_traceback(body: &str) -> Option<String> {
@@ -13,8 +15,7 @@ pub fn reversed_traceback(body: &str) -> Option<String> {
         return None;
     }
 
-    let (_, last_traceback) = body.rsplit_once(HEADING)?;
-    let lines: Vec<&str> = last_traceback.lines().skip(1).collect();
+    let lines = last_traceback(body);
     let is_exception = |line: &&str| !line.is_empty() && !line.starts_with(' ');
     let (trace, exception) = lines.split_at(lines.iter().position(is_exception)?);
 
@@ -26,4 +27,26 @@ pub fn reversed_traceback(body: &str) -> Option<String> {
 
     let reversed: Vec<&str> = message.chain(frames.rev()).copied().collect();
     Some(reversed.join("\n"))
+}
+
+/// The lines of the last traceback, without its heading. That of a group only shows the code that
+/// waited for a task, so it is used only if there is no other.
+fn last_traceback(body: &str) -> Vec<&str> {
+    let lines: Vec<&str> = body.lines().collect();
+    let is_heading = |line: &&str| line.ends_with(HEADING) && !line.ends_with(GROUP_HEADING);
+    let heading = lines.iter().rposition(is_heading).unwrap_or(0);
+
+    let rest = &lines[heading + 1..];
+    let margin = margin(rest.first().unwrap_or(&""));
+    rest.iter()
+        .map_while(|line| line.strip_prefix(margin))
+        .collect()
+}
+
+/// The indented bar that begins every line inside a group. Empty for other lines.
+fn margin(line: &str) -> &str {
+    match line.trim_start().strip_prefix("| ") {
+        Some(text) => &line[..line.len() - text.len()],
+        None => "",
+    }
 }

@@ -10,7 +10,7 @@ const MAX_STORED_BYTES: usize = 1024;
 const SECRET: &str = "Zq/open-sésame";
 
 /// Finds the error, and checks what must hold for any body.
-fn find(body: impl AsRef<[u8]>) -> HandlerError {
+pub fn find(body: impl AsRef<[u8]>) -> HandlerError {
     let mut secrets = Secrets::default();
     secrets.add(SECRET);
     let mask = |text: &str| secrets.mask(text);
@@ -30,6 +30,10 @@ fn headline_is_the_same_whether_or_not_the_body_fits() {
         ("", ""),
         ("Internal Server Error", "Internal Server Error"),
         ("Traceback:\n  app.py\nKeyError: 'a'", "KeyError: 'a'"),
+        (
+            "  + Exception Group Traceback (most recent call last):\n  | ExceptionGroup: odd",
+            "ExceptionGroup: odd",
+        ),
         ("KeyError\nno coupon", "KeyError: no coupon"),
         ("Oops\nMessage: no coupon", "Message: no coupon"),
         (

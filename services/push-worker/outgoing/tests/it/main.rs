@@ -13,5 +13,6 @@ mod isolation;
 mod limits;
 mod other_runtimes;
 mod payloads;
+mod recorded_errors;
 mod requests;
 mod turns;

@@ -1,0 +1,45 @@
+//! What real frameworks respond when a handler fails.
+//!
+//! The bodies in `tests/responses` answered a POST with `Accept: */*` and `X-Gateway: MARKED`. Their
+//! paths were replaced, and styles, scripts and Sinatra's deeper frames were removed. They come from
+//! ASP.NET Core 10.0, Django 5.2, Express 5.3, FastAPI 0.170 and 0.110, Flask 3.1, Hono 4.13,
+//! NestJS 11.2, Next.js 16.5, Rails 6.1 and Sinatra 3.0.
+
+use crate::handler_errors::find;
+use hooks_outgoing::handler_error::HandlerError;
+use std::path::Path;
+
+fn body(file: &str) -> String {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/responses");
+    std::fs::read_to_string(folder.join(file)).unwrap()
+}
+
+/// Finds the error, and checks that neither a header nor a handler's source code is stored.
+fn recorded(file: &str) -> HandlerError {
+    let error = find(body(file));
+
+    for text in ["MARKED", "order[", "order.shipping", "await "] {
+        assert!(!error.stored.contains(text), "{file}: {error:?}");
+    }
+    error
+}
+
+#[test]
+fn exception_group_gives_way_to_the_exception_inside_it() {
+    let shipping = ("KeyError: 'shipping'", "line 10, in shipping_country");
+    let stock = ("ValueError: no stock", "line 16, in other");
+
+    for (file, (headline, place)) in [
+        ("fastapi-middleware.txt", shipping),
+        ("fastapi-0.110-middleware.txt", shipping),
+        ("fastapi-group.txt", shipping),
+        ("fastapi-nested-groups.txt", stock),
+        ("fastapi-0.110-nested-groups.txt", stock),
+    ] {
+        let error = recorded(file);
+        assert_eq!(error.headline, headline, "{file}");
+
+        let first_frame = error.stored.lines().find(|line| line.contains("File"));
+        assert!(first_frame.unwrap().ends_with(place), "{file}: {error:?}");
+    }
+}
