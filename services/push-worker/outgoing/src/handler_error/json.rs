@@ -2,6 +2,7 @@
 
 use super::dumps::{begins_dump, is_dump_name};
 use super::pattern::is_filler;
+use super::text::is_place;
 
 /// The members in which frameworks say what went wrong, and where.
 const MESSAGE_NAMES: [&str; 11] = [
@@ -56,7 +57,7 @@ pub(super) fn message(json: &str) -> Option<String> {
             continue;
         }
 
-        if is_in_message && let Some(line) = first_line(escaped) {
+        if is_in_message && let Some(line) = summary(escaped) {
             if is_filler(&line) {
                 first_filler = first_filler.or(Some(line));
             } else if !parts.contains(&line) {
@@ -98,7 +99,7 @@ fn dotted_path(json: &str) -> Option<String> {
     let mut names = Vec::new();
     let mut rest = &list[..end];
     while let Some((escaped, after)) = next_string(rest) {
-        names.extend(first_line(escaped));
+        names.extend(summary(escaped));
         rest = after;
     }
 
@@ -146,8 +147,24 @@ fn next_string(json: &str) -> Option<(&str, &str)> {
     Some((content, ""))
 }
 
-/// Decodes the first line of a string. `None` if the string is empty or invalid.
-fn first_line(escaped: &str) -> Option<String> {
-    let text: String = serde_json::from_str(&format!("\"{escaped}\"")).ok()?;
-    text.trim().lines().next().map(str::to_owned)
+/// Decodes the first line of a string, and also the second if the first only says where the error
+/// is. `None` if the string is empty or invalid.
+fn summary(escaped: &str) -> Option<String> {
+    let text = decode(escaped)?;
+    let mut lines = text.trim().lines();
+    let first = lines.next()?;
+    let second = lines.next().unwrap_or_default();
+
+    // Quoted source code is indented or begins with a line number.
+    let is_sentence = second.starts_with(char::is_alphabetic) && !begins_dump(second);
+    // Webpack names its loader first, as in "Module build failed (from ./loader.js):".
+    let announces_error = first.ends_with(':') && second.starts_with("Error:");
+    if (is_place(first) && is_sentence) || announces_error {
+        return Some(format!("{}: {second}", first.trim_end_matches(':')));
+    }
+    Some(first.to_owned())
+}
+
+fn decode(escaped: &str) -> Option<String> {
+    serde_json::from_str(&format!("\"{escaped}\"")).ok()
 }

@@ -1,7 +1,7 @@
 //! Chooses the message among the lines of a page or of plain text.
 
 use super::pattern::is_filler;
-use super::text::is_word_character;
+use super::text::{is_place, is_word_character};
 
 /// How many lines may be the message. Later ones are mostly stack traces and source code.
 const MAX_CANDIDATES: usize = 5;
@@ -68,7 +68,7 @@ impl Line {
     fn is_introduction(&self) -> bool {
         let is_bare_exception = self.first_name() == self.text && is_exception(&self.text);
         let is_short = self.text.split_whitespace().count() <= MAX_INTRODUCTION_WORDS;
-        is_bare_exception || (self.kind == BlockKind::Heading && is_short)
+        is_bare_exception || is_place(&self.text) || (self.kind == BlockKind::Heading && is_short)
     }
 }
 

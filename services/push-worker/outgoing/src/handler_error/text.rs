@@ -4,6 +4,12 @@ pub(super) fn is_word_character(character: char) -> bool {
     character.is_alphanumeric() || character == '_'
 }
 
+/// Whether a line is only the path of a file, such as `./app/hook/route.js:2:34`.
+pub(super) fn is_place(line: &str) -> bool {
+    let (_, file) = line.rsplit_once(['/', '\\']).unwrap_or_default();
+    file.contains('.') && !line.contains(char::is_whitespace)
+}
+
 /// A text without the white space around it, and without the byte order mark that PHP may send.
 pub(super) fn trimmed(text: &str) -> &str {
     text.trim_matches(|character: char| character.is_whitespace() || character == '\u{feff}')

@@ -43,3 +43,20 @@ fn exception_group_gives_way_to_the_exception_inside_it() {
         assert!(first_frame.unwrap().ends_with(place), "{file}: {error:?}");
     }
 }
+
+#[test]
+fn place_of_a_syntax_error_is_followed_by_its_message() {
+    for (file, expected) in [
+        (
+            "next-syntax-turbopack.html",
+            "./app/syntax/route.js:2:34: Error: Expression expected",
+        ),
+        (
+            "next-syntax-webpack.html",
+            "Module build failed (from ./node_modules/next/dist/build/webpack/loaders/\
+             next-swc-loader.js): Error: x Expression expected",
+        ),
+    ] {
+        assert_eq!(recorded(file).stored, expected);
+    }
+}
