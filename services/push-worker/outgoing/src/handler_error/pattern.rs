@@ -13,14 +13,22 @@ const FILLER_WORDS: &str = "\
     request requested requests required satisfiable server service storage supported teapot \
     timeout too type unauthorized unavailable unprocessable unsupported upgrade uri variant \
     version";
+/// What production pages say about every error. As single words, these would make real messages filler.
+const APOLOGIES: [&str; 5] = [
+    "The server encountered an internal error and was unable to complete your request",
+    "Either the server is overloaded or there is an error in the application",
+    "We're sorry, but something went wrong",
+    "If you're the application owner check the logs for more information",
+    "Something went wrong",
+];
 /// How much of a pattern tells bugs apart. Longer messages tend to go on with the event's data.
 const MAX_PATTERN_CHARACTERS: usize = 120;
 /// What stands in a pattern for words that vary.
 const PLACEHOLDER: char = '#';
 
-/// The first 64 bits of the SHA-256 of a message's pattern. `None` for an empty message.
+/// The first 64 bits of the SHA-256 of a message's pattern. `None` if it names no error.
 pub(super) fn key(message: &str) -> Option<i64> {
-    if message.is_empty() {
+    if !names_an_error(message) {
         return None;
     }
 
@@ -28,6 +36,15 @@ pub(super) fn key(message: &str) -> Option<i64> {
     let mut bytes = [0; 8];
     bytes.copy_from_slice(&digest[..8]);
     Some(i64::from_be_bytes(bytes))
+}
+
+/// Whether a message has more than filler and apologies.
+pub(super) fn names_an_error(message: &str) -> bool {
+    let mut rest = message.replace('’', "'");
+    for apology in APOLOGIES {
+        rest = rest.replace(apology, "");
+    }
+    !is_filler(&rest)
 }
 
 /// Whether a text says no more than a status does, like "500 Internal Server Error".

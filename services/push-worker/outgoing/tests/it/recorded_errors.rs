@@ -6,7 +6,8 @@
 //! NestJS 11.2, Next.js 16.5, Rails 6.1 and Sinatra 3.0.
 
 use crate::handler_errors::find;
-use hooks_outgoing::handler_error::HandlerError;
+use hooks_outgoing::handler_error::{HandlerError, names_an_error};
+use hooks_verify::mask::Secrets;
 use std::path::Path;
 
 fn body(file: &str) -> String {
@@ -58,5 +59,37 @@ fn place_of_a_syntax_error_is_followed_by_its_message() {
         ),
     ] {
         assert_eq!(recorded(file).stored, expected);
+    }
+}
+
+#[test]
+fn response_that_says_no_more_than_its_status_has_no_key() {
+    for body in [
+        // Next.js sends no body, not even from its development server.
+        String::new(),
+        body("hono.txt"),
+        body("nest.json"),
+        body("django-production.html"),
+        body("express-production.html"),
+        body("flask-production.html"),
+        body("rails-production.html"),
+    ] {
+        let error = find(body);
+
+        assert!(!names_an_error(&error.stored), "{error:?}");
+        assert_eq!(error.key(&Secrets::default()), None, "{error:?}");
+    }
+}
+
+#[test]
+fn error_beside_filler_has_a_key() {
+    for body in [
+        body("nest-with-filter.json"),
+        "Something went wrong: no coupon".to_owned(),
+    ] {
+        let error = find(body);
+
+        assert!(names_an_error(&error.stored), "{error:?}");
+        assert!(error.key(&Secrets::default()).is_some(), "{error:?}");
     }
 }
