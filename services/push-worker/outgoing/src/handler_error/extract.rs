@@ -4,7 +4,7 @@ use super::lines::{self, BlockKind, Line};
 use super::markup::Page;
 use super::text::{one_line, trimmed};
 use super::traceback::reversed_traceback;
-use super::{dumps, json};
+use super::{dumps, frames, json};
 
 /// How a body is written. Only its text can tell, because no content type is stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,6 +45,8 @@ pub(super) struct Extract {
     pub message: String,
     /// The lines of a page that may be stored with the message. Empty for other formats.
     pub details: String,
+    /// The first frame of the stack trace. Empty if there is none.
+    pub frame: String,
 }
 
 impl Extract {
@@ -65,6 +67,7 @@ impl Extract {
         Self {
             message: mask_lines(&self.message),
             details: mask_lines(&self.details),
+            frame: mask_lines(&self.frame),
         }
     }
 
@@ -77,21 +80,28 @@ impl Extract {
     fn read(body: &str) -> Self {
         let body = trimmed(body);
         match Format::of(body) {
-            Format::Json => Self::without_details(json::message(body).as_deref().unwrap_or(body)),
+            Format::Json => Self::read_json(body),
             Format::Markup => Self::read_page(body),
             Format::Plain => Self::read_plain(reversed_traceback(body).as_deref().unwrap_or(body)),
         }
     }
 
+    fn read_json(body: &str) -> Self {
+        let message = json::message(body);
+        Self::without_details(message.as_deref().unwrap_or(body), json::first_frame(body))
+    }
+
     fn read_page(body: &str) -> Self {
         let page = Page::read(body);
         let Some(choice) = lines::choose(&page.lines, &one_line(&page.title)) else {
-            return Self::without_details(&json::message(&page.json).unwrap_or_default());
+            let message = json::message(&page.json).unwrap_or_default();
+            return Self::without_details(&message, String::new());
         };
 
         Self {
             message: one_line(&choice.message),
             details: choice.details.join("\n"),
+            frame: first_frame(&page.lines),
         }
     }
 
@@ -104,13 +114,18 @@ impl Extract {
             .collect();
 
         let message = lines::choose(&lines, "").map(|choice| choice.message);
-        Self::without_details(&message.unwrap_or_default())
+        Self::without_details(&message.unwrap_or_default(), first_frame(&lines))
     }
 
-    fn without_details(message: &str) -> Self {
+    fn without_details(message: &str, frame: String) -> Self {
         Self {
             message: one_line(message),
             details: String::new(),
+            frame,
         }
     }
+}
+
+fn first_frame(lines: &[Line]) -> String {
+    frames::first_frame(lines.iter().map(|line| line.text.as_str()))
 }

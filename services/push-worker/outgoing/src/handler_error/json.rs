@@ -1,6 +1,7 @@
 //! Finds the message in JSON. It scans the strings instead of parsing, because the body may be cut off.
 
 use super::dumps::{begins_dump, is_dump_name};
+use super::frames;
 use super::pattern::is_filler;
 use super::text::is_place;
 
@@ -20,6 +21,8 @@ const MESSAGE_NAMES: [&str; 11] = [
 ];
 /// The members in which Pydantic and Zod list the steps to an invalid field.
 const PATH_NAMES: [&str; 2] = ["loc", "path"];
+/// The members whose string may be a stack trace.
+const TRACE_NAMES: [&str; 4] = ["stack", "stacktrace", "trace", "details"];
 /// The member in which Pydantic repeats the event, which may have a `message` of its own.
 const INPUT_NAME: &str = "input";
 /// How many strings are joined: enough for an exception's name, its message and a field.
@@ -70,6 +73,28 @@ pub(super) fn message(json: &str) -> Option<String> {
         return first_filler;
     }
     Some(parts.join(": "))
+}
+
+/// The first frame of a stack trace in a string. Empty if there is none.
+pub(super) fn first_frame(json: &str) -> String {
+    let mut traces = Vec::new();
+    let mut is_in_trace = false;
+
+    let mut rest = before_dump(json);
+    while let Some((escaped, after)) = next_string(rest) {
+        rest = after.trim_start();
+        if let Some(value) = rest.strip_prefix(':') {
+            if escaped == INPUT_NAME {
+                rest = after_container(value);
+            }
+            is_in_trace = TRACE_NAMES
+                .iter()
+                .any(|name| name.eq_ignore_ascii_case(escaped));
+        } else if is_in_trace {
+            traces.extend(decode(escaped));
+        }
+    }
+    frames::first_frame(traces.iter().flat_map(|trace| trace.lines()))
 }
 
 /// The text before the first member that lists the environment or the request.

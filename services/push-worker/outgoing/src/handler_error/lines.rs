@@ -22,7 +22,7 @@ pub(super) enum BlockKind {
 
 /// A line that is not empty.
 pub(super) struct Line {
-    text: String,
+    pub text: String,
     /// The number that the lines of one block share.
     block: usize,
     kind: BlockKind,

@@ -5,6 +5,7 @@
 
 mod dumps;
 mod extract;
+mod frames;
 mod json;
 mod lines;
 mod markup;
@@ -33,6 +34,8 @@ pub struct HandlerError {
     pub stored: String,
     /// The headline before it was cut.
     message: String,
+    /// The first frame of the stack trace, even if `stored` has no room for it.
+    frame: String,
 }
 
 impl HandlerError {
@@ -55,10 +58,12 @@ impl HandlerError {
 
         let fits = !is_cut_off && text.len() <= max_stored_bytes;
         let stored = text_to_store(&text, fits, &extract, max_stored_bytes);
+        let stored = with_frame(stored, &extract, max_stored_bytes);
         Self {
             headline: headline(&stored),
             stored,
             message: extract.message,
+            frame: extract.frame,
         }
     }
 
@@ -70,7 +75,9 @@ impl HandlerError {
         if self.stored.is_empty() {
             return None;
         }
-        pattern::key(&hidden.mask(&self.message))
+
+        let function = frames::function(&hidden.mask(&self.frame));
+        pattern::key(&hidden.mask(&self.message), function.as_deref())
     }
 }
 
@@ -78,6 +85,13 @@ impl HandlerError {
 pub fn headline(stored: &str) -> String {
     let extract = Extract::of(cut(stored, MAX_READ_BYTES));
     cut_between_words(&extract.message, MAX_HEADLINE_BYTES).to_owned()
+}
+
+/// The function that raised the error, such as `Shop.Orders.Pay`, in a stored response that is
+/// already masked for its reader. It is part of the key, so it tells apart groups with one headline.
+pub fn first_function(stored: &str) -> Option<String> {
+    let extract = Extract::of(cut(stored, MAX_READ_BYTES));
+    frames::function(&extract.frame)
 }
 
 /// Whether a stored response says more than its status. An empty body doesn't, and neither does
@@ -169,4 +183,22 @@ fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) ->
         }
     }
     cut(message, max_bytes).to_owned()
+}
+
+/// Puts the first frame below the message if the text to store has lost it, and if it fits.
+fn with_frame(stored: String, extract: &Extract, max_bytes: usize) -> String {
+    let function = frames::function(&extract.frame);
+    if function.is_none() || first_function(&stored) == function {
+        return stored;
+    }
+
+    let Extract { message, frame, .. } = extract;
+    let rest = stored.strip_prefix(&format!("{message}\n"));
+    let joined = format!("{message}\n  {frame}\n{}", rest.unwrap_or_default());
+    let extended = cut(&joined, max_bytes).trim_end();
+
+    if first_function(extended) == function && headline(extended) == headline(&stored) {
+        return extended.to_owned();
+    }
+    stored
 }

@@ -26,13 +26,19 @@ const MAX_PATTERN_CHARACTERS: usize = 120;
 /// What stands in a pattern for words that vary.
 const PLACEHOLDER: char = '#';
 
-/// The first 64 bits of the SHA-256 of a message's pattern. `None` if it names no error.
-pub(super) fn key(message: &str) -> Option<i64> {
+/// The first 64 bits of the SHA-256 of a message's pattern and the function that raised it. `None` if
+/// the message names no error.
+pub(super) fn key(message: &str, function: Option<&str>) -> Option<i64> {
     if !names_an_error(message) {
         return None;
     }
 
-    let digest = Sha256::digest(pattern(message).as_bytes());
+    let mut text = pattern(message);
+    if let Some(function) = function {
+        text = format!("{text}\n{function}");
+    }
+
+    let digest = Sha256::digest(text.as_bytes());
     let mut bytes = [0; 8];
     bytes.copy_from_slice(&digest[..8]);
     Some(i64::from_be_bytes(bytes))

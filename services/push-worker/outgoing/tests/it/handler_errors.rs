@@ -1,7 +1,7 @@
 //! The headline, the stored text and the key of a handler's error.
 
 use hooks_outgoing::handler_error::{
-    HandlerError, MAX_HEADLINE_BYTES, MAX_READ_BYTES, headline, mask_stored,
+    HandlerError, MAX_HEADLINE_BYTES, MAX_READ_BYTES, first_function, headline, mask_stored,
 };
 use hooks_verify::mask::Secrets;
 
@@ -238,6 +238,58 @@ fn key_ignores_what_varies_between_events() {
 }
 
 #[test]
+fn function_has_nothing_that_changes_when_code_moves() {
+    for (trace, expected) in [
+        ("at async Shop.payV2 (/app/a.js:5:9)", Some("Shop.payV2")),
+        ("at Shop.pay [as handle] (a.js:5:9)", Some("Shop.pay")),
+        (
+            "at a.Shop.lambda$pay$12(Shop.java:5)",
+            Some("a.Shop.lambda$pay$"),
+        ),
+        (
+            "a.rb:5:in 'block (2 levels) in A::B#paid?'",
+            Some("A::B#paid?"),
+        ),
+        ("at /app/a.js:5:9\n  at next (router.js:1:2)", None),
+        ("at java.base@17.0.1/java.util.List.of(List.java:5)", None),
+        ("at least 2 items (not 1)", None),
+        ("location: Berlin", None),
+        ("HEADERS\n  at pay (a.js:5:9)", None),
+        (
+            "Traceback (most recent call last):\n  File \"a.py\", line 5, in serve",
+            None,
+        ),
+    ] {
+        let error = find(format!("KeyError: 1\n  {trace}"));
+        assert_eq!(
+            first_function(&error.stored).as_deref(),
+            expected,
+            "{trace}"
+        );
+    }
+}
+
+#[test]
+fn length_of_a_message_does_not_change_the_key() {
+    let error = |data: &str| find(format!("KeyError: odd {{{data}}}\n  at pay (a.js:5:9)"));
+    let short = error("id");
+    let many_lines = error(&"id\n".repeat(MAX_STORED_BYTES));
+    let long_line = error(&"id ".repeat(MAX_STORED_BYTES));
+
+    let nothing = Secrets::default();
+    assert_eq!(many_lines.key(&nothing), short.key(&nothing));
+    assert_eq!(long_line.key(&nothing), short.key(&nothing));
+    assert_eq!(first_function(&many_lines.stored).unwrap(), "pay");
+}
+
+#[test]
+fn secret_in_a_frame_is_masked() {
+    let error = find("<p>KeyError: 1</p><p>at pay (Zq/<b>open</b>-sésame)</p>");
+
+    assert_eq!(error.stored, "KeyError: 1\n  at pay (***)");
+}
+
+#[test]
 fn escaped_secret_is_masked() {
     for body in [
         r#"{"message":"got \u005aq\/open-s\u00e9same"}"#,
@@ -265,7 +317,9 @@ fn secret_that_straddles_a_limit_is_masked() {
 
 #[test]
 fn hostile_bodies_keep_the_limits() {
-    let pieces: [&[u8]; 12] = [
+    let pieces: [&[u8]; 14] = [
+        b"file:\n",
+        b"at a(\n",
         b"<div>",
         b"<svg>",
         b"a=\"b\" ",

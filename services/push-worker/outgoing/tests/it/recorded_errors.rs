@@ -6,7 +6,7 @@
 //! NestJS 11.2, Next.js 16.5, Rails 6.1 and Sinatra 3.0.
 
 use crate::handler_errors::find;
-use hooks_outgoing::handler_error::{HandlerError, names_an_error};
+use hooks_outgoing::handler_error::{HandlerError, first_function, names_an_error};
 use hooks_verify::mask::Secrets;
 use std::path::Path;
 
@@ -91,5 +91,48 @@ fn error_beside_filler_has_a_key() {
 
         assert!(names_an_error(&error.stored), "{error:?}");
         assert!(error.key(&Secrets::default()).is_some(), "{error:?}");
+    }
+}
+
+#[test]
+fn stored_text_names_the_function_that_raised_the_error() {
+    for (file, expected) in [
+        ("aspnet-shipping.txt", "Shop.Orders.ShippingCountry"),
+        ("aspnet-shipping.json", "Shop.Orders.ShippingCountry"),
+        ("aspnet-coupon.txt", "Shop.Orders.CouponCode"),
+        ("aspnet-lambda.txt", "Program.<>c.<<Main>$>b___"),
+        ("express.html", "shippingCountry"),
+        ("fastapi-group.txt", "shipping_country"),
+        ("sinatra-shipping.html", "shipping_country"),
+        ("sinatra-coupon.html", "coupon_code"),
+    ] {
+        let function = first_function(&recorded(file).stored);
+        assert_eq!(function.as_deref(), Some(expected), "{file}");
+    }
+}
+
+#[test]
+fn page_of_sinatra_is_reduced_to_its_message_and_first_frame() {
+    assert_eq!(
+        recorded("sinatra-coupon.html").stored,
+        "NoMethodError at /hook: undefined method `[]' for nil:NilClass\n  app.rb:9:in 'coupon_code'"
+    );
+}
+
+#[test]
+fn same_message_has_one_key_for_each_function() {
+    for (first, second, is_one_bug) in [
+        (
+            "aspnet-shipping.txt",
+            "aspnet-shipping-other-line.txt",
+            true,
+        ),
+        ("aspnet-shipping.txt", "aspnet-coupon.txt", false),
+        ("sinatra-shipping.html", "sinatra-coupon.html", false),
+    ] {
+        let key = |file: &str| recorded(file).key(&Secrets::default()).unwrap();
+
+        assert_eq!(recorded(first).headline, recorded(second).headline);
+        assert_eq!(key(first) == key(second), is_one_bug, "{first}, {second}");
     }
 }
