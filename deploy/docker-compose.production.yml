@@ -92,7 +92,7 @@ services:
       HOOKS_MAINTENANCE_DATABASE_URL: postgres://hooks_maintenance:${HOOKS_MAINTENANCE_PASSWORD:?set it in .env}@postgres:5432/hooks
     volumes: *config
     # The image's check needs a port, and without any check `up --wait` fails in Compose 2.26. This one says nothing about
-    # maintenance: `hooksctl doctor` and the alert HooksMaintenanceLate check its results.
+    # maintenance: `hooksctl status` and the alert HooksMaintenanceLate check its results.
     healthcheck:
       test: ["CMD", "hooks-push-worker", "--version"]
     depends_on:

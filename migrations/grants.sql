@@ -120,7 +120,6 @@ grant select, insert, update on hooks_relay.tokens to PREFIX_inspector;
 grant execute on function hooks_relay.erase_events to PREFIX_inspector;
 
 -- Alerts. The function adds events only to `hooks.system`.
-grant select on hooks_relay.tracked_problems, hooks_relay.basic_alerts to PREFIX_inspector;
 grant select, update (next_at) on hooks_relay.alert_evaluation to PREFIX_inspector;
 grant execute on function hooks_relay.record_evaluation to PREFIX_inspector;
 

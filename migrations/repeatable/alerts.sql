@@ -8,14 +8,6 @@ create or replace function hooks_relay.pluralize(n bigint, singular text, plural
     language sql immutable
     return n || ' ' || case n when 1 then singular else plural end;
 
--- Like `pluralize`, for a count that stops at `max_counted`. Null for 0.
-create or replace function hooks_relay.pluralize_up_to(
-    n bigint, max_counted bigint, singular text, plural text
-) returns text
-    language sql immutable
-    return case when n >= max_counted then 'at least ' else '' end
-        || hooks_relay.pluralize(nullif(n, 0), singular, plural);
-
 -- Formats a duration in whole minutes, hours or days, and at least as `1 minute`.
 create or replace function hooks_relay.span_text(span interval)
     returns text
@@ -42,46 +34,6 @@ create or replace function hooks_relay.name_or_id(name text, id text)
     returns text
     language sql immutable
     return case when name ~ '^[A-Za-z0-9_.][A-Za-z0-9_.-]*$' then name else id end;
-
--- Says when the problem of an incident began and ended. Null if `data` lacks either.
-create or replace function hooks_relay.period_text(data jsonb)
-    returns text
-    language sql stable as $$
-    select format(
-        'The problem lasted %s, from %s to %s UTC.',
-        hooks_relay.span_text(until - since),
-        -- The message's own time has today's date.
-        case
-            when is_today then to_char(since at time zone 'UTC', 'HH24:MI')
-            else hooks_relay.time_text(since)
-        end,
-        case
-            when is_today then to_char(until at time zone 'UTC', 'HH24:MI')
-            else hooks_relay.time_text(until)
-        end
-    )
-    from jsonb_to_record(data) as period(since timestamptz, until timestamptz),
-        lateral (select since >= date_trunc('day', now(), 'UTC') as is_today) today
-    where since is not null and until is not null
-$$;
-
--- Puts the result of `count_stuck` into words. Null if nothing is stuck.
-create or replace function hooks_relay.stuck_text(data jsonb)
-    returns text
-    language sql stable as $$
-    select nullif(
-        concat_ws(
-            ', and ',
-            hooks_relay.pluralize_up_to(blocked_keys, 20, 'key is', 'keys are') || ' still blocked',
-            hooks_relay.pluralize_up_to(retrying, 1000, 'delivery is', 'deliveries are')
-                || ' still retrying',
-            hooks_relay.pluralize_up_to(failed, 1000, 'delivery has', 'deliveries have')
-                || ' been given up'
-        ),
-        ''
-    )
-    from jsonb_to_record(data) as stuck(blocked_keys bigint, retrying bigint, failed bigint)
-$$;
 
 -- The message of `ingest.recovered`.
 create or replace function hooks_relay.outage_text(data jsonb)
@@ -144,50 +96,7 @@ create or replace function hooks_relay.outage_text(data jsonb)
     )
 $$;
 
--- Names what an incident is about, such as `subscription shop`, or up to ten of many.
-create or replace function hooks_relay.subjects_text(occurrences int, data jsonb)
-    returns text
-    language sql stable as $$
-    select
-        case
-            when data ? 'subjects' then (
-                select concat(
-                    string_agg(name #>> '{}', ', '),
-                    ' and ' || nullif(occurrences - count(*), 0) || ' more'
-                )
-                from jsonb_path_query(data, '$.subjects[0 to 9].subject') name
-            )
-            else concat_ws(' ', nullif(data->>'subject_kind', 'relay'), data->>'subject')
-        end
-$$;
-
--- The message of `problem.opened` and `problem.ended`, unless the inspector has written it, and of
--- any end that is no repair. `data.summary` names no subject here.
-create or replace function hooks_relay.problem_text(occurrences int, data jsonb)
-    returns text
-    language sql stable as $$
-    select format(
-        case data->>'reason'
-            when 'repaired' then 'The problem of %s is over. The alert was: %s'
-            when 'cancelled' then
-                'The alert about %s is closed without a repair, because deliveries were '
-                'cancelled. Replay their events if you still need them. The alert was: %s'
-            when 'failed' then
-                'The alert about %s is closed without a repair, because deliveries were '
-                'given up. Retry them once you have fixed the receiver. The alert was: %s'
-            when 'expired' then
-                'The alert about %s has expired, but hooks has seen no repair, so check that '
-                'yourself. The alert was: %s'
-            when 'deleted' then
-                'The alert about %s is closed, because that was deleted. The alert was: %s'
-            else 'There is a problem with %s: %s Run `hooksctl doctor` to see what to do.'
-        end,
-        hooks_relay.subjects_text(occurrences, data),
-        data->>'summary'
-    )
-$$;
-
--- The message of a system event. `name` is that of the subscription or source.
+-- The message of an event about a single fact. `name` is that of the subscription or source.
 --
 -- Every message says what happened, how large it is and what to do.
 create or replace function hooks_relay.system_event_text(
@@ -195,100 +104,12 @@ create or replace function hooks_relay.system_event_text(
 ) returns text
     language sql stable as $$
     select
-        case text_type
-            when 'problem.opened' then hooks_relay.problem_text(occurrences, data)
-            when 'problem.ended' then hooks_relay.problem_text(occurrences, data)
-            when 'problem.reminder' then format(
-                '%s still open: %s%s. Run `hooksctl doctor` to see what to do.',
-                hooks_relay.pluralize(occurrences, 'alert is', 'alerts are'),
-                (
-                    select string_agg(format('%s (%s)', subject, replace(kind, '_', ' ')), ', ')
-                    from jsonb_to_recordset(data->'incidents') as named(kind text, subject text)
-                ),
-                ' and ' || nullif(occurrences - jsonb_array_length(data->'incidents'), 0) || ' more'
-            )
+        case type
             when 'evaluation.stopped' then format(
                 'No inspector has checked for problems for %s, so you get no alert if a receiver '
                 'fails, a source rejects webhooks or ingest stops. Start the inspector, or read '
                 'its log if it is running.',
-                span
-            )
-            when 'subscription.failing' then format(
-                'Subscription %s has been failing for %s: %s. %s in the backlog. '
-                'hooks keeps retrying, '
-                'so %s.',
-                name,
-                span,
-                coalesce(error, 'no request succeeds'),
-                waiting,
-                case
-                    when data->>'status' like '3%' then
-                        'exempt the webhook''s path from signing in, or change the URL to the '
-                        'target of the redirect'
-                    when data->>'pending' = '1' then 'read the receiver''s log for the cause'
-                    else 'check that the receiver is running, and read its log'
-                end
-            )
-            when 'subscription.lagging' then format(
-                'Subscription %s has been lagging for %s, because %s. %s waiting. %s.',
-                name,
-                span,
-                case data->>'limited_by'
-                    when 'receiver' then 'the receiver does not keep up'
-                    when 'rate' then 'its rate limit is too low'
-                    when 'order' then 'it sends events in order'
-                    when 'script' then 'its script is too slow'
-                    else 'too few push-workers are running'
-                end,
-                waiting,
-                case data->>'limited_by'
-                    when 'receiver' then 'Make the receiver faster, or give it more capacity'
-                    when 'rate' then 'Raise the limit if the receiver can take more'
-                    when 'order' then 'Make the receiver faster, or order fewer events together'
-                    when 'script' then 'Make the script faster, or start more push-workers'
-                    else 'Start more push-workers'
-                end
-            )
-            when 'subscription.caught_up' then format('Subscription %s has caught up.', name)
-            -- With `debounce`, no events wait, so those texts omit the last two arguments.
-            when 'subscription.blocked' then format(
-                case
-                    when data ? 'debounce' and data->'blocked_keys' = '1' then
-                        'Subscription %s has %s: requests for the key of %s/%s have been failing '
-                        'for %s, although newer events have arrived.'
-                    when data ? 'debounce' then
-                        'Subscription %s has %s. Requests for the key of %s/%s have been failing '
-                        'longest, for %s. This alert stays open while any key remains stuck.'
-                    when data->'blocked_keys' = '1' then
-                        'Subscription %s has %s: %s/%s has been failing for %s. '
-                        '%s%s waiting for it.'
-                    else
-                        'Subscription %s has %s. %s/%s has been failing longest, for %s. '
-                        '%s%s waiting for it. This alert stays open while any key remains stuck.'
-                end,
-                name,
-                hooks_relay.pluralize_up_to(
-                    (data->>'blocked_keys')::bigint, 20, 'blocked key', 'blocked keys'
-                ),
-                data->>'source',
-                data->>'sequence',
-                span,
-                case when data->'pending' = '1000' then 'At least ' end,
-                waiting
-            ) || ' Find that event in the receiver''s log, fix the cause, and retry it.'
-            when 'subscription.unblocked' then format(
-                case
-                    when hooks_relay.stuck_text(data) is null then
-                        'Subscription %s is no longer blocked.'
-                    else 'The longest-blocked keys of subscription %s are free, but %s.'
-                end,
-                name,
-                hooks_relay.stuck_text(data)
-            )
-            when 'subscription.recovered' then format(
-                'Subscription %s is delivering again%s.',
-                name,
-                ', but ' || hooks_relay.stuck_text(data)
+                hooks_relay.span_text(now() - (data->>'since')::timestamptz)
             )
             when 'subscription.disabled' then format(
                 'Subscription %s was disabled, because %s. Its events wait until you run '
@@ -311,7 +132,7 @@ create or replace function hooks_relay.system_event_text(
                 hooks_relay.pluralize(occurrences, 'delivery', 'deliveries'),
                 name,
                 coalesce(
-                    error,
+                    rtrim(data->>'error', '.'),
                     case data->>'reason'
                         when 'expired' then 'the event is no longer stored'
                         when 'gone' then 'the receiver responded with 410 Gone'
@@ -334,36 +155,6 @@ create or replace function hooks_relay.system_event_text(
                 hooks_relay.pluralize(occurrences, 'event', 'events'),
                 name
             )
-            when 'source.rejecting' then format(
-                case
-                    when data->'from_provider' = 'true' then
-                        'Source %s has rejected %s requests in %s, apparently from its provider. '
-                    else 'Source %s has rejected %s requests and accepted none for %s. '
-                end || 'The last one got %s (%s). Run `hooksctl sources explain %1$s` to see why, '
-                    'because these webhooks are lost unless the provider sends them again.',
-                name,
-                data->>'rejected',
-                span,
-                data->>'status',
-                replace(error, '_', ' ')
-            )
-            when 'source.silent' then format(
-                'Source %s has received no event for %s, which is longer than you expect. Check '
-                'that its webhook is still active at the provider, and has the right URL.',
-                name,
-                span
-            )
-            when 'source.recovered' then format(
-                case
-                    when data->'setting_changed' = 'true'
-                        then 'Source %s no longer counts as silent, because its settings changed.'
-                    when data->>'after' = 'source.rejecting' then
-                        'Source %s accepts its provider''s webhooks again. Unless the provider '
-                        'retries, resend those that were rejected.'
-                    else 'Source %s receives events again.'
-                end,
-                name
-            )
             when 'recovery.failed' then format(
                 'Missed events of source %s cannot be recovered: %s. New webhooks are not '
                 'affected. If this lasts, fix the cause and run `hooksctl sources recover %1$s`.',
@@ -384,35 +175,20 @@ create or replace function hooks_relay.system_event_text(
             when 'ingest.recovered' then hooks_relay.outage_text(data)
             else format('%s: %s', type, name)
         end
-    from rtrim(data->>'error', '.') as error,
-        -- Only a repair reads as a recovery.
-        coalesce(
-            case when data ? 'after' and data->>'reason' <> 'repaired' then 'problem.ended' end, type
-        ) as text_type,
-        concat(
-            case when data->'is_upper_bound' = 'true' then 'At most ' end,
-            hooks_relay.pluralize((data->>'pending')::bigint, 'event is', 'events are')
-        ) as waiting,
-        hooks_relay.span_text(now() - (data->>'since')::timestamptz) as span
 $$;
 
--- The member `text` of a system event, without its link. If `data` has a `text`, the inspector has
--- written the message.
+-- The member `text` of a system event, without its link. The inspector words the alerts of
+-- incidents, and passes them as `data.text`.
 create or replace function hooks_relay.dated_text(
     type text, name text, occurrences int, data jsonb, stored_at timestamptz
 ) returns text
     language sql stable as $$
     select translate(
-        concat_ws(
-            ' ',
-            case data->>'repeat_reason'
-                when 'new_outage' then 'There is a new outage.'
-                when 'grown' then 'This is getting worse.'
-            end,
+        -- A chat that was down gets its messages late, and shows the time of their arrival.
+        format(
+            '%s (%s UTC)',
             coalesce(data->>'text', hooks_relay.system_event_text(type, name, occurrences, data)),
-            case when data->>'reason' = 'repaired' then hooks_relay.period_text(data) end,
-            -- A chat that was down gets its messages late, and shows the time of their arrival.
-            format('(%s UTC)', hooks_relay.time_text(stored_at))
+            hooks_relay.time_text(stored_at)
         ),
         -- Chat services read mentions and links in angle brackets, and errors can quote other
         -- people's servers.
@@ -445,7 +221,10 @@ begin
     select *
     into subscription
     from hooks_relay.subscriptions
-    where id = subject and type !~ '^(source|recovery)\.';
+    -- A source can be named like the id of a subscription.
+    where id = subject
+        and type not like 'recovery.%'
+        and data->>'subject_kind' is distinct from 'source';
 
     select *
     into strict head

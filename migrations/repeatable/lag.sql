@@ -57,6 +57,27 @@ exception when lock_not_available then
 end
 $$;
 
+-- When a subscription's blocked keys were last freed, after which they get time to catch up. Until
+-- the incident closes, that is when the delivery ended that has shown it.
+create or replace function hooks_relay.keys_freed_at(of_id text)
+    returns timestamptz
+    language sql stable as $$
+    select coalesce(
+        incident.closed_at,
+        incident.absent_since,
+        (
+            select completed_at
+            from hooks_relay.deliveries
+            where id = incident.delivery_id and replaced_by is null
+        )
+    )
+    from hooks_relay.incidents incident
+    join hooks_relay.subscriptions subscription on subscription.id = of_id
+    where incident.kind = 'retrying'
+        and incident.subject = of_id collate "default"
+        and hooks_relay.has_keys(subscription.ordering_key, subscription.debounce)
+$$;
+
 -- The lag of one subscription, of those of one source, or of all. Subscriptions without lag may be
 -- left out, and then cost no look-up. PostgreSQL inlines this function, so columns that a statement
 -- does not use cost nothing.
@@ -379,8 +400,9 @@ create or replace function hooks_relay.subscription_lag(
                         (
                             select incident.since
                             from hooks_relay.incidents incident
-                            where incident.kind = 'subscription.lagging'
+                            where incident.kind = 'lagging'
                                 and incident.subject = cursor_row.subscription_id collate "default"
+                                and incident.opened_at is not null
                                 and incident.closed_at is null
                         ),
                         (
@@ -389,26 +411,7 @@ create or replace function hooks_relay.subscription_lag(
                                 backlog.untried_since,
                                 cursor_row.state_at,
                                 cursor_row.outage_ended_at,
-                                -- Keys that were blocked get time to catch up, also before the end
-                                -- is reported.
-                                (
-                                    select coalesce(
-                                        incident.closed_at,
-                                        case
-                                            when not exists (
-                                                select from hooks_relay.blocked_keys(
-                                                    cursor_row.subscription_id
-                                                ) blocked_key
-                                                where blocked_key.since
-                                                    <= now() - interval '15 minutes'
-                                            ) then now()
-                                        end
-                                    )
-                                    from hooks_relay.incidents incident
-                                    where incident.kind = 'subscription.blocked'
-                                        and incident.subject
-                                            = cursor_row.subscription_id collate "default"
-                                ),
+                                hooks_relay.keys_freed_at(cursor_row.subscription_id),
                                 (
                                     select source_row.resumed_at
                                     from hooks_relay.sources source_row

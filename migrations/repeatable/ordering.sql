@@ -586,7 +586,7 @@ $$;
 
 -- When the oldest untried event arrived that waits for its turn, for the lag. Leaves out waits that
 -- are too short to matter, and keys that have been failing for five minutes: a brief failure must
--- not end `subscription.lagging`. With `debounce`, the wait counts from the end of the period.
+-- not end the problem `lagging`. With `debounce`, the wait counts from the end of the period.
 create or replace function hooks_relay.waiting_for_turn_since(of_id text)
     returns timestamptz
     language plpgsql stable set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$

@@ -1,7 +1,7 @@
 {{- /*
 Deletes expired data and creates partitions, every `push.maintenance_every`. Its role can delete everything, so it runs
 apart from the push-workers and as another user, and the network policies let it connect only to the database. It opens
-no port and has no probes: `hooksctl doctor` and the alert HooksMaintenanceLate check its results instead.
+no port and has no probes: `hooksctl status` and the alert HooksMaintenanceLate check its results instead.
 */}}
 {{- $job := dict "root" $ "name" "maintenance" "settings" .Values.maintenance "image" "push-worker"
   "secrets" (list "maintenance") "userId" 10002 -}}

@@ -1,29 +1,15 @@
 // Turns the events of `hooks.system` into alerts for Alertmanager's /api/v2/alerts.
 // Subscribe with --ordered, so that the end of an incident never arrives before its start.
 
-const INCIDENTS = [
-  "subscription.failing",
-  "subscription.lagging",
-  "subscription.blocked",
-  "source.rejecting",
-  "source.silent",
-  "problem.opened",
-];
 const HOUR = 60 * 60 * 1000;
 
 function handler(webhook) {
   const { type, text, at, link, subscription, source, data } = webhook.payload;
-  // The type of the incident that this event ends, if any.
-  const ended = {
-    "subscription.recovered": "subscription.failing",
-    "subscription.caught_up": "subscription.lagging",
-    "subscription.unblocked": "subscription.blocked",
-    "source.recovered": data?.after,
-    "problem.ended": data?.after ?? "problem.opened",
-  }[type];
-  const alertname = ended ?? type;
+  const ended = type === "problem.ended";
+  // An end has the name of the alert that it resolves.
+  const alertname = ended ? (data.after ?? "problem.opened") : type;
   // Missing webhooks get no matching end.
-  const lasts = INCIDENTS.includes(type) && data?.kind !== "webhooks_missing";
+  const lasts = type === "problem.opened" && data.kind !== "webhooks_missing";
   // hooks repeats an incident only if it gets worse, and Alertmanager resolves an alert without `endsAt` after five minutes.
   const duration = ended ? 0 : lasts ? 7 * 24 * HOUR : HOUR;
 

@@ -35,7 +35,9 @@ async function failedDelivery(t, { framework, provider, route, variables }, { ho
 
 /** hooks must point to the application's own words, and the guide must have a row that leads from those to the remedy. */
 async function lookUp({ app, source }, symptom, remedy) {
-  const advice = await source.untilAdvice(/(receiver's|its) log/);
+  const advice = await source.untilAdvice(
+    /application's own output|error that the receiver reports/,
+  );
   assert.doesNotMatch(advice, /Check the secret/);
 
   const response = await terminal("subscriptions", "test", source.name).catch(printed);
@@ -111,7 +113,8 @@ export default {
       ["delivered", "failed"].includes(state),
     );
     assert.match(app.log(), /database is locked/);
-    await source.untilAdvice(/--max-in-flight 1/);
+    await source.untilAdvice(/application's own output|error that the receiver reports/);
+    assert.match(GUIDE, /"database is locked".*--max-in-flight 1/);
 
     await source.update("--max-in-flight", "1");
     await source.retry();
@@ -126,7 +129,6 @@ export default {
 
     const advice = /Authorization.*--basic-auth/;
     assert.match(await terminal("deliveries", "show", failure.delivery.id), advice);
-    await failure.source.untilAdvice(advice);
 
     await failure.source.update("--basic-auth", credentials);
     await failure.retryUntilProcessed();

@@ -61,12 +61,14 @@ export async function incidentBecomesAnAlertAndIsResolved({ alertmanager }) {
   };
   const alert = await until("the alert", active);
   assert.deepEqual(alert.labels, {
-    alertname: "subscription.failing",
+    alertname: "problem.opened",
     job: "hooks",
+    kind: "failing",
     source: "billing",
+    subject: "shop",
     subscription: "shop",
   });
-  assert.match(alert.annotations.summary, /shop has been failing/);
+  assert.match(alert.annotations.summary, /fails with \d+ at subscription shop/);
   assert(
     Date.parse(alert.endsAt) > Date.now() + 24 * 3600_000,
     "the alert outlasts Alertmanager's resolve_timeout",

@@ -5,4 +5,4 @@
  * It takes its locks in the order of an evaluation, so the two can't deadlock.
  */
 export const SKIP_ALERT_DELAYS = `update alert_evaluation set next_at = now();
-  update tracked_problems set absent_since = absent_since - interval '5 minutes'`;
+  update incidents set absent_since = absent_since - interval '5 minutes'`;

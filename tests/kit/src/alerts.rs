@@ -7,7 +7,7 @@ use crate::{TIMEOUT, until};
 /// What was counted before an absence ages with it.
 const SKIP_DELAYS: &str = "with due as (update alert_evaluation set next_at = now() returning 1),
         aged as (
-            update tracked_problems
+            update incidents
             set since = case when opened_at is null then now() - interval '61 minutes' else since end,
                 absent_since = absent_since - interval '5 minutes'
             where exists (select from due)

@@ -83,13 +83,16 @@ pub async fn fail(relay: &Relay, count: usize, options: &[&str]) {
         .await;
 }
 
-/// Waits until the system events have these space-separated types, and returns their bodies.
+/// Waits until the system events have these space-separated types, and returns their bodies. The
+/// kind of a problem stands for the word `problem`, as in `failing.opened`.
 pub async fn system_events(relay: &Relay, expected: &str) -> Vec<Value> {
+    let label = "replace(event_type, 'problem',
+        coalesce(convert_from(body, 'UTF8')::jsonb #>> '{data,kind}', 'problem'))";
     let system_rows = "from events where source = 'hooks.system'";
     relay
         .db
         .wait_for_alerts(
-            &format!("select string_agg(event_type, ' ' order by sequence) {system_rows}"),
+            &format!("select string_agg({label}, ' ' order by sequence) {system_rows}"),
             expected,
         )
         .await;

@@ -3,13 +3,16 @@
 use crate::args::Global;
 use crate::error::{CommandError, Exit};
 use crate::output::fields::json_line;
-use crate::output::problems::{mark, next_command, plain, show_command};
+use crate::output::problems::{all_clear, mark, next_command, plain, print_errors, show_command};
 use crate::output::{
     Colour, Paint, age, labelled, line, printable, prose, see_also, shortened, stdout_width, step,
 };
 use anyhow::Result;
 use console::{Alignment, measure_text_width, pad_str};
 use hooks_inspector_api::problems::{Problem, ProblemQuery, SubjectKind};
+
+/// Errors are long, so they don't start at the column of their problem.
+const ERROR_INDENT: usize = 4;
 
 /// Show what needs attention, and what to do about it
 ///
@@ -39,7 +42,7 @@ pub(crate) async fn run(global: &Global, _args: Args) -> Result<()> {
 
 fn print(problems: &[Problem]) -> Result<()> {
     if problems.is_empty() {
-        return line("Nothing needs attention.");
+        return line(all_clear(problems));
     }
 
     print_table(problems)?;
@@ -52,7 +55,7 @@ fn print(problems: &[Problem]) -> Result<()> {
 
     if !problems.iter().any(Problem::needs_attention) {
         line("")?;
-        prose("Nothing needs attention. A failure is only a notice for its first five minutes.")?;
+        prose(all_clear(problems))?;
     }
     Ok(())
 }
@@ -79,6 +82,7 @@ fn print_table(problems: &[Problem]) -> Result<()> {
     line(&Paint::stdout().paint(Colour::Faint, &heading))?;
     for (row, problem) in rows.iter().zip(problems) {
         labelled(&align(row), &plain(problem.summary()))?;
+        print_errors(problem, ERROR_INDENT)?;
     }
     Ok(())
 }

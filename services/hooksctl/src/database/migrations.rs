@@ -4,6 +4,7 @@ use super::repeatable::{self, DEFINITIONS, HELPERS};
 use super::roles::{PasswordLookup, RoleOptions, Roles, password_variable};
 use super::{outbox, sequences, store};
 use crate::error::CommandError;
+use crate::output::printable;
 use anyhow::{Context, Result, bail};
 use hooks_core::db::{Connection, SCHEMA_VERSION, SchemaState, check_schema, describe};
 use hooks_core::secrets::secret_file;
@@ -102,7 +103,13 @@ async fn migrate_locked(
             roles: roles.as_ref(),
             needs_migrations: !missing.is_empty(),
         };
+        let has_old_alerts = has_table(connection, "tracked_problems").await?;
         report.applied = upgrade.apply(connection).await?;
+        if has_old_alerts {
+            report
+                .warnings
+                .extend(removed_alert_types(connection).await?);
+        }
     }
 
     ensure_database_id(connection).await.map_err(readable)?;
@@ -112,6 +119,23 @@ async fn migrate_locked(
         .await
         .map_err(readable)?;
     Ok(report)
+}
+
+/// Names the subscriptions that could miss alerts after an upgrade from 1.x.
+async fn removed_alert_types(connection: &Connection) -> Result<Option<String>> {
+    let rows = connection.rows(query!(store::ALERT_SUBSCRIPTIONS)).await;
+    let rows = rows.map_err(readable)?;
+    if rows.is_empty() {
+        return Ok(None);
+    }
+
+    let names: Vec<String> = rows.iter().map(|row| printable(row.get("name"))).collect();
+    Ok(Some(format!(
+        "alerts such as `subscription.failing` and `source.silent` are now `problem.opened` and \
+         `problem.ended`, with the kind in `data.kind`. These subscriptions to hooks.system have a \
+         filter or a script that may depend on the old types, so check them: {}",
+        names.join(", ")
+    )))
 }
 
 /// Gives an id to a database that logical replication has filled (ADR 17).

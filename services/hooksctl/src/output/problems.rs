@@ -1,7 +1,10 @@
 //! Shows the inspector's list of problems. Nothing here decides what is wrong.
 
 use super::delivery::{resume, try_filter};
-use super::{Hint, Mark, Paint, hooksctl, is_unicode, line, note, printable, prose, quoted, step};
+use super::{
+    Hint, Mark, Paint, grouped, hooksctl, is_unicode, labelled, line, note, printable, prose,
+    quoted, step,
+};
 use crate::error::first_line;
 use anyhow::Result;
 use hooks_inspector_api::Role;
@@ -112,6 +115,53 @@ pub fn mark(problem: &Problem) -> String {
     mark.painted(Paint::stdout(), is_unicode())
 }
 
+/// Prints a line for each of a problem's most frequent errors, with its count and its cause.
+pub fn print_errors(problem: &Problem, indent: usize) -> Result<()> {
+    let counts = Vec::from_iter(problem.errors.iter().map(|error| grouped(error.count)));
+    let width = counts.iter().map(String::len).max().unwrap_or_default();
+
+    for (error, count) in problem.errors.iter().zip(counts) {
+        let label = format!(
+            "{:indent$}{count:>width$}  {}  ",
+            "",
+            printable(&error.cause)
+        );
+        labelled(&label, &printable(&error.text))?;
+    }
+    Ok(())
+}
+
+/// Returns the commands for the deliveries with a problem's most frequent error, with their purposes.
+pub fn error_commands(problem: &Problem) -> Vec<(String, Hint)> {
+    let Some(error) = problem.errors.first() else {
+        return Vec::new();
+    };
+    let name = quoted(&printable(&problem.subject.name));
+    let id = quoted(&printable(&error.id));
+    let them = match error.count {
+        1 => "it".to_owned(),
+        count => format!("the {}", grouped(count)),
+    };
+
+    let list = hooksctl!("deliveries list -s {name} --error {id}");
+    let mut commands = vec![(format!("List {them}"), list)];
+
+    // After an outage, the whole backlog is retried.
+    if problem.kind != ProblemKind::Failing || problem.errors.len() > 1 {
+        let retry = hooksctl!("deliveries retry -s {name} --error {id}");
+        commands.push((format!("Retry {them}"), retry.needs(Role::Operator)));
+    }
+    commands
+}
+
+/// The last line of `status` and `doctor` if no problem needs attention.
+pub fn all_clear(problems: &[Problem]) -> &'static str {
+    if problems.iter().any(Problem::is_about_failures) {
+        return "Nothing needs attention yet. A failure is only a notice for its first five minutes.";
+    }
+    "Nothing needs attention."
+}
+
 /// Prints the problems of one subject. They often share a cause, so it leaves out the advice and the
 /// commands that it has already printed.
 #[derive(Debug, Default)]
@@ -127,14 +177,24 @@ impl Adviser {
         subscription: Option<&Subscription>,
     ) -> Result<()> {
         let advice = self.without_repeats(&problem.next_step.advice);
-        let text = format!("{} {advice}", problem.message);
-        prose(&plain(text.trim_end()))?;
+        if problem.errors.is_empty() {
+            let text = format!("{} {advice}", problem.message);
+            prose(&plain(text.trim_end()))?;
+        } else {
+            prose(&plain(problem.summary()))?;
+            print_errors(problem, 2)?;
+            let text = format!("{} {advice}", problem.details());
+            prose(&plain(text.trim()))?;
+        }
 
         // `Review` would suggest the command that the user has just run.
         if problem.next_step.action != NextAction::Review
             && let Some(command) = next_command(problem, subscription)
         {
             self.suggest("Next step", &command)?;
+        }
+        for (purpose, command) in error_commands(problem) {
+            self.suggest(&purpose, &command)?;
         }
         Ok(())
     }

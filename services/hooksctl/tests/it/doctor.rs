@@ -39,7 +39,7 @@ async fn healthy_relay_has_no_problems() {
         );
     }
     assert_eq!(by_check["stream"].state, "ok", "{output:?}");
-    assert_eq!(by_check["same config"].state, "ok", "{output:?}");
+    assert_eq!(by_check["running"].state, "ok", "{output:?}");
     assert_eq!(by_check["alive: ingest"].state, "ok", "{output:?}");
     assert_eq!(by_check["alive: push-worker"].state, "warn", "{output:?}");
     assert_eq!(output.code(), 0, "{output:?}");

@@ -144,9 +144,6 @@ async fn turn_managed_sources_off(project: &Project) {
     std::fs::write(project.path("off.yaml"), file + "managed_sources: false\n").expect("write");
     let output = ctl(project, "sources list --config off.yaml").await;
     assert_prints(&output, "managed_sources: false");
-
-    let output = ctl(project, "doctor --config off.yaml").await;
-    assert_prints(&output, "billing responds with 404");
 }
 
 /// `auto` signs with the managed secret, but never the output of a script.

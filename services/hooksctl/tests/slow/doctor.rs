@@ -80,7 +80,7 @@ async fn frozen_inspector_is_waited_for_only_once() {
 
     let by_check = results(&output);
     assert_eq!(by_check["inspector"].state, "away", "{output:?}");
-    assert_eq!(by_check["deliveries"].state, "away", "{output:?}");
+    assert_eq!(by_check["problems"].state, "away", "{output:?}");
 
     frozen.set_nonblocking(true).expect("a non-blocking socket");
     let connections = frozen.incoming().map_while(Result::ok).count();
@@ -139,8 +139,7 @@ async fn summary_names_failing_deliveries_and_rejected_requests() {
             ")"
         ),
         "✓ Stream          ",
-        "✓ Deliveries      no failures, none delayed",
-        "✓ Requests        none rejected in the last hour",
+        "✓ Problems        none",
     ] {
         assert!(
             quiet.stdout.contains(&format!("\n{line}")) || quiet.stdout.starts_with(line),
@@ -157,11 +156,9 @@ async fn summary_names_failing_deliveries_and_rejected_requests() {
     );
 
     let expected = [
-        "- Deliveries      shop: 1 event is in the backlog: every attempt fails. Failing for ",
-        "\n                    hooksctl deliveries show dlv_",
-        "- Requests        demo: 1 request rejected in the last hour. \
-         Header webhook-signature is missing or empty.\n\
-         \x20                   hooksctl sources explain demo\n",
+        "- Problems        shop: 1 event fails (connection refused).\n",
+        "- Problems        demo: 1 request rejected in the last hour.\n\
+         \x20                   hooksctl status\n",
     ];
     until(TIMEOUT, "both notices", async || {
         let output = as_admin(&relay)
@@ -326,9 +323,8 @@ async fn wrong_clock_of_ingest_is_detected() {
     assert_eq!(by_check["clock"].state, "ok", "{output:?}");
 }
 
-/// Its events are still delivered, and nothing else shows that.
 #[tokio::test]
-async fn removed_source_with_subscriptions_is_reported() {
+async fn list_names_a_removed_source_with_subscriptions() {
     let relay = whole_relay("").await;
     add_subscription(&relay, "shop", "http://127.0.0.1:9/", &[]).await;
     let url = relay.db.url();
@@ -358,15 +354,6 @@ async fn removed_source_with_subscriptions_is_reported() {
         "{}",
         listed.stdout
     );
-
-    let output = as_admin(&relay)
-        .run_with(&["doctor", "--json"], &more)
-        .await;
-    let CheckResult { state, detail } = &results(&output)["removed source"];
-    assert!(
-        state == "warn" && detail.contains("hooksctl subscriptions list --source demo"),
-        "{output:?}"
-    );
 }
 
 #[tokio::test]
@@ -381,30 +368,6 @@ async fn different_versions_are_reported() {
     let CheckResult { state, detail } = &results(&output)["same version"];
     assert_eq!(state, "warn");
     assert!(detail.contains("ingest 0.9.0"), "{detail}");
-}
-
-#[tokio::test]
-async fn different_configurations_are_reported() {
-    let relay = registered_relay().await;
-    // A heartbeat would undo a change to the row of a real process.
-    let other = "insert into service_instances
-            (id, service, version, config_hash, revision, started_at, seen_at)
-        select gen_random_uuid(), service, version, 'other', revision, now(), now()
-        from service_instances where service = 'ingest'";
-    relay.db.execute(other, &[]).await;
-
-    let output = doctor(
-        &relay,
-        &[],
-        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
-    )
-    .await;
-
-    let CheckResult { state, detail } = &results(&output)["same config"];
-    assert!(
-        state == "warn" && detail.contains("ingest other"),
-        "{output:?}"
-    );
 }
 
 #[tokio::test]

@@ -216,9 +216,8 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
 ✓ Database        PostgreSQL VERSION, clock in step, schema current
 ✓ Services        ingest, subscribe, push-worker, inspector (X.Y.Z)
 ✓ Stream          demo responds in N ms
-✓ Deliveries      no subscriptions
-✓ Requests        none rejected in the last hour
-No problems found.";
+✓ Problems        none
+Nothing needs attention.";
     assert_eq!(code, 0, "\n{summary}\n");
     assert_eq!(summary.as_str(), expected.trim_start(), "\n{summary}\n");
 

@@ -127,12 +127,7 @@ async fn newer_database_keeps_its_functions_and_grants() {
 #[tokio::test]
 async fn migrate_leaves_an_application_in_public_alone() {
     let db = empty_database().await;
-    let tables = [
-        "events",
-        "sessions",
-        "schema_versions",
-        "refinery_schema_history",
-    ];
+    let tables = ["events", "sessions", "schema_versions", "migration_history"];
     execute(
         &db,
         &tables
@@ -189,4 +184,47 @@ async fn outbox_is_dropped_without_stranding_events_or_dropping_the_applications
 
     migrate(&db).await.expect_success();
     assert_eq!(text(&db, tables).await, "of_the_application");
+}
+
+/// `.ci/run upgrade` has a real outage. This test has the kinds that merge.
+#[tokio::test]
+async fn open_incidents_are_kept_and_subscriptions_with_a_filter_are_named() {
+    let db = migrated_database().await;
+    change_files(&db).await;
+    let owner = text(
+        &db,
+        "select nspowner::regrole from pg_namespace where nspname = 'hooks_relay'",
+    )
+    .await;
+    let alerts_of_1_2 = r#"
+        set search_path = hooks_relay;
+        delete from schema_versions where version >= 13;
+        delete from migration_history where version >= 13;
+        alter table incidents drop cause, drop other_cause_since, drop closed_at;
+        alter table incidents rename constraint incidents_pkey to tracked_problems_pkey;
+        alter table incidents rename to tracked_problems;
+
+        insert into tracked_problems (kind, subject, subject_kind, severity, since, opened_at)
+        values ('blocked', 'both', 'subscription', 'error', now(), null),
+            ('retrying', 'both', 'subscription', 'warning', now(), null),
+            ('paused', 'other', 'subscription', 'warning', now(), now());
+        create table incidents as
+        select kind, subject, now() as since, now() as opened_at, closed_at
+        from (values ('subscription.blocked', 'both', null), ('source.silent', 'shop', null),
+            ('subscription.failing', 'over', now())) as given (kind, subject, closed_at);
+
+        insert into subscriptions (id, name, source, url, secret, created_by, filter)
+        values ('sub_1', 'chat', 'hooks.system', '', '', '', null),
+            ('sub_2', 'pager', 'hooks.system', '', '', '', '{"type": "source.silent"}');"#;
+    execute(&db, &format!("set role {owner}; {alerts_of_1_2}")).await;
+
+    let output = migrate(&db).await.expect_success();
+
+    assert!(output.stderr.contains("check them: pager\n"), "{output:?}");
+    let open = "select string_agg(concat_ws(' ', kind, subject_kind, subject), ', ' order by kind)
+        from hooks_relay.incidents where opened_at is not null and closed_at is null";
+    assert_eq!(
+        text(&db, open).await,
+        "paused subscription other, retrying subscription both, silent source shop"
+    );
 }

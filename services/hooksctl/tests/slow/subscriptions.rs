@@ -250,8 +250,8 @@ async fn blocked_ordering_key_is_shown_until_the_setting_is_removed() {
     };
     until(TIMEOUT, "a blocked key", blocked).await;
 
-    let doctor = as_admin(&relay).run(&["doctor"]).await.stdout;
-    assert!(doctor.contains("concerns cus_1. Later"), "{doctor}");
+    let status = as_admin(&relay).run(&["status"]).await.stdout;
+    assert!(status.contains("and 1 more waits behind it."), "{status}");
 
     let retried = as_admin(&relay)
         .run(&["deliveries", "retry", "demo/2"])
@@ -309,8 +309,7 @@ async fn advice_for_a_stopped_subscription_keeps_the_order() {
              resume {name}"
         );
         for command in [
-            &["doctor"][..],
-            &["subscriptions", "show", name],
+            &["subscriptions", "show", name][..],
             &["deliveries", "show", &id],
         ] {
             let output = as_admin(&relay).run(command).await;

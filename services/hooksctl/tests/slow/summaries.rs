@@ -102,18 +102,25 @@ async fn relay_with_failures() -> Relay {
 }
 
 #[tokio::test]
-async fn advice_that_two_problems_share_is_shown_once() {
+async fn retries_and_given_up_deliveries_are_one_problem() {
     let relay = relay_with_failures().await;
-    let advice = "fails only under load";
 
-    let problems = relay.get(ADMIN, "/api/problems").await.text();
-    assert_eq!(problems.matches(advice).count(), 2, "{problems}");
+    let problems = relay.get(ADMIN, "/api/problems").await.json();
+    let problems = problems["items"].as_array().expect("a list");
+    assert_eq!(problems.len(), 1, "{problems:?}");
+    assert_eq!(problems[0]["severity"], "error");
 
     let shown = relay
         .ctl(&["subscriptions", "show", "billing"])
         .await
         .stdout;
-    assert_eq!(shown.matches(advice).count(), 1, "{shown}");
+    for part in [
+        "3 events fail with 500.",
+        "1 of the events was given up",
+        "application's own output",
+    ] {
+        assert_eq!(shown.matches(part).count(), 1, "{shown}");
+    }
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Counts requests that were not accepted: those for sources that do not exist, so that
-//! `hooksctl doctor` shows a mistyped URL, and those that a source rejected, for
-//! `source.rejecting`. Anybody can send them, so names, memory and statements are bounded.
+//! `hooksctl status` shows a mistyped URL, and those that a source rejected, for
+//! the problem `rejecting`. Anybody can send them, so names, memory and statements are bounded.
 
 use crate::sources::senders::Sender;
 use crate::store;

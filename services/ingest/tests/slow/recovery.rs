@@ -288,24 +288,7 @@ async fn missing_permission_is_named_without_the_token() {
     assert_eq!(event.get::<_, &str>(0), "recovery.failed");
     assert!(event.get::<_, &str>(1).contains(problem));
 
-    let doctor = run(
-        "hooksctl",
-        &["doctor", "--json"],
-        &[("HOOKS_DATABASE_URL", &relay.db.url())],
-        b"",
-    )
-    .await;
-    let line = doctor
-        .stdout
-        .lines()
-        .find(|line| line.contains("\"recovery\""))
-        .expect("a finding");
-    assert!(
-        line.contains("\"bad\"") && line.contains("hub: ") && line.contains(problem),
-        "{line}"
-    );
-
-    for text in [&denied.stderr, &doctor.stdout, &relay.ingest().logs()] {
+    for text in [&denied.stderr, &relay.ingest().logs()] {
         assert!(!text.contains(TOKEN), "{text}");
     }
 }

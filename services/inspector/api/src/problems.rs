@@ -35,14 +35,39 @@ pub struct Problem {
     /// The problem in words, without the subject's name. The first sentence is a short summary. It
     /// can quote events and receivers.
     pub message: String,
+    /// The five most frequent errors, if deliveries fail. Only the ten most urgent of such problems
+    /// have them, unless you ask for one subscription.
+    #[serde(default)]
+    pub errors: Vec<FrequentError>,
     /// What to do about it.
     pub next_step: NextStep,
+}
+
+/// An error with which some deliveries of a subscription fail.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FrequentError {
+    /// Selects these deliveries, as the parameter `error` of a list or a retry.
+    pub id: String,
+    /// How many they are, among the newest 1,000 that were given up and as many that are retrying.
+    pub count: i64,
+    /// The status, or the kind of error in words, such as `500` or `connection refused`.
+    pub cause: String,
+    /// The newest example. It can quote the receiver, so treat it as untrusted.
+    pub text: String,
 }
 
 impl Problem {
     /// Whether somebody should act.
     pub fn needs_attention(&self) -> bool {
         self.severity != Severity::Notice
+    }
+
+    /// Whether it is about deliveries that fail. A subscription has at most one such problem.
+    pub fn is_about_failures(&self) -> bool {
+        matches!(
+            self.kind,
+            ProblemKind::Failing | ProblemKind::Retrying | ProblemKind::FailedDeliveries
+        )
     }
 
     /// The first sentence of the message, which stands for the problem in a list.
@@ -131,16 +156,16 @@ text_enum! {
         SetAside = "set_aside",
         /// No request succeeds. Ends with the next successful delivery.
         Failing = "failing",
-        /// Events wait behind failing deliveries with the same ordering key. Ends with those.
-        Blocked = "blocked",
-        /// Deliveries were given up. Ends when they are retried, cancelled or expired.
+        /// Some deliveries keep failing, and later events with the same ordering key wait for them.
+        /// Ends with those deliveries.
+        Retrying = "retrying",
+        /// Deliveries were given up. Ends when they are retried, cancelled or expired. While others
+        /// are being retried, it is part of `failing` or `retrying`.
         FailedDeliveries = "failed_deliveries",
         /// An event has waited 15 minutes for its first try. Ends when the subscription catches up.
         Lagging = "lagging",
         /// Events wait, and no push-worker runs. Ends when one starts.
         NoWorker = "no_worker",
-        /// A delivery keeps failing, although others may succeed. Ends with that delivery.
-        Retrying = "retrying",
         /// Events wait, because the receiver is overloaded. Ends when it recovers or none waits.
         BackingOff = "backing_off",
         /// A certificate has expired, or will within 14 days. Ends when it is replaced.

@@ -1,6 +1,6 @@
 //! What each kind of problem means, and when it alerts. The page "Troubleshooting" is made from it.
 
-use crate::problems::{BRIEF_BLOCK, BRIEF_FAILURE};
+use crate::problems::BRIEF_FAILURE;
 use hooks_inspector_api::problems::ProblemKind;
 use time::Duration;
 
@@ -15,12 +15,9 @@ const LATER: Alerting = Alerting::After(Duration::HOUR);
 pub enum Alerting {
     /// With `problem.opened` after this delay, and with `problem.ended`.
     After(Duration),
-    /// With types of its own.
-    Basic {
-        delay: Duration,
-        opens: &'static str,
-        ends: &'static str,
-    },
+    /// The same, but with one event for each subject even in a flood, because each has its own
+    /// cause and size. It is repeated when it gets worse, and not when its severity changes.
+    Separately(Duration),
     /// With this type, by the service that causes it. Only `problem.ended` is left to send.
     AnnouncedBy(&'static str),
     /// With one `problem.opened` for each occurrence. It ends silently.
@@ -32,7 +29,7 @@ impl Alerting {
     /// How long a problem must last until its incident opens. None if it gets no incident.
     pub fn delay(self) -> Option<Duration> {
         match self {
-            Self::After(delay) | Self::Basic { delay, .. } => Some(delay),
+            Self::After(delay) | Self::Separately(delay) => Some(delay),
             Self::AnnouncedBy(_) | Self::Once => Some(Duration::ZERO),
             Self::Never => None,
         }
@@ -101,25 +98,10 @@ pub fn describe(kind: ProblemKind) -> Description {
             end: "A push-worker's next try succeeds.",
         },
         ProblemKind::Failing => Description {
-            alerting: Alerting::Basic {
-                delay: BRIEF_FAILURE,
-                opens: "subscription.failing",
-                ends: "subscription.recovered",
-            },
+            alerting: Alerting::Separately(BRIEF_FAILURE),
             sentence: "No request succeeds.",
-            advice: "Check the URL, and read the receiver's log.",
+            advice: "Fix the error that the problem names. hooks keeps retrying.",
             end: "The failing deliveries succeed, are given up or are cancelled.",
-        },
-        ProblemKind::Blocked => Description {
-            alerting: Alerting::Basic {
-                delay: BRIEF_BLOCK,
-                opens: "subscription.blocked",
-                ends: "subscription.unblocked",
-            },
-            sentence: "Events wait behind a failing delivery with the same key.",
-            advice: "Repair the receiver, and retry that delivery. Cancelling it also frees the \
-                     key, but the receiver then never gets that event.",
-            end: "That delivery ends.",
         },
         ProblemKind::FailedDeliveries => Description {
             alerting: Alerting::AnnouncedBy("delivery.failed"),
@@ -129,11 +111,7 @@ pub fn describe(kind: ProblemKind) -> Description {
             end: "They are retried, cancelled or expired.",
         },
         ProblemKind::Lagging => Description {
-            alerting: Alerting::Basic {
-                delay: Duration::ZERO,
-                opens: "subscription.lagging",
-                ends: "subscription.caught_up",
-            },
+            alerting: Alerting::Separately(Duration::ZERO),
             sentence: "An event has waited 15 minutes for its first try.",
             advice: "Remove the limit that the problem names.",
             end: "No event has been waiting for five minutes.",
@@ -145,11 +123,12 @@ pub fn describe(kind: ProblemKind) -> Description {
             end: "One starts.",
         },
         ProblemKind::Retrying => Description {
-            alerting: SOON,
-            sentence: "A delivery keeps failing, although others may succeed.",
-            advice: "Read the receiver's log, and fix the cause before the retries run out. If you \
-                     cancel the delivery instead, the receiver never gets that event.",
-            end: "It succeeds, is given up or is cancelled.",
+            alerting: Alerting::Separately(BRIEF_FAILURE),
+            sentence: "Some deliveries keep failing, and later events with the same ordering key \
+                       wait for them.",
+            advice: "Fix the error that the problem names before the retries run out. If you \
+                     cancel a delivery instead, the receiver never gets that event.",
+            end: "They succeed, are given up or are cancelled.",
         },
         ProblemKind::BackingOff => Description {
             alerting: LATER,
@@ -220,13 +199,11 @@ pub fn describe(kind: ProblemKind) -> Description {
             end: "It has a secret.",
         },
         ProblemKind::Rejecting => Description {
-            alerting: Alerting::Basic {
-                delay: USUAL_DELAY,
-                opens: "source.rejecting",
-                ends: "source.recovered",
-            },
+            alerting: Alerting::Separately(USUAL_DELAY),
             sentence: "Requests that look like the provider's are rejected.",
-            advice: "Compare the source's secret and settings with the provider's.",
+            advice: "Compare the source's secret and settings with the provider's. An alert takes \
+                     three such requests. If the scheme can't tell who sent them, any three since \
+                     the last event count.",
             end: "An event arrives from the provider, and the secret was changed or nothing \
                   is rejected for 30 seconds. It also ends, even without a repair, after an hour \
                   without a rejection, or after a day if the scheme can't tell who sent a \
@@ -240,11 +217,7 @@ pub fn describe(kind: ProblemKind) -> Description {
             end: "Ingest finds it enabled, which it checks every five minutes.",
         },
         ProblemKind::Silent => Description {
-            alerting: Alerting::Basic {
-                delay: Duration::ZERO,
-                opens: "source.silent",
-                ends: "source.recovered",
-            },
+            alerting: Alerting::Separately(Duration::ZERO),
             sentence: "No event has arrived within `expect_every`.",
             advice: "Check the webhook at the provider, or raise `expect_every`.",
             end: "An event arrives from the provider, or the setting changes.",
@@ -328,8 +301,8 @@ mod tests {
 
     fn when(alerting: Alerting) -> String {
         let event_type = match alerting {
-            Alerting::After(_) | Alerting::Once => "problem.opened",
-            Alerting::Basic { opens, .. } | Alerting::AnnouncedBy(opens) => opens,
+            Alerting::After(_) | Alerting::Separately(_) | Alerting::Once => "problem.opened",
+            Alerting::AnnouncedBy(event_type) => event_type,
             Alerting::Never => return "None".to_owned(),
         };
         match alerting.delay().unwrap().whole_minutes() {

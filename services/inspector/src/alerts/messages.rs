@@ -3,8 +3,9 @@
 //! It never uses a problem's message or advice, which can quote events and receivers.
 
 use super::kinds::{Alerting, describe};
-use super::step::{Change, Incident, Reason, Update};
+use super::step::{Change, Incident, Update};
 use super::words;
+use crate::ui::phrases::{are, counted};
 use hooks_core::event::ids;
 use hooks_inspector_api::problems::ProblemKind;
 use serde::Serialize;
@@ -29,23 +30,23 @@ pub struct Report {
     pub removed: Vec<Incident>,
 }
 
-/// The arguments of the SQL function `store_system_event`. It writes the text, unless `data` has one.
+/// The arguments of the SQL function `store_system_event`, which takes the text from `data`.
 #[derive(Debug, Serialize)]
 pub struct Event {
     id: String,
     pub event_type: &'static str,
     subject: String,
     count: usize,
-    data: Value,
+    pub data: Value,
 }
 
-/// Says how to get the webhooks again that an incident has cost, if that is known.
-pub type ResendAdvice<'a> = &'a dyn Fn(&Incident) -> Option<String>;
+/// Says what an incident has left behind, such as deliveries that still fail, if that is known.
+pub type Aftermath<'a> = &'a dyn Fn(&Incident) -> Option<String>;
 
 /// Groups the updates by the event that announces them.
 pub fn reports(
     updates: Vec<Update<'_>>,
-    resend_advice: ResendAdvice<'_>,
+    aftermath: Aftermath<'_>,
     now: OffsetDateTime,
 ) -> Vec<Report> {
     let mut groups: BTreeMap<(Change, ProblemKind), Vec<Update<'_>>> = BTreeMap::new();
@@ -58,7 +59,7 @@ pub fn reports(
     for ((change, kind), updates) in groups {
         let alerting = describe(kind).alerting;
         let event_type = event_type(alerting, change);
-        let is_flood = updates.len() > MAX_NAMED && !matches!(alerting, Alerting::Basic { .. });
+        let is_flood = updates.len() > MAX_NAMED && !matches!(alerting, Alerting::Separately(_));
         let size = if event_type.is_none() {
             updates.len()
         } else if is_flood {
@@ -69,7 +70,7 @@ pub fn reports(
 
         for batch in updates.chunks(size).take(MAX_EVENTS_PER_TYPE) {
             let mut report = Report {
-                event: event_type.and_then(|kind| event(kind, batch, resend_advice, now)),
+                event: event_type.and_then(|kind| event(kind, batch, aftermath, now)),
                 ..Report::default()
             };
             let incidents = batch.iter().map(|update| update.incident.clone()).collect();
@@ -85,13 +86,11 @@ pub fn reports(
 
 fn event_type(alerting: Alerting, change: Change) -> Option<&'static str> {
     match (change, alerting) {
-        (Change::Open | Change::Repeat(_), Alerting::Basic { opens, .. }) => Some(opens),
-        (Change::Close(_), Alerting::Basic { ends, .. }) => Some(ends),
-        (Change::Open | Change::Repeat(_), Alerting::After(_) | Alerting::Once) => {
-            Some("problem.opened")
-        }
-        (Change::Close(_), Alerting::After(_) | Alerting::AnnouncedBy(_)) => Some("problem.ended"),
-        _ => None,
+        (Change::Save | Change::Forget, _) | (_, Alerting::Never) => None,
+        (Change::Open | Change::Repeat(_), Alerting::AnnouncedBy(_)) => None,
+        (Change::Open | Change::Repeat(_), _) => Some("problem.opened"),
+        (Change::Close(_), Alerting::Once) => None,
+        (Change::Close(_), _) => Some("problem.ended"),
     }
 }
 
@@ -99,7 +98,7 @@ fn event_type(alerting: Alerting, change: Change) -> Option<&'static str> {
 fn event(
     event_type: &'static str,
     updates: &[Update<'_>],
-    resend_advice: ResendAdvice<'_>,
+    aftermath: Aftermath<'_>,
     now: OffsetDateTime,
 ) -> Option<Event> {
     let incidents = || updates.iter().map(|update| &update.incident);
@@ -116,29 +115,26 @@ fn event(
     match first.change {
         Change::Close(reason) => {
             data["reason"] = json!(reason);
-            if let Alerting::Basic { opens, .. } | Alerting::AnnouncedBy(opens) =
-                description.alerting
-            {
-                data["after"] = json!(opens);
+            data["until"] = json!(incidents().filter_map(Incident::until).max());
+            if let Alerting::AnnouncedBy(first_type) = description.alerting {
+                data["after"] = json!(first_type);
             }
         }
         Change::Repeat(why) => data["repeat_reason"] = json!(why),
         Change::Save | Change::Open | Change::Forget => {}
     }
 
-    let text = text(first, resend_advice);
+    let text = text(first, aftermath);
     let mut subject = String::new();
     if updates.len() == 1 {
         subject.clone_from(&first.incident.subject);
-        describe_subject(&mut data, first, text);
+        describe_subject(&mut data, first, &text);
     } else {
         // Incidents that open together can end apart, so receivers need all of them.
         data["subjects"] = incidents()
             .map(|incident| json!({"subject": incident.name, "source": incident.source}))
             .collect();
-        if let Some(example) = text {
-            data["text"] = json!(flood_text(updates, &example));
-        }
+        data["text"] = json!(flood_text(updates, &text));
     }
 
     Some(Event {
@@ -151,54 +147,58 @@ fn event(
 }
 
 /// Adds what an event about a single incident says about it.
-fn describe_subject(data: &mut Value, update: &Update<'_>, text: Option<String>) {
+fn describe_subject(data: &mut Value, update: &Update<'_>, text: &str) {
     data["subject"] = json!(update.incident.name);
     data["source"] = json!(update.incident.source);
+    data["text"] = json!(text);
 
-    if let Some(assessment) = update.assessment {
-        if let Some(text) = &text {
-            data["summary"] = json!(text);
-        }
-        if let Some(status) = assessment.alert.status {
-            data["status"] = json!(status);
-        }
-        // A repeated alert describes the problem as it is now.
-        if let (Change::Repeat(_), Some(since)) = (update.change, assessment.problem.since) {
-            data["since"] = json!(since);
-        }
+    let Some(assessment) = update.assessment else {
+        return;
+    };
+    data["summary"] = json!(text);
+    if let Some(cause) = assessment.alert.cause {
+        data["cause"] = json!(cause);
     }
-
-    if let Some(text) = text {
-        data["text"] = json!(text);
+    if let Some(size) = assessment.alert.size {
+        data["size"] = json!(size);
+    }
+    // A repeated alert describes the problem as it is now.
+    if let (Change::Repeat(_), Some(since)) = (update.change, assessment.problem.since) {
+        data["since"] = json!(since);
     }
 }
 
-/// The text about one incident. None if the database writes it, as for the types of their own.
-fn text(update: &Update<'_>, resend_advice: ResendAdvice<'_>) -> Option<String> {
-    let Some(assessment) = update.assessment else {
-        if update.change != Change::Close(Reason::Repaired) {
-            return None;
-        }
-        return words::repaired(&update.incident, resend_advice(&update.incident));
-    };
+/// The text about one incident.
+fn text(update: &Update<'_>, aftermath: Aftermath<'_>) -> String {
+    let incident = &update.incident;
+    if let Change::Close(reason) = update.change {
+        return words::ended(incident, reason, aftermath(incident));
+    }
 
-    let own_text = assessment.alert.text.clone();
-    own_text.or_else(|| words::opened(&update.incident))
+    let own_text = update
+        .assessment
+        .and_then(|assessment| assessment.alert.text.clone());
+    let text = own_text.unwrap_or_else(|| words::opened(incident));
+    match update.change {
+        Change::Repeat(why) => format!("{} {text}", words::repeated(why)),
+        _ => text,
+    }
 }
 
 /// Names many incidents, and describes the first.
 fn flood_text(updates: &[Update<'_>], example: &str) -> String {
-    let names: Vec<&str> = updates
-        .iter()
-        .take(MAX_NAMED)
-        .map(|update| update.incident.name.as_str())
-        .collect();
+    let names = updates.iter().map(|update| update.incident.name.clone());
+    format!("This concerns {}. For example: {example}", first_few(names))
+}
 
-    let mut others = names.join(", ");
-    if updates.len() > MAX_NAMED {
-        others += &format!(" and {} more", updates.len() - MAX_NAMED);
+/// Joins the first names, and counts the others.
+fn first_few(names: impl ExactSizeIterator<Item = String>) -> String {
+    let others = names.len().saturating_sub(MAX_NAMED);
+    let named = Vec::from_iter(names.take(MAX_NAMED)).join(", ");
+    if others == 0 {
+        return named;
     }
-    format!("This concerns {others}. For example: {example}")
+    format!("{named} and {others} more")
 }
 
 /// Names the open incidents, once the oldest alert and the last reminder are a day old.
@@ -227,12 +227,24 @@ pub fn reminder(
         .map(|incident| json!({"kind": incident.kind, "subject": incident.name}))
         .collect();
 
+    let count = open.len() as i64;
+    let names = open.iter().map(|incident| {
+        let kind = incident.kind.as_str().replace('_', " ");
+        format!("{} ({kind})", incident.name)
+    });
+    let text = format!(
+        "{} {} still open: {}. Run `hooksctl status` to see what to do.",
+        counted(count, "alert"),
+        are(count),
+        first_few(names)
+    );
+
     let event = Event {
         id: ids::event_id(now),
         event_type: "problem.reminder",
         subject: String::new(),
         count: open.len(),
-        data: json!({"incidents": named}),
+        data: json!({"incidents": named, "text": text}),
     };
     Some(Report {
         event: Some(event),

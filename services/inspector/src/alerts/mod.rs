@@ -15,7 +15,7 @@ mod tests;
 mod words;
 
 use crate::http::error::Error;
-use crate::problems::{Assessment, Presence, Survey, resend};
+use crate::problems::{Assessment, Presence, Survey, failures, resend};
 use crate::sources::api::sources;
 use crate::state::State;
 use heartbeat::Heartbeat;
@@ -78,7 +78,8 @@ async fn evaluate(
 
     let now = turn.started_at;
     let updates = step::step(&survey.assessments, &incidents, now);
-    let mut reports = messages::reports(updates, &|incident| resend_advice(state, incident), now);
+    let aftermath = |incident: &Incident| aftermath(state, &survey, incident);
+    let mut reports = messages::reports(updates, &aftermath, now);
     reports.extend(messages::reminder(&incidents, turn.reminded_at, now));
 
     let public_url = state.config.public_url.as_deref();
@@ -97,10 +98,19 @@ async fn evaluate(
     Ok(())
 }
 
-fn resend_advice(state: &State, incident: &Incident) -> Option<String> {
+/// What the end of an incident has to mention.
+fn aftermath(state: &State, survey: &Survey, incident: &Incident) -> Option<String> {
     match incident.kind {
-        ProblemKind::ServiceDown => Some(resend::after_outage(state)),
-        ProblemKind::Rejecting => resend::after_rejection(state, &incident.name),
+        _ if incident.is_ingest_outage() => Some(resend::after_outage(state)),
+        ProblemKind::Rejecting => {
+            let advice = resend::after_rejection(state, &incident.name);
+            Some(advice.unwrap_or_else(|| "Unless the provider retries, resend them.".to_owned()))
+        }
+        ProblemKind::Failing | ProblemKind::Retrying => {
+            let mut subscriptions = survey.subscriptions.iter();
+            let facts = subscriptions.find(|facts| facts.id.as_str() == incident.subject)?;
+            failures::remainder(facts)
+        }
         _ => None,
     }
 }

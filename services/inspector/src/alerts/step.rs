@@ -1,7 +1,9 @@
 //! Decides how incidents change. It reads neither a clock nor the database.
 
 use super::kinds::{Alerting, USUAL_DELAY, describe};
+use crate::problems::relay::INGEST;
 use crate::problems::{Assessment, Presence};
+use crate::push::cause::Cause;
 use hooks_core::db::FromRow;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_core::{Timestamp, text_enum};
@@ -20,6 +22,7 @@ text_enum! {
     Repeat {
         NewOutage = "new_outage",
         Grown = "grown",
+        NewCause = "new_cause",
     }
 }
 
@@ -31,6 +34,7 @@ text_enum! {
         Failed = "failed",
         Expired = "expired",
         Deleted = "deleted",
+        SettingChanged = "setting_changed",
     }
 }
 
@@ -52,12 +56,32 @@ pub struct Incident {
     pub delivery_id: Option<DeliveryId>,
     /// Why it has ended, if no rule finds it. None if it is not known to have ended.
     pub reason: Option<Reason>,
+    /// When its problem has ended, if that is known more exactly than from `absent_since`.
+    pub ended_at: Option<Timestamp>,
     /// When it was last announced. None until it opens.
     pub announced_at: Option<Timestamp>,
     /// The size with which its growth is compared: the announced one, or a smaller one that lasted.
     pub size: Option<i64>,
     pub grown_since: Option<Timestamp>,
     pub shrunk_since: Option<Timestamp>,
+    /// The status or the kind of error that was last announced.
+    pub cause: Option<Cause>,
+    pub other_cause_since: Option<Timestamp>,
+}
+
+impl Incident {
+    /// Whether no process of ingest was running.
+    pub fn is_ingest_outage(&self) -> bool {
+        self.kind == ProblemKind::ServiceDown
+            && self.name == INGEST
+            && self.severity == Severity::Error
+    }
+
+    /// When its problem has ended. None while it lasts.
+    pub fn until(&self) -> Option<Timestamp> {
+        let absent_since = self.absent_since?;
+        Some(self.ended_at.unwrap_or(absent_since))
+    }
 }
 
 /// What happens to an incident.
@@ -106,6 +130,8 @@ impl<'a> Update<'a> {
         incident.size = assessment.alert.size;
         incident.grown_since = None;
         incident.shrunk_since = None;
+        incident.cause = assessment.alert.cause;
+        incident.other_cause_since = None;
 
         Self {
             change,
@@ -162,8 +188,7 @@ pub fn step<'a>(
         {
             updates.extend(when_only_retrying(retrying, previous, now));
         } else if let Some(assessment) = found.get(&key) {
-            let is_covered = matches!(kind, ProblemKind::Retrying | ProblemKind::Blocked)
-                && failing.contains(subject);
+            let is_covered = kind == ProblemKind::Retrying && failing.contains(subject);
             updates.extend(when_found(assessment, previous, is_covered, now));
         } else if let Some(previous) = previous {
             updates.extend(when_absent(previous, now));
@@ -234,7 +259,7 @@ fn when_found<'a>(
         let change = Change::Repeat(Repeat::NewOutage);
         return Some(Update::announce(change, incident, assessment, now));
     }
-    follow_size(assessment, incident, previous, now)
+    follow(assessment, incident, previous, now)
 }
 
 fn began_before(assessment: &Assessment, incident: &Incident) -> bool {
@@ -258,7 +283,7 @@ fn when_only_retrying<'a>(
 ) -> Option<Update<'a>> {
     let mut incident = previous.clone();
     incident.absent_since = None;
-    follow_size(retrying, incident, Some(previous), now)
+    follow(retrying, incident, Some(previous), now)
 }
 
 /// Whether an outage has begun since the incident was last announced, and has lasted.
@@ -272,31 +297,58 @@ fn is_new_outage(assessment: &Assessment, incident: &Incident, now: OffsetDateTi
     since > announced_at && now - since >= USUAL_DELAY
 }
 
-/// Announces an open incident again once it has been much larger for a while. One that has been
-/// much smaller for as long is compared with that size from then on.
-fn follow_size<'a>(
+/// Announces an open incident again once it has been much larger, or has had another cause, for a
+/// while.
+fn follow<'a>(
     assessment: &'a Assessment,
     mut incident: Incident,
     previous: Option<&Incident>,
     now: OffsetDateTime,
 ) -> Option<Update<'a>> {
-    if incident.opened_at.is_some()
-        && let Some(size) = assessment.alert.size
-    {
-        let known_size = *incident.size.get_or_insert(size);
-        let has_grown = size >= GROWTH_FACTOR * known_size.max(1);
-        let has_shrunk = size <= known_size / 2;
-
-        if has_lasted(&mut incident.grown_since, has_grown, now) {
-            let change = Change::Repeat(Repeat::Grown);
-            return Some(Update::announce(change, incident, assessment, now));
-        }
-        if has_lasted(&mut incident.shrunk_since, has_shrunk, now) {
-            incident.size = Some(size);
-            incident.shrunk_since = None;
-        }
+    if incident.opened_at.is_none() {
+        return Update::save_if_changed(incident, previous);
     }
-    Update::save_if_changed(incident, previous)
+
+    let repeat = if has_grown(&mut incident, assessment.alert.size, now) {
+        Repeat::Grown
+    } else if has_new_cause(&mut incident, assessment.alert.cause, now) {
+        Repeat::NewCause
+    } else {
+        return Update::save_if_changed(incident, previous);
+    };
+    let change = Change::Repeat(repeat);
+    Some(Update::announce(change, incident, assessment, now))
+}
+
+/// Follows an incident's size. One that has been much smaller for a while is compared with that
+/// size from then on.
+fn has_grown(incident: &mut Incident, size: Option<i64>, now: OffsetDateTime) -> bool {
+    let Some(size) = size else {
+        return false;
+    };
+    let known_size = *incident.size.get_or_insert(size);
+
+    let is_smaller = size <= known_size / 2;
+    if has_lasted(&mut incident.shrunk_since, is_smaller, now) {
+        incident.size = Some(size);
+        incident.shrunk_since = None;
+    }
+
+    let is_larger = size >= GROWTH_FACTOR * known_size.max(1);
+    has_lasted(&mut incident.grown_since, is_larger, now)
+}
+
+/// Follows the cause of an outage, such as a refused connection that gives way to a handler's 500.
+fn has_new_cause(incident: &mut Incident, cause: Option<Cause>, now: OffsetDateTime) -> bool {
+    let (ProblemKind::Failing, Some(cause)) = (incident.kind, cause) else {
+        return false;
+    };
+    let known_cause = *incident.cause.get_or_insert(cause);
+
+    // A receiver that is down shows that in many ways.
+    let is_still_down = cause.means_down() && known_cause.means_down();
+    let differs = cause != known_cause && !is_still_down;
+    has_lasted(&mut incident.other_cause_since, differs, now)
 }
 
 /// Records in `since` from when a condition holds. Returns whether that is the usual delay ago.
@@ -326,10 +378,13 @@ fn first_sighting(assessment: &Assessment, now: OffsetDateTime) -> Incident {
         absent_since: None,
         delivery_id: None,
         reason: None,
+        ended_at: None,
         announced_at: None,
         size: None,
         grown_since: None,
         shrunk_since: None,
+        cause: None,
+        other_cause_since: None,
     }
 }
 
@@ -344,6 +399,7 @@ fn when_absent(incident: &Incident, now: OffsetDateTime) -> Option<Update<'stati
     let Some(Timestamp(absent_since)) = absent_since else {
         incident.absent_since = Some(Timestamp(now));
         incident.grown_since = None;
+        incident.other_cause_since = None;
         return Some(Update::new(Change::Save, incident));
     };
     if now - absent_since < CLOSING_DELAY {

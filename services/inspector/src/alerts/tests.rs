@@ -19,7 +19,7 @@ impl Chat {
         OffsetDateTime::UNIX_EPOCH + Duration::minutes(self.minute)
     }
 
-    /// Evaluates once a minute. Returns the types of the alerts.
+    /// Evaluates once a minute. Returns the kinds and types of the alerts, such as `failing.ended`.
     fn during(&mut self, minutes: i64, assessments: &[Assessment]) -> String {
         let mut assessments = assessments.to_vec();
         merge_common_causes(&mut assessments);
@@ -37,7 +37,10 @@ impl Chat {
                     incident.reason = Some(Reason::Repaired);
                     self.incidents.push(incident);
                 }
-                types.extend(report.event.map(|event| event.event_type));
+                if let Some(event) = report.event {
+                    let kind = event.data["kind"].as_str().expect("a kind");
+                    types.push(event.event_type.replace("problem", kind));
+                }
             }
         }
         types.join(" ")
@@ -63,11 +66,11 @@ fn problem_that_comes_and_goes_is_one_incident() {
     let found = warnings(ProblemKind::SetAside, 1);
 
     assert_eq!(chat.during(5, &found), "");
-    assert_eq!(chat.during(1, &found), "problem.opened");
+    assert_eq!(chat.during(1, &found), "set_aside.opened");
     assert_eq!(chat.during(5, &[]), "");
     assert_eq!(chat.during(1, &found), "");
     assert_eq!(chat.during(5, &[]), "");
-    assert_eq!(chat.during(1, &[]), "problem.ended");
+    assert_eq!(chat.during(1, &[]), "set_aside.ended");
 
     assert_eq!(chat.during(5, &found), "");
     assert_eq!(chat.during(6, &[]), "");
@@ -82,11 +85,11 @@ fn delays_start_again_when_the_clock_is_set_back() {
 
     assert_eq!(chat.during(2, &found), "");
     chat.minute -= 180;
-    assert_eq!(chat.during(6, &found), "problem.opened");
+    assert_eq!(chat.during(6, &found), "set_aside.opened");
 
     assert_eq!(chat.during(2, &[]), "");
     chat.minute -= 180;
-    assert_eq!(chat.during(6, &[]), "problem.ended");
+    assert_eq!(chat.during(6, &[]), "set_aside.ended");
 }
 
 #[test]
@@ -99,7 +102,7 @@ fn hidden_or_unknown_problem_keeps_its_clock_and_its_incident() {
 
         assert_eq!(chat.during(1, &found), "");
         assert_eq!(chat.during(20, &unseen), "");
-        assert_eq!(chat.during(1, &found), "subscription.failing");
+        assert_eq!(chat.during(1, &found), "failing.opened");
         assert_eq!(chat.during(20, &unseen), "");
     }
 }
@@ -109,10 +112,10 @@ fn failing_and_retrying_do_not_alternate() {
     let mut chat = Chat::default();
     let failing = warnings(ProblemKind::Failing, 1);
 
-    assert_eq!(chat.during(20, &failing), "subscription.failing");
+    assert_eq!(chat.during(20, &failing), "failing.opened");
     assert_eq!(chat.during(20, &warnings(ProblemKind::Retrying, 1)), "");
     assert_eq!(chat.during(20, &failing), "");
-    assert_eq!(chat.during(20, &[]), "subscription.recovered");
+    assert_eq!(chat.during(20, &[]), "failing.ended");
 }
 
 #[test]
@@ -122,7 +125,7 @@ fn warning_that_becomes_an_error_alerts_once_more() {
     let mut error = warning.clone();
     error[0].problem.severity = Severity::Error;
 
-    for expected in ["problem.opened", ""] {
+    for expected in ["certificate_expiring.opened", ""] {
         assert_eq!(chat.during(20, &warning), expected);
         assert_eq!(chat.during(20, &error), expected);
     }
@@ -135,6 +138,11 @@ fn common_causes_and_floods_alert_once() {
         (ProblemKind::NoWorker, 3, 0, 0),
         (ProblemKind::Paused, 10, 10, 10),
         (ProblemKind::Paused, 11, 11, 1),
+        (ProblemKind::Failing, 11, 11, 11),
+        (ProblemKind::Retrying, 11, 11, 11),
+        (ProblemKind::Lagging, 11, 11, 11),
+        (ProblemKind::Rejecting, 11, 11, 11),
+        (ProblemKind::Silent, 11, 11, 11),
     ] {
         let mut chat = Chat::default();
         let types = chat.during(61, &warnings(kind, subjects));
@@ -175,7 +183,7 @@ fn new_outage_repeats_an_open_alert_after_five_minutes() {
     let mut chat = Chat::default();
     let bad_event = sized(ProblemKind::Retrying, 1);
     let first = outage(&chat, ProblemKind::Failing, 1);
-    assert_eq!(chat.during(20, &first), "subscription.failing");
+    assert_eq!(chat.during(20, &first), "failing.opened");
     assert_eq!(chat.during(20, &bad_event), "");
 
     let brief = outage(&chat, ProblemKind::Failing, 3);
@@ -184,8 +192,8 @@ fn new_outage_repeats_an_open_alert_after_five_minutes() {
 
     let second = outage(&chat, ProblemKind::Failing, 3);
     assert_eq!(chat.during(4, &second), "");
-    assert_eq!(chat.during(20, &second), "subscription.failing");
-    assert_eq!(chat.during(20, &[]), "subscription.recovered");
+    assert_eq!(chat.during(20, &second), "failing.opened");
+    assert_eq!(chat.during(20, &[]), "failing.ended");
 }
 
 #[test]
@@ -194,17 +202,17 @@ fn tenfold_growth_repeats_an_open_alert_after_five_minutes() {
         (
             ProblemKind::Retrying,
             ProblemKind::Retrying,
-            "problem.opened",
+            "retrying.opened",
         ),
         (
             ProblemKind::Failing,
             ProblemKind::Retrying,
-            "subscription.failing",
+            "failing.opened",
         ),
         (
             ProblemKind::Rejecting,
             ProblemKind::Rejecting,
-            "source.rejecting",
+            "rejecting.opened",
         ),
     ] {
         let mut chat = Chat::default();
@@ -221,23 +229,48 @@ fn tenfold_growth_repeats_an_open_alert_after_five_minutes() {
 fn growth_counts_from_a_smaller_size_once_that_has_lasted() {
     let mut chat = Chat::default();
     let retrying = |size| sized(ProblemKind::Retrying, size);
-    assert_eq!(chat.during(10, &retrying(200)), "problem.opened");
+    assert_eq!(chat.during(10, &retrying(200)), "retrying.opened");
 
     assert_eq!(chat.during(2, &retrying(1)), "");
     assert_eq!(chat.during(10, &retrying(200)), "");
 
     assert_eq!(chat.during(10, &retrying(1)), "");
-    assert_eq!(chat.during(10, &retrying(40)), "problem.opened");
+    assert_eq!(chat.during(10, &retrying(40)), "retrying.opened");
 }
 
 #[test]
 fn outage_ends_although_a_small_remainder_is_still_retried() {
     let mut chat = Chat::default();
     let failing = sized(ProblemKind::Failing, 74);
-    assert_eq!(chat.during(10, &failing), "subscription.failing");
+    assert_eq!(chat.during(10, &failing), "failing.opened");
 
     let alerts = chat.during(20, &sized(ProblemKind::Retrying, 1));
-    assert_eq!(alerts, "subscription.recovered problem.opened");
+    assert_eq!(alerts, "failing.ended retrying.opened");
+}
+
+#[test]
+fn new_cause_after_an_outage_alerts_again() {
+    let failing_with = |kind: ProblemKind, cause: &str| {
+        let mut assessments = sized(kind, 20);
+        assessments[0].alert.cause = cause.parse().ok();
+        assessments
+    };
+
+    for later_kind in [ProblemKind::Failing, ProblemKind::Retrying] {
+        let mut chat = Chat::default();
+        let refused = failing_with(ProblemKind::Failing, "connection_refused");
+        assert_eq!(chat.during(10, &refused), "failing.opened");
+
+        let gateway = failing_with(ProblemKind::Failing, "502");
+        assert_eq!(chat.during(20, &gateway), "");
+
+        let bug = failing_with(later_kind, "500");
+        assert_eq!(chat.during(5, &bug), "");
+        assert_eq!(chat.during(1, &refused), "");
+        assert_eq!(chat.during(5, &bug), "");
+        assert_eq!(chat.during(60, &bug), "failing.opened");
+        assert_eq!(chat.during(20, &[]), "failing.ended");
+    }
 }
 
 #[test]

@@ -1,19 +1,19 @@
 //! The texts of alerts that need nothing but their subject's name.
 //!
 //! A rule writes its own text if it has numbers to report ([`crate::problems::draft::Draft::alert`]).
-//! The SQL function `system_event_text` has those of the types besides `problem.opened` and
-//! `problem.ended`, and of every end that is no repair.
 
-use super::step::Incident;
-use crate::problems::relay::{INGEST, WORKER};
-use hooks_inspector_api::problems::{ProblemKind, Severity};
+use super::kinds::describe;
+use super::step::{Incident, Reason, Repeat};
+use crate::problems::draft::{period, span};
+use crate::problems::relay::WORKER;
+use hooks_inspector_api::problems::{ProblemKind, Severity, SubjectKind};
 use hooks_inspector_api::shell::name_or_id;
 
 /// What has happened, what it costs, and what to do.
-pub fn opened(incident: &Incident) -> Option<String> {
+pub fn opened(incident: &Incident) -> String {
     let name = &incident.name;
 
-    Some(match incident.kind {
+    match incident.kind {
         ProblemKind::AlertsUndelivered => format!(
             "Alerts do not arrive at subscription {name}, so its readers miss them. Run \
              `hooksctl subscriptions show {}` to see why.",
@@ -62,31 +62,89 @@ pub fn opened(incident: &Incident) -> Option<String> {
              tokens and secrets are valid again. Run `hooksctl admin after-restore`."
                 .to_owned()
         }
-        _ => return None,
-    })
+        kind => format!(
+            "There is a problem with {}: {} Run `hooksctl status` to see what to do.",
+            subject(incident),
+            describe(kind).sentence
+        ),
+    }
 }
 
-/// What works again. The database adds how long the problem has lasted.
-///
+/// The sentence with which a repeated alert begins.
+pub fn repeated(why: Repeat) -> &'static str {
+    match why {
+        Repeat::NewOutage => "There is a new outage.",
+        Repeat::Grown => "This is getting worse.",
+        Repeat::NewCause => "The cause has changed.",
+    }
+}
+
+/// Why an incident has ended. Only a repair reads as a recovery.
+pub fn ended(incident: &Incident, reason: Reason, aftermath: Option<String>) -> String {
+    let outcome = match reason {
+        Reason::Repaired => return recovery(incident, aftermath),
+        Reason::Cancelled => {
+            "is closed without a repair, because deliveries were cancelled. Replay their events if \
+             you still need them"
+        }
+        Reason::Failed => {
+            "is closed without a repair, because deliveries were given up. Retry them once you \
+             have fixed the receiver"
+        }
+        Reason::Expired => "has expired, but hooks has seen no repair, so check that yourself",
+        Reason::Deleted => "is closed, because that was deleted",
+        Reason::SettingChanged => "is closed, because its settings have changed",
+    };
+
+    let sentence = describe(incident.kind).sentence;
+    format!(
+        "The alert about {} {outcome}. The alert was: {sentence}",
+        subject(incident)
+    )
+}
+
+/// Such as `subscription shop`, or `ingest`.
+fn subject(incident: &Incident) -> String {
+    match incident.subject_kind {
+        SubjectKind::Relay => incident.name.clone(),
+        kind => format!("{kind} {}", incident.name),
+    }
+}
+
+/// What works again, what is left to do, and how long the problem has lasted.
+fn recovery(incident: &Incident, aftermath: Option<String>) -> String {
+    let mut sentences = vec![repaired(incident)];
+    sentences.extend(aftermath);
+
+    if let Some(until) = incident.until() {
+        let (since, until) = (incident.since.0, until.0);
+        sentences.push(format!(
+            "The problem lasted {}, from {}.",
+            span(until - since),
+            period(since, until)
+        ));
+    }
+    sentences.join(" ")
+}
+
 /// Many problems also end when a setting is removed or nothing is left to send, so their texts
 /// claim no success.
-pub fn repaired(incident: &Incident, resend_advice: Option<String>) -> Option<String> {
+fn repaired(incident: &Incident) -> String {
     let name = &incident.name;
     let was_outage = incident.severity == Severity::Error;
 
-    Some(match incident.kind {
+    match incident.kind {
         ProblemKind::CannotStore => "Ingest stores events again.".to_owned(),
-        ProblemKind::ServiceDown if name == INGEST && was_outage => {
-            format!(
-                "Ingest is running again, but it accepted nothing while it was down. {}",
-                resend_advice?
-            )
+        ProblemKind::ServiceDown if incident.is_ingest_outage() => {
+            "Ingest is running again, but it accepted nothing while it was down.".to_owned()
         }
         ProblemKind::Rejecting => format!(
             "Source {name} accepts its provider's webhooks again, but those that it rejected are \
-             still missing. {}",
-            resend_advice?
+             still missing."
         ),
+        ProblemKind::Silent => format!("Source {name} receives events again."),
+        ProblemKind::Failing => format!("Subscription {name} is delivering again."),
+        ProblemKind::Lagging => format!("Subscription {name} has caught up."),
         ProblemKind::ServiceDown if name == WORKER && was_outage => {
             "A push-worker is running again, and sends the events that have waited.".to_owned()
         }
@@ -129,6 +187,6 @@ pub fn repaired(incident: &Incident, resend_advice: Option<String>) -> Option<St
         }
         ProblemKind::MaintenanceOverdue => "Maintenance has completed again.".to_owned(),
         ProblemKind::DatabaseRestored => "The restored database has been reviewed.".to_owned(),
-        _ => return None,
-    })
+        _ => format!("The problem of {} is over.", subject(incident)),
+    }
 }

@@ -11,6 +11,7 @@ use crate::push::cause::{Cause, ErrorKeys, FailureGroup};
 use crate::push::store::deliveries::{FailureRow, failures, group_by_cause};
 use crate::state::{KeptFinding, State};
 use hooks_inspector_api::push::{LastOutcome, Subscription};
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 /// How many of the largest causes are examined.
@@ -30,7 +31,8 @@ pub(crate) async fn examine(
 
         let newest = rows.iter().take(MAX_EVENTS);
         let failed: Times = newest.map(|row| (row.sequence, row.received_at)).collect();
-        let (examined, patterns) = find_patterns(state, subscription, failed).await?;
+        let errors = sequences_by_error(&rows);
+        let (examined, patterns) = find_patterns(state, subscription, failed, &errors).await?;
         let failures = Failures {
             cause,
             examined,
@@ -57,7 +59,8 @@ fn can_depend_on_event(cause: Cause) -> bool {
         Cause::Outcome(outcome) => {
             matches!(outcome, LastOutcome::Timeout | LastOutcome::NetworkError)
         }
-        Cause::Network(_) | Cause::Ended(_) => false,
+        Cause::Network(kind) => kind.follows_request(),
+        Cause::Ended(_) => false,
     }
 }
 
@@ -66,6 +69,7 @@ async fn find_patterns(
     state: &State,
     subscription: &Subscription,
     failed: Times,
+    errors: &[Vec<i64>],
 ) -> Result<(usize, Vec<Pattern>), Error> {
     let source = &subscription.source;
     let db = state.connection().await?;
@@ -76,8 +80,22 @@ async fn find_patterns(
     drop(db);
 
     let mut reader = Reader::new(state, source, failed, around);
-    let patterns = parts::find(&mut reader, &examined, &neighbours).await?;
+    let patterns = parts::find(&mut reader, &examined, errors, &neighbours).await?;
     Ok((examined.len(), patterns))
+}
+
+/// The sequences of the failures for each recorded error, the most frequent first.
+fn sequences_by_error(rows: &[&FailureRow]) -> Vec<Vec<i64>> {
+    let mut by_key: BTreeMap<i64, Vec<i64>> = BTreeMap::new();
+    for row in rows {
+        if let Some(key) = row.error_key {
+            by_key.entry(key).or_default().push(row.sequence);
+        }
+    }
+
+    let mut errors = Vec::from_iter(by_key.into_values());
+    errors.sort_by_key(|sequences| Reverse(sequences.len()));
+    errors
 }
 
 /// The key of the error with which nine in ten of these events have failed, if there is one.

@@ -7,7 +7,8 @@ use super::rule::{self, Pattern, Share};
 use super::samples::{Event, Samples};
 use crate::http::error::Error;
 
-/// The most patterns of one cause. Finding them applies the rule up to seven times.
+/// The most patterns of one cause. Finding them applies the rule up to seven times, and once
+/// more for each of as many recorded errors.
 const MAX_PARTS: usize = 3;
 
 /// Has access to the bodies of events.
@@ -21,7 +22,31 @@ pub trait Examiner {
 }
 
 /// Finds the patterns of the failures with one cause. No event belongs to two of them.
+///
+/// `errors` has the sequences of the failures for each recorded error, the most frequent first. An
+/// error shows by itself that its failures belong together, so they need not be the majority.
 pub(crate) async fn find(
+    examiner: &mut impl Examiner,
+    failed: &[Event],
+    errors: &[Vec<i64>],
+    neighbours: &[Event],
+) -> Result<Vec<Pattern>, Error> {
+    let mut patterns = find_by_content(examiner, failed, neighbours).await?;
+
+    for error in errors.iter().take(MAX_PARTS) {
+        let is_explained =
+            |pattern: &Pattern| pattern.events.iter().any(|event| error.contains(event));
+        let is_whole_cause = failed.iter().all(|event| error.contains(&event.sequence));
+        if patterns.len() == MAX_PARTS || is_whole_cause || patterns.iter().any(is_explained) {
+            continue;
+        }
+        patterns.extend(pattern_of_part(examiner, failed, error, neighbours).await?);
+    }
+    Ok(patterns)
+}
+
+/// Finds the patterns without knowing the errors, which many applications don't reveal.
+async fn find_by_content(
     examiner: &mut impl Examiner,
     failed: &[Event],
     neighbours: &[Event],
@@ -52,11 +77,7 @@ pub(crate) async fn find(
     let mut confirmed = Vec::new();
     let mut covered = 0;
     for part in parts {
-        let (members, others) = split(failed, &part);
-        let mut samples = Samples::choose(members, neighbours.to_vec());
-        samples.other_failed = others;
-
-        if let Some(pattern) = pattern_of(examiner, samples, Share::ThreeQuarters).await? {
+        if let Some(pattern) = pattern_of_part(examiner, failed, &part, neighbours).await? {
             covered += pattern.events.len();
             confirmed.push(pattern);
         }
@@ -66,6 +87,19 @@ pub(crate) async fn find(
         return Ok(Vec::from_iter(dominant));
     }
     Ok(confirmed)
+}
+
+/// Applies the rule to the failures with these sequences alone.
+async fn pattern_of_part(
+    examiner: &mut impl Examiner,
+    failed: &[Event],
+    part: &[i64],
+    neighbours: &[Event],
+) -> Result<Option<Pattern>, Error> {
+    let (members, others) = split(failed, part);
+    let mut samples = Samples::choose(members, neighbours.to_vec());
+    samples.other_failed = others;
+    pattern_of(examiner, samples, Share::ThreeQuarters).await
 }
 
 async fn pattern_of(

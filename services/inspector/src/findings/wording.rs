@@ -72,6 +72,7 @@ fn subject(failures: Failures, matching: usize) -> String {
     } = failures;
     let events = match cause {
         Cause::Status(status) => format!("events that failed with {status}"),
+        Cause::Network(_) => "events that got no response".to_owned(),
         _ => format!("events that failed with a {}", cause.label()),
     };
     let is_all = matching == examined;

@@ -147,6 +147,7 @@ pub(crate) async fn problems(
         return Err(Error::invalid("source: no source has this name"));
     }
 
-    let problems = Problems::read(&context, &sources, Some(&query)).await?;
+    let mut problems = Problems::read(&context, &sources, Some(&query)).await?;
+    problems.read_errors(&context).await?;
     Ok(Json(problems.all.into()))
 }

@@ -1,5 +1,6 @@
 //! A problem as a rule describes it, before it has a subject.
 
+use crate::push::cause::Cause;
 use crate::ui::phrases::counted;
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::DeliveryId;
@@ -7,7 +8,8 @@ use hooks_inspector_api::problems::{
     NextAction, NextStep, Problem, ProblemKind, Severity, Subject,
 };
 use hooks_inspector_api::push::StateWord;
-use time::{Duration, OffsetDateTime};
+use time::macros::format_description;
+use time::{Duration, OffsetDateTime, UtcOffset};
 
 /// What a rule says about a problem. About an absent one, it says nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,8 +42,8 @@ pub struct AlertFacts {
     pub size: Option<i64>,
     /// When all requests began to fail, unless that only continues an earlier outage.
     pub outage_since: Option<OffsetDateTime>,
-    /// The receiver's last status.
-    pub status: Option<i32>,
+    /// The status or the kind of error with which most deliveries fail.
+    pub cause: Option<Cause>,
 }
 
 impl Assessment {
@@ -146,9 +148,9 @@ impl Draft {
         self
     }
 
-    /// Sets [`AlertFacts::status`].
-    pub fn status(mut self, status: Option<i32>) -> Self {
-        self.alert.status = status;
+    /// Sets [`AlertFacts::cause`].
+    pub fn cause(mut self, cause: Option<Cause>) -> Self {
+        self.alert.cause = cause;
         self
     }
 
@@ -184,6 +186,7 @@ impl Draft {
             since: self.since.map(Timestamp),
             label: self.label,
             message: self.message,
+            errors: Vec::new(),
             next_step: self.next_step,
         };
         Assessment {
@@ -212,6 +215,26 @@ pub fn span(elapsed: Duration) -> String {
     }
 }
 
+/// A period as alerts write it, such as `Jan 15, 09:00 to 09:05 UTC`.
+pub fn period(since: OffsetDateTime, until: OffsetDateTime) -> String {
+    let since = since.to_offset(UtcOffset::UTC);
+    let until = until.to_offset(UtcOffset::UTC);
+
+    let end = if until.date() == since.date() {
+        format!("{:02}:{:02}", until.hour(), until.minute())
+    } else {
+        moment(until)
+    };
+    format!("{} to {end} UTC", moment(since))
+}
+
+/// A time in UTC as alerts write it, such as `Jan 15, 09:00`.
+pub fn moment(time: OffsetDateTime) -> String {
+    let format = format_description!("[month repr:short] [day padding:none], [hour]:[minute]");
+    let text = time.to_offset(UtcOffset::UTC).format(format);
+    text.unwrap_or_default()
+}
+
 fn usual_label(kind: ProblemKind) -> &'static str {
     match kind {
         ProblemKind::CannotStore => "Cannot store",
@@ -222,7 +245,6 @@ fn usual_label(kind: ProblemKind) -> &'static str {
         ProblemKind::SourcePaused => "Source paused",
         ProblemKind::SetAside => "Set aside",
         ProblemKind::Failing => "Failing",
-        ProblemKind::Blocked => "Blocked",
         ProblemKind::FailedDeliveries => StateWord::Failures.label(),
         ProblemKind::Lagging => "Lagging",
         ProblemKind::NoWorker => "No worker",

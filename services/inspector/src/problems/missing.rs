@@ -1,6 +1,6 @@
 //! The periods in which webhooks may be missing. `migrations/repeatable/missing.sql` records them.
 
-use super::draft::{Assessment, Draft};
+use super::draft::{self, Assessment, Draft};
 use super::resend;
 use crate::http::RequestContext;
 use crate::http::error::Error;
@@ -12,8 +12,7 @@ use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject};
 use hooks_inspector_api::store::audit::{self, AuditEntry};
 use serde_json::json;
-use time::macros::format_description;
-use time::{Duration, OffsetDateTime, UtcOffset};
+use time::{Duration, OffsetDateTime};
 use uuid::Uuid;
 
 hooks_core::statements! {
@@ -175,26 +174,12 @@ fn dismissible(draft: Draft, id: Uuid, subject: &Subject) -> Assessment {
     assessment
 }
 
-/// A period widened to whole minutes, such as `Jan 15, 09:00 to 09:05 UTC`.
+/// A period widened to whole minutes.
 fn period_text(since: OffsetDateTime, until: Option<OffsetDateTime>) -> String {
-    let with_date = format_description!("[month repr:short] [day padding:none], [hour]:[minute]");
-    let without_date = format_description!("[hour]:[minute]");
-
-    let since = since.to_offset(UtcOffset::UTC);
-    let start = since.format(with_date).unwrap_or_default();
-    let Some(until) = until else {
-        return format!("{start} UTC until now");
-    };
-
-    let until = until
-        .saturating_add(Duration::MINUTE)
-        .to_offset(UtcOffset::UTC);
-    let end = if until.date() == since.date() {
-        until.format(without_date)
-    } else {
-        until.format(with_date)
-    };
-    format!("{start} to {} UTC", end.unwrap_or_default())
+    match until {
+        Some(until) => draft::period(since, until.saturating_add(Duration::MINUTE)),
+        None => format!("{} UTC until now", draft::moment(since)),
+    }
 }
 
 fn whole_second(time: OffsetDateTime) -> Timestamp {

@@ -1,8 +1,9 @@
 //! The one place that decides what is wrong with a source, a subscription or the relay (ADR 47).
 //!
-//! `store` reads facts. `relay`, `source` and `subscription` have the rules.
+//! `store` reads facts. `relay`, `source`, `subscription` and `failures` have the rules.
 
 pub mod draft;
+pub mod failures;
 pub mod missing;
 pub mod relay;
 pub mod resend;
@@ -11,17 +12,18 @@ pub mod store;
 mod subscription;
 
 pub use draft::{Assessment, Presence};
-pub use subscription::{BRIEF_BLOCK, BRIEF_FAILURE};
+pub use subscription::BRIEF_FAILURE;
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
+use crate::push::failure_groups::FailureGroups;
+use crate::push::store::deliveries;
 use crate::state::State;
-use hooks_actions::push::ordering::key_of_delivery;
 use hooks_core::db::{Connection, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_ingest_api::store_problems::store_problems;
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::problems::{Problem, ProblemQuery, SubjectKind};
+use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery, Severity, SubjectKind};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_inspector_api::store::audit::{self, AuditEntry};
 use missing::RejectedPeriod;
@@ -31,10 +33,8 @@ use std::collections::HashMap;
 use store::SubscriptionFacts;
 use time::{Duration, OffsetDateTime};
 
-/// How many blocked keys one problem names.
-const KEYS_PER_PROBLEM: usize = 3;
-/// How many blocked keys one list names. Each takes reading an event.
-const KEYS_PER_LIST: usize = 30;
+/// For how many problems of a list the errors are read. Each takes up to 2,000 deliveries.
+const MAX_WITH_ERRORS: usize = 10;
 /// How many unreadable sources a survey skips before it fails. Each can cost a timeout.
 const MAX_UNREADABLE: usize = 10;
 
@@ -66,7 +66,6 @@ impl Problems {
             relay: read_relay(&db, visible.names()).await?,
             is_admin: context.caller.is_admin(),
             is_operator: context.caller.is_operator(),
-            max_keys: KEYS_PER_LIST,
         };
 
         let mut subscriptions = Vec::new();
@@ -78,13 +77,30 @@ impl Problems {
         let mut assessments = examiner.examine(sources, &subscriptions).await?;
         assessments.retain(Assessment::is_listed);
 
-        let mut all: Vec<Problem> = assessments
-            .into_iter()
-            .map(|assessment| assessment.problem)
-            .collect();
+        let listed = assessments.into_iter().map(|assessment| assessment.problem);
+        let mut all = with_failures_merged(listed);
         all.sort_by(|a, b| urgency(a).cmp(&urgency(b)));
 
         Ok(Self { all, subscriptions })
+    }
+
+    /// Adds the most frequent errors to the most urgent problems, as the caller may see them.
+    pub async fn read_errors(&mut self, context: &RequestContext) -> Result<(), Error> {
+        let db = context.connection().await?;
+        let problems = self.all.iter_mut();
+        let about_failures = problems.filter(|problem| problem.is_about_failures());
+
+        for problem in about_failures.take(MAX_WITH_ERRORS) {
+            let Some(id) = &problem.subject.subscription_id else {
+                continue;
+            };
+            let failures = deliveries::failures(&db, id).await?;
+            let mut groups = FailureGroups::of(&failures.rows, failures.is_partial);
+            groups.keep_largest();
+            groups.read_examples(context, &db).await?;
+            problem.errors = groups.frequent_errors();
+        }
+        Ok(())
     }
 
     pub fn of_relay(&self) -> impl Iterator<Item = &Problem> {
@@ -111,6 +127,8 @@ impl Problems {
 #[derive(Debug)]
 pub struct Survey {
     pub assessments: Vec<Assessment>,
+    /// The examined subscriptions.
+    pub subscriptions: Vec<SubscriptionFacts>,
     /// The sources about whose subscriptions nothing is known.
     pub unreadable_sources: Vec<String>,
 }
@@ -123,7 +141,6 @@ impl Survey {
             relay: read_relay(db, None).await?,
             is_admin: true,
             is_operator: true,
-            max_keys: 0,
         };
 
         let (subscriptions, unreadable_sources) =
@@ -131,6 +148,7 @@ impl Survey {
         let assessments = examiner.examine(sources, &subscriptions).await?;
         Ok(Self {
             assessments,
+            subscriptions,
             unreadable_sources,
         })
     }
@@ -200,9 +218,32 @@ async fn dismiss_service(context: &RequestContext) -> Result<bool, Error> {
     .await
 }
 
-/// The sort key of a problem. The most urgent has the lowest.
+/// Leaves one problem about the failures of each subscription. The one about its retries comes
+/// first, and also counts the deliveries that were given up.
+fn with_failures_merged(problems: impl Iterator<Item = Problem>) -> Vec<Problem> {
+    let mut merged: Vec<Problem> = Vec::new();
+    for problem in problems {
+        if problem.kind == ProblemKind::FailedDeliveries {
+            let earlier = merged.iter_mut().rev();
+            let mut of_subscription = earlier.take_while(|other| other.subject == problem.subject);
+            if let Some(retries) = of_subscription.find(|other| other.is_about_failures()) {
+                retries.severity = problem.severity;
+                continue;
+            }
+        }
+        merged.push(problem);
+    }
+    merged
+}
+
+/// The sort key of a problem. The most urgent has the lowest. Failing deliveries rank with the
+/// warnings from their first minute, because they are what somebody is looking for.
 fn urgency(problem: &Problem) -> impl Ord {
-    (problem.severity, problem.kind, &problem.subject.name)
+    let mut rank = problem.severity;
+    if problem.is_about_failures() {
+        rank = rank.min(Severity::Warning);
+    }
+    (rank, problem.kind, &problem.subject.name)
 }
 
 /// Gives the rules the facts that the caller may see.
@@ -211,8 +252,6 @@ struct Examiner<'a> {
     db: &'a Connection,
     is_admin: bool,
     is_operator: bool,
-    /// How many blocked keys to name.
-    max_keys: usize,
     relay: Relay,
 }
 
@@ -224,7 +263,7 @@ impl Examiner<'_> {
     ) -> Result<Vec<Assessment>, Error> {
         let mut assessments = self.relay().await?;
         assessments.extend(self.sources(sources).await?);
-        assessments.extend(self.subscriptions(subscriptions).await?);
+        assessments.extend(self.subscriptions(subscriptions));
         Ok(assessments)
     }
 
@@ -304,21 +343,13 @@ impl Examiner<'_> {
         Ok(problems)
     }
 
-    async fn subscriptions(&self, all: &[SubscriptionFacts]) -> Result<Vec<Assessment>, Error> {
+    fn subscriptions(&self, all: &[SubscriptionFacts]) -> Vec<Assessment> {
         let state = self.state;
-        let mut keys_left = self.max_keys;
 
         let mut problems = Vec::new();
         for facts in all {
-            let mut key_values = Vec::new();
-            for id in facts.blockers.iter().take(KEYS_PER_PROBLEM.min(keys_left)) {
-                key_values.extend(key_of_delivery(self.db, &state.schemes, id).await?);
-                keys_left -= 1;
-            }
-
             let rules = subscription::Rules {
                 facts,
-                key_values,
                 source: state.source(&facts.source),
                 has_worker: self.relay.has_worker(),
                 time_limits: state.config.time_limits,
@@ -332,6 +363,6 @@ impl Examiner<'_> {
                     .map(|draft| draft.about(&subject)),
             );
         }
-        Ok(problems)
+        problems
     }
 }

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use time::OffsetDateTime;
 
 pub const INGEST: &str = "ingest";
+const INSPECTOR: &str = "inspector";
 pub const WORKER: &str = "push-worker";
 
 /// The state of the relay's services.
@@ -62,6 +63,13 @@ impl Relay {
             if facts.missing_since.is_some() && self.can_report() && !has_worse_problem {
                 problems.push(self.stopped_process(facts, state));
             }
+        }
+
+        if self
+            .service(INSPECTOR)
+            .is_some_and(|facts| facts.has_wrong_keys)
+        {
+            problems.push(wrong_keys(INSPECTOR));
         }
 
         let hashes: BTreeSet<_> = self
@@ -188,12 +196,12 @@ impl Relay {
     }
 }
 
-/// Reports a process of ingest or a push-worker that runs, but can't work with its keys.
+/// Reports a process that runs, but can't work with its keys.
 fn wrong_keys(name: &str) -> Assessment {
-    let cost = if name == INGEST {
-        "rejects the webhooks of sources that need them"
-    } else {
-        "delivers nothing"
+    let cost = match name {
+        INGEST => "rejects the webhooks of sources that need them",
+        INSPECTOR => "stores no new ones",
+        _ => "delivers nothing",
     };
     let fact = format!("decrypts none of the stored secrets, so it {cost}");
     let advice = "Restore its HOOKS_SECRET_KEYS, and restart it. Its log names the missing key.";

@@ -1,6 +1,6 @@
 //! The rules for sources.
 
-use super::draft::{Draft, with_cause};
+use super::draft::{Draft, span, with_cause};
 use super::resend;
 use super::store::SourceFacts;
 use crate::state::State;
@@ -40,7 +40,7 @@ pub fn examine(
         rejecting(source, facts).or_else(|| strays(facts, recent?)),
         may_reject_again(facts),
         disabled_webhook(source, state, facts),
-        silent(facts),
+        silent(source, facts),
         failed_recovery(facts),
         definition.and_then(|definition| lowered_body_limit(definition, facts)),
         overridden(source),
@@ -138,6 +138,7 @@ fn rejecting(source: &Source, facts: &SourceFacts) -> Option<Draft> {
     };
     let draft = Draft::new(ProblemKind::Rejecting, severity, message)
         .label(label)
+        .alert(rejection_alert(&source.name, facts, &reason))
         .alerts_if(facts.keeps_rejecting)
         .size(facts.rejected_requests)
         .outage_since(facts.rejects_all_since)
@@ -145,6 +146,23 @@ fn rejecting(source: &Source, facts: &SourceFacts) -> Option<Draft> {
 
     let diagnosis = facts.rejection_diagnosis.as_deref();
     Some(with_diagnosis(draft, facts.rejected_example, diagnosis))
+}
+
+fn rejection_alert(name: &str, facts: &SourceFacts, reason: &str) -> String {
+    let now = OffsetDateTime::now_utc();
+    let time = span(now - facts.rejecting_since.unwrap_or(now));
+    let requests = counted(facts.rejected_requests, "request");
+
+    let extent = if facts.rejects_provider {
+        format!("{requests} in {time}, apparently from its provider")
+    } else {
+        format!("{requests} and accepted none for {time}")
+    };
+    format!(
+        "Source {name} has rejected {extent}. The reason for the last one was: {reason}. Run \
+         `hooksctl sources explain {name}` to see why, because these webhooks are lost unless the \
+         provider sends them again."
+    )
 }
 
 /// Keeps the incident of rejections that seem to be over, for three times their longest pause.
@@ -236,11 +254,19 @@ fn with_diagnosis(mut draft: Draft, rejected_id: Option<i64>, diagnosis: Option<
     draft.advice(sentence_case(advice.trim_end_matches('.')) + ".")
 }
 
-fn silent(facts: &SourceFacts) -> Option<Draft> {
+fn silent(source: &Source, facts: &SourceFacts) -> Option<Draft> {
     let since = facts.silent_since?;
-    let age = phrases::age(OffsetDateTime::now_utc() - since);
-    let message = format!("No event has arrived for {age}.");
+    let silence = OffsetDateTime::now_utc() - since;
+
+    let message = format!("No event has arrived for {}.", phrases::age(silence));
+    let alert = format!(
+        "Source {} has received no event for {}, which is longer than you expect. Check that its \
+         webhook is still active at the provider, and has the right URL.",
+        source.name,
+        span(silence)
+    );
     let draft = Draft::new(ProblemKind::Silent, Severity::Warning, message)
+        .alert(alert)
         .since(since)
         .advice("Check the webhook at the provider, or raise `expect_every`.");
     Some(draft)

@@ -5,6 +5,7 @@ pub mod api;
 pub mod credential;
 mod error;
 pub mod explain;
+pub mod failure_groups;
 pub mod filter;
 pub mod ordering;
 pub mod rights;

@@ -58,25 +58,22 @@ insert into rejection_minutes (source, minute, total_before)
 select source, date_trunc('minute', now()) - n * interval '1 minute', 1440 - n
 from fixture.sources, generate_series(1, 1440) n;
 
--- Incidents that need each look-up of an evaluation. Some are open, and some have ended.
-insert into tracked_problems (kind, subject, subject_kind, severity, since, opened_at, delivery_id)
+-- Incidents that need each look-up of an evaluation. Most are open.
+insert into incidents (kind, subject, subject_kind, severity, since, opened_at, delivery_id)
 select kind, subject, subject_kind, 'warning', now() - interval '2 hours',
     case when is_open then now() - interval '1 hour' end,
     (select max(id) from deliveries where subscription_id = subject and state = delivery_state)
 from (values
-    ('failing', 'sub_down', 'subscription', false, 'pending'),
+    ('failing', 'sub_down', 'subscription', true, 'pending'),
     ('retrying', 'sub_busy', 'subscription', true, 'pending'),
     ('failed_deliveries', 'sub_replayed', 'subscription', true, 'failed'),
-    ('lagging', 'sub_replayed', 'subscription', false, null),
-    ('paused', 'sub_paused', 'subscription', true, null),
+    ('lagging', 'sub_replayed', 'subscription', true, null),
+    ('paused', 'sub_paused', 'subscription', false, null),
     ('alerts_undelivered', 'sub_busy', 'subscription', true, null),
     ('disabled', 'sub_deleted', 'subscription', true, null),
-    ('rejecting', 'alpha', 'source', false, null),
+    ('rejecting', 'alpha', 'source', true, null),
     ('service_down', 'subscribe', 'relay', true, null)
 ) incident (kind, subject, subject_kind, is_open, delivery_state);
-insert into incidents (kind, subject, since, opened_at)
-select type, subject, since, now() - interval '1 hour'
-from tracked_problems join basic_alerts using (kind);
 -- The test starts an evaluation. One at another time would count for some request.
 update alert_evaluation set next_at = 'infinity';
 

@@ -6,11 +6,12 @@ use crate::support::test_app::As;
 #[tokio::test]
 async fn member_sees_outages_and_no_incident_without_a_problem() {
     let (app, member) = with_subscriptions(1).await;
-    let incidents = "insert into incidents (kind, subject, since, opened_at)
-        select kind, subject, now(), now() from (values ('source.silent', 'alpha'),
-            ('source.silent', 'beta'),
-            ('subscription.failing', 'sub_alpha1'), ('subscription.failing', 'sub_beta1')
-        ) as given (kind, subject)";
+    let incidents =
+        "insert into incidents (kind, subject, subject_kind, severity, since, opened_at)
+        select *, 'error', now(), now() from (values
+            ('silent', 'alpha', 'source'), ('silent', 'beta', 'source'),
+            ('failing', 'sub_alpha1', 'subscription'), ('failing', 'sub_beta1', 'subscription')
+        ) as given";
     app.db.execute(incidents, &[]).await;
     assert_eq!(problems(&app, &member, "").await, "");
 

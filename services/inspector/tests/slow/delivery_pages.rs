@@ -86,11 +86,7 @@ async fn failing_receiver_needs_attention_before_a_delivery_is_given_up() {
     let overview = page_text(&app.get(As::Browser(&ada), "/").await);
     assert_order(
         &overview,
-        &[
-            "attention",
-            "warehouse 1 event is in the backlog: every attempt fails. Began",
-            "Review failures",
-        ],
+        &["attention", "warehouse 1 event fails", "Review failures"],
     );
     let advice = page_text(
         &app.get(As::Browser(&ada), &format!("/subscriptions/{id}"))
@@ -98,10 +94,7 @@ async fn failing_receiver_needs_attention_before_a_delivery_is_given_up() {
     );
     assert_order(
         &advice,
-        &[
-            "responds with 503 Service Unavailable.",
-            "retried automatically.",
-        ],
+        &["1 event fails with 503.", "hooks keeps retrying."],
     );
 
     let list = page_text(&app.get(As::Browser(&ada), "/events?state=failures").await);
@@ -141,7 +134,7 @@ async fn cause_counts_lists_and_retries_the_same_deliveries() {
     assert_order(
         &page(format!("/subscriptions/{id}")).await,
         &[
-            "with 5 causes",
+            "9 failures",
             "503 maintenance 3",
             "timeout no response in 15 s 2",
             "connection refused",
@@ -221,7 +214,7 @@ async fn old_failures_are_counted_up_to_a_limit_and_planned_without_one() {
     for (path, parts) in [
         (
             format!("/subscriptions/{id}"),
-            ["1,000+ failures, with 1 cause", "up to 1,000 deliveries"],
+            ["1,000+ failures", "up to 1,000 deliveries"],
         ),
         (
             format!("/events?subscription={id}&state=failures&cause=lost_claims"),

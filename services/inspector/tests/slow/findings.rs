@@ -115,6 +115,23 @@ async fn count_that_leaves_out_events_with_two_bugs_says_so() {
 }
 
 #[tokio::test]
+async fn recorded_error_keeps_its_finding_beside_a_bug_that_has_none() {
+    let bugs = ["c", "", "c", "c", "", "c", "c", "", "c", "c"];
+    assert_eq!(with_bugs(bugs).await.text().await, "");
+
+    let outage = with_bugs(bugs).await;
+    let record = "update attempts set error_key = (encode(body, 'escape') like '%jpy%')::int
+        from deliveries join events using (source, sequence)
+        where deliveries.id = delivery_id";
+    outage.app.db.execute(record, &[]).await;
+
+    assert_eq!(
+        outage.findings().await[0]["message"],
+        "28 of 40 events that failed with 500 have `currency` = `jpy`."
+    );
+}
+
+#[tokio::test]
 async fn body_with_a_very_long_path_has_only_a_size() {
     // Each name is within the limit, but their path is not.
     let name = "n".repeat(200);

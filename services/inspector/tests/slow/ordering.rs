@@ -64,12 +64,12 @@ async fn waiting_delivery_shows_its_key_unless_that_is_a_credential() {
             where sequence = 1";
         app.db.execute(fail, &[]).await;
         let id = created["id"].as_str().expect("an id");
-        for path in [
-            format!("/api/problems?subscription={id}"),
-            format!("{SUBSCRIPTIONS}/{id}/status"),
+        let value = shown.trim_matches([' ', '(', ')']);
+        for (path, value) in [
+            (format!("/api/problems?subscription={id}"), "1 key is"),
+            (format!("{SUBSCRIPTIONS}/{id}/status"), value),
         ] {
             let text = app.get(As::Token(&admin), &path).await.text();
-            let value = shown.trim_matches([' ', '(', ')']);
             assert!(
                 text.contains("blocked") && text.contains(value) && !text.contains("hunter2"),
                 "{text}"

@@ -8,11 +8,6 @@ use serde_json::Value;
 /// The first step, because a status alone does not tell the causes apart.
 pub const READ_FIRST: &str = "Read the receiver's response or its log, which usually says why.";
 
-/// The causes that do not depend on the provider.
-pub const COMMON_CAUSES: &str = "An application can reject a request because of its host name, a \
-    CSRF check, a wrong secret or a missing password. hooks removes `Authorization` by default, but \
-    sends a password that you set with `--basic-auth`.";
-
 /// Says why a handler with the right secret can reject the provider's signature, and what to do.
 /// The last sentence has no full stop.
 ///

@@ -56,6 +56,15 @@ text_enum! {
         ConnectionRefused = "connection_refused",
         /// The TLS handshake failed.
         Tls = "tls",
+        /// The receiver got the request, and closed the connection without a response.
+        ConnectionClosed = "connection_closed",
+    }
+}
+
+impl ErrorKind {
+    /// Whether the request was sent before this error, so that it may have caused it.
+    pub fn follows_request(self) -> bool {
+        self == Self::ConnectionClosed
     }
 }
 

@@ -245,13 +245,25 @@ fn failed_connection(error: ConnectError) -> SendError {
 }
 
 fn failed_exchange(error: &io::Error, is_reused: bool) -> SendError {
-    match hooks_core::net::tls_error::client_certificate_problem(error) {
-        Some(problem) => SendError::Network {
+    if let Some(problem) = hooks_core::net::tls_error::client_certificate_problem(error) {
+        return SendError::Network {
             kind: Some(ErrorKind::Tls),
             message: format!("TLS failed: {problem}"),
+        };
+    }
+
+    // A receiver can also close an idle connection just when it is reused.
+    let connection = if is_reused {
+        "the reused connection"
+    } else {
+        "the connection"
+    };
+    match error.kind() {
+        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => SendError::Network {
+            kind: Some(ErrorKind::ConnectionClosed),
+            message: format!("{connection} ended without a response; the handler may have crashed"),
         },
-        None if is_reused => SendError::network(format!("the reused connection failed: {error}")),
-        None => SendError::network(error),
+        _ => SendError::network(format!("{connection} failed: {error}")),
     }
 }
 

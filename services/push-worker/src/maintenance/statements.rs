@@ -130,11 +130,7 @@ hooks_core::statements! {
     /// Deletes tests after an hour, because they contain responses.
     pub PURGE_TESTS =
         "delete from hooks_relay.subscription_tests where requested_at < now() - interval '1 hour'";
-    /// Deletes incidents that have ended, or whose subscription no longer exists. Ended ones stay
-    /// for a day, because they limit new ones.
+    /// Deletes incidents a day after their end. The lag reads the recent ones.
     pub PURGE_INCIDENTS =
-        "delete from hooks_relay.incidents
-         where closed_at < now() - interval '1 day'
-             or kind = 'subscription.failing'
-                 and subject not in (select id from hooks_relay.subscriptions)";
+        "delete from hooks_relay.incidents where closed_at < now() - interval '1 day'";
 }

@@ -12,7 +12,7 @@ use hooks_core::db::{Connection, Pool, StoreError, notify_or_log};
 use hooks_core::event::delivery::{FailureReason, SubscriptionId};
 use hooks_core::telemetry::logging::target;
 use hooks_http1::destination::origin;
-use hooks_push_api::{Outcome, backlog};
+use hooks_push_api::{ErrorKind, Outcome, backlog};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -136,7 +136,8 @@ fn is_caused_by_event(attempt: &FinishedAttempt) -> bool {
 
     let was_restarted_by_recovery = claim.attempts > claim.cycle_tries && !claim.replayed;
     // With a known kind of network error, the event has not reached the handler.
-    let has_failed_in_handler = result.sent && !result.is_success() && result.error_kind.is_none();
+    let has_reached_handler = result.error_kind.is_none_or(ErrorKind::follows_request);
+    let has_failed_in_handler = result.sent && !result.is_success() && has_reached_handler;
 
     attempt.was_healthy && was_restarted_by_recovery && has_failed_in_handler
 }

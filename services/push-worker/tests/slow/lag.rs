@@ -10,8 +10,8 @@ use hooks_push_worker::store;
 async fn incident_ends_only_below_five_minutes() {
     let (rig, id) = behind().await;
     assert_eq!(rig.troubles(&id).await, "lagging");
-    let announce = "insert into incidents select 'subscription.lagging', id, now(), now()
-        from subscriptions";
+    let announce = "insert into incidents (kind, subject, subject_kind, severity, since, opened_at)
+        select 'lagging', id, 'subscription', 'error', now(), now() from subscriptions";
     run(&rig, announce).await;
 
     // The events become six minutes old.

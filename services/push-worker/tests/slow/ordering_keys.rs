@@ -302,13 +302,10 @@ async fn wait_is_lagging_unless_it_is_behind_a_failing_delivery() {
         assert_eq!(keyed.troubles().await, expected, "after {age} minutes");
     }
 
-    let text = alert_text(&keyed, "subscription.blocked").await;
-    let expected = "Subscription one has 1 blocked key: render/2 has been failing for 16 minutes. \
-        2 events are waiting for it.";
-    assert!(text.starts_with(expected), "{text}");
-
-    let announce = "insert into incidents select 'subscription.blocked', id, now(), now()
-        from subscriptions";
+    let announce = "insert into incidents
+            (kind, subject, subject_kind, severity, since, opened_at, delivery_id)
+        select 'retrying', subscription_id, 'subscription', 'warning', now(), now(), id
+        from deliveries where sequence = 2";
     keyed.run(announce).await;
     again::retry(&keyed.operator, &second.id).await;
     assert_eq!(
@@ -321,43 +318,6 @@ async fn wait_is_lagging_unless_it_is_behind_a_failing_delivery() {
         .await
         .expect("cancelled");
     assert_eq!(keyed.troubles().await, "", "the key gets time to catch up");
-}
-
-/// The text of an alert of this type about an incident of 16 minutes, if it were sent now.
-async fn alert_text(keyed: &KeyedSubscription, event_type: &str) -> String {
-    let sql = "select system_event_text($1, name, 1, alert_details($1, id, '{}')
-            || jsonb_build_object('since', now() - interval '16 minutes'))
-        from subscriptions";
-    keyed.rig.db.query_one(sql, &[&event_type]).await.get(0)
-}
-
-#[tokio::test]
-async fn alerts_count_blocked_keys_and_say_what_is_still_stuck() {
-    let keyed = KeyedSubscription::new(42, "'customer' || sequence % 21").await;
-    keyed.create(42).await;
-
-    let mut blockers = Vec::new();
-    for _ in 0..21 {
-        let claim = claim_up_to(&keyed.worker, 1).await.remove(0);
-        record(&keyed.worker, retryable(&claim)).await;
-        blockers.push(claim.id);
-    }
-
-    let expect_alert = async |event_type: &str, part: &str| {
-        let text = alert_text(&keyed, event_type).await;
-        assert!(text.contains(part) && !text.contains("customer"), "{text}");
-    };
-    expect_alert("subscription.blocked", "has at least 20 blocked keys.").await;
-
-    for id in &blockers[3..] {
-        let cancelled = deliveries::cancel(&keyed.operator, &tester(), id).await;
-        cancelled.expect("cancelled");
-    }
-    expect_alert("subscription.blocked", "has 3 blocked keys.").await;
-
-    let stuck = "but 3 keys are still blocked, and 3 deliveries are still retrying.";
-    expect_alert("subscription.recovered", stuck).await;
-    expect_alert("subscription.unblocked", stuck).await;
 }
 
 /// A bulk retry takes batches by id. An earlier event in a later batch would be overtaken.

@@ -115,14 +115,6 @@ async fn failing_key_stays_blocked_among_healthy_ones_until_it_succeeds() {
     scenario.add_events(1).await;
     assert_eq!(scenario.troubles().await, "blocked");
 
-    let alert = "select system_event_text(type, name, 1, alert_details(type, id, '{}'))
-        from subscriptions, concat('subscription.blocked') type";
-    let text: String = scenario.rig.db.query_one(alert, &[]).await.get(0);
-    assert!(
-        text.contains("the key of render/3101") && !text.contains("waiting"),
-        "{text}"
-    );
-
     scenario.change_turn("next_attempt_at = null").await;
     assert_eq!(scenario.troubles().await, "blocked", "between two turns");
     scenario.add_events(1).await;

@@ -168,7 +168,7 @@ pub struct Source {
     pub paused: bool,
     /// Whether push-workers and hooksctl may renew the provider's signatures.
     pub renew_signatures: bool,
-    /// A longer time without an event is reported as `source.silent`.
+    /// A longer time without an event is reported as the problem `silent`.
     pub expect_every: Option<Duration>,
     /// Whether published data is stored inside `{"type", "timestamp", "data"}`.
     pub envelope: bool,

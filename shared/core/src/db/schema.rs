@@ -4,7 +4,7 @@ use super::connection::Connection;
 use crate::query;
 
 /// The newest migration that this build knows.
-pub const SCHEMA_VERSION: i32 = 12;
+pub const SCHEMA_VERSION: i32 = 13;
 
 /// The claim protocol of this build (invariant "outdated workers do nothing" in
 /// services/push-worker/README.md).

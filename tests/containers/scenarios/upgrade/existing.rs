@@ -78,11 +78,12 @@ impl Outage {
         let alerts = "
             with due as (update alert_evaluation set next_at = now() returning 1),
                 aged as (
-                    update tracked_problems set absent_since = absent_since - interval '5 min'
+                    update incidents set absent_since = absent_since - interval '5 min'
                     where exists (select from due))
             select event_type from events
-            where source = 'hooks.system' and event_type like 'subscription.%' order by sequence";
-        let expected = "subscription.failing\nsubscription.recovered";
+            where source = 'hooks.system' and encode(body, 'escape') like '%: \"failing\"%'
+            order by sequence";
+        let expected = "subscription.failing\nproblem.ended";
         stack.until_psql(TIMEOUT, alerts, expected).await;
     }
 }
@@ -100,7 +101,7 @@ async fn describe_outage(stack: &Stack) -> String {
         select incident.opened_at, delivery.id, delivery.state, delivery.next_attempt_at
         from incidents incident
         join deliveries delivery on delivery.subscription_id = incident.subject
-        where incident.closed_at is null
+        where incident.closed_at is null and incident.opened_at is not null
         order by delivery.id";
     stack.psql(sql).await
 }

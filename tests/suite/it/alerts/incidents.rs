@@ -14,7 +14,7 @@ async fn alerts_have_counts_and_dates() {
         AGE_PAUSES,
     ];
     run(&mut relay, &pause).await;
-    let alerts = system_events(&relay, "problem.opened").await;
+    let alerts = system_events(&relay, "paused.opened").await;
     assert_text(
         &alerts[0],
         "Subscription shop has been paused for 2 hours. 3 events are in the backlog. Run \
@@ -25,7 +25,7 @@ async fn alerts_have_counts_and_dates() {
     relay.config.add_file("expired.pem", certificate.pem());
     let add = Run("subscriptions add NAME https://localhost:9 --name tls --cacert DIR/expired.pem");
     run(&mut relay, &[add]).await;
-    let alerts = system_events(&relay, "problem.opened problem.opened").await;
+    let alerts = system_events(&relay, "paused.opened certificate_expiring.opened").await;
     let text = alerts[1]["text"].to_string();
     assert!(text.contains("A CA certificate expired on 20"), "{text}");
 }

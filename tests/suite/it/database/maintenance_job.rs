@@ -5,8 +5,8 @@ use crate::support::{SOURCES, store_event, whole_relay};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::get;
-use hooks_testkit::process::{Service, Signal, run};
-use hooks_testkit::relay::Program;
+use hooks_testkit::process::{Service, Signal};
+use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 
@@ -116,24 +116,9 @@ fn systemd_keeps_the_role_from_the_workers() {
     }
 }
 
-/// What `doctor` says about maintenance, as `state: detail`.
-async fn doctor(db: &TestDb) -> String {
-    let output = run(
-        "hooksctl",
-        &["doctor", "--json"],
-        &[("HOOKS_DATABASE_URL", &db.url())],
-        b"",
-    )
-    .await;
-
-    let mut results = output
-        .stdout
-        .lines()
-        .map(|line| serde_json::from_str::<Value>(line).expect(line));
-    let result = results
-        .find(|result| result["check"] == "maintenance")
-        .expect("a result");
-    format!("{}: {}", result["state"], result["detail"]).replace('"', "")
+/// What `status` prints.
+async fn status(relay: &Relay) -> String {
+    relay.try_ctl_with(&["status"], &[]).await.stdout
 }
 
 /// The worker's metrics: when maintenance has last completed, and when it is late.
@@ -170,8 +155,10 @@ async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
     store_event(&relay, "door", &[], b"1").await;
     relay.receiver.wait_for(1, TIMEOUT).await;
 
-    let result = doctor(&relay.db).await;
-    assert!(result.starts_with("warn: has never completed"), "{result}");
+    let installed = "update schema_versions set completed_at = now() - interval '2 hours'";
+    relay.db.execute(installed, &[]).await;
+    let result = status(&relay).await;
+    assert!(result.contains("It has never completed"), "{result}");
     assert_eq!(times(relay.worker()).await, [0, 0]);
 
     let job = start_job(&relay.db, &relay.config);
@@ -183,8 +170,8 @@ async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
         )
         .await;
     relay.db.wait_for(OLD_AUDIT_ROWS, "0").await;
-    let result = doctor(&relay.db).await;
-    assert!(result.starts_with("ok: "), "{result}");
+    let result = status(&relay).await;
+    assert!(!result.contains("Maintenance"), "{result}");
 
     job.signal(Signal::Term);
     assert!(job.wait_exit(TIMEOUT).await.success(), "{}", job.logs());
@@ -192,8 +179,8 @@ async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
     let age = "update last_maintenance
         set completed_at = to_timestamp(1000), late_at = to_timestamp(2000)";
     relay.db.execute(age, &[]).await;
-    let result = doctor(&relay.db).await;
-    assert!(result.starts_with("warn: is late"), "{result}");
+    let result = status(&relay).await;
+    assert!(result.contains("It has not completed for"), "{result}");
 
     // A new worker reads the times at once.
     let worker = relay.launch(Program::PushWorker).start_ready(TIMEOUT).await;

@@ -59,7 +59,7 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
     let _second = relay.launch(Program::PushWorker).start_ready(TIMEOUT).await;
     fail(&relay, 3, &[]).await;
 
-    let doctor = relay.ctl(&["doctor"]).await;
+    let doctor = relay.try_ctl_with(&["doctor"], &[]).await;
     let command =
         "hooksctl subscriptions add hooks.system URL --name alerts --ordering-key subject";
     assert!(doctor.stdout.contains(command), "{doctor:?}");
@@ -79,13 +79,13 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
         )
         .await;
 
-    system_events(&relay, "subscription.failing").await;
+    system_events(&relay, "failing.opened").await;
     let failing = arrivals(&relay, "/chat", 1).await[0].json();
-    let text = "Subscription shop has been failing for 6 minutes: the receiver responded with \
-        status 500. 2 events are in the backlog.";
+    let text = "3 events fail with 500 at subscription shop. No request has succeeded for 6 minutes. \
+        1 of the events was given up";
     assert_text(&failing, text);
     assert_eq!(failing["source"], json!("door"));
-    assert_eq!(failing["data"]["status"], json!(500));
+    assert_eq!(failing["data"]["cause"], json!("500"));
 
     until(TIMEOUT, "the gauge", async || {
         let metrics = hooks_testkit::http::get(relay.worker().admin().await, "/metrics", &[])
@@ -112,7 +112,7 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
         .db
         .wait_for(states, "failed11 delivered21 delivered21 delivered11")
         .await;
-    let alerts = system_events(&relay, "subscription.failing subscription.recovered").await;
+    let alerts = system_events(&relay, "failing.opened failing.ended").await;
     let text = alerts[1]["text"].to_string();
     assert!(
         text.contains("The problem lasted 6 minutes, from "),

@@ -24,5 +24,5 @@ async fn burst_of_rejections_alerts_if_no_event_follows() {
         five_minutes_later,
     ];
     run(&mut relay, &burst).await;
-    system_events(&relay, "source.rejecting").await;
+    system_events(&relay, "rejecting.opened").await;
 }

@@ -47,20 +47,24 @@ async fn retrying_comes_before_cancelling_which_says_what_it_costs() {
         .receiver
         .respond_in_turn("/app", [500, 200].map(Script::status));
     relay
-        .add_subscription("shop", "app", &["--retry", "1h"])
+        .add_subscription("shop", "app", &["--retry", "1h", "--ordering-key", "id"])
         .await;
-    store_event(&relay, "shop", &JSON, b"1").await;
+    store_event(&relay, "shop", &JSON, br#"{"id": 1}"#).await;
     relay
         .db
         .wait_for("select count(failing_since) from subscription_cursors", "1")
         .await;
-    store_event(&relay, "shop", &JSON, b"2").await;
+    store_event(&relay, "shop", &JSON, br#"{"id": 1}"#).await;
+    relay
+        .db
+        .wait_for("select count(*) from deliveries", "2")
+        .await;
 
-    let text = advice(&relay, "retrying").await;
-    assert!(text.contains("--max-in-flight"), "{text}");
-    let (before, cost) = text.split_once("cancel").expect(&text);
+    let text = advice(&relay, "failing").await;
+    assert!(!text.contains("--max-in-flight"), "{text}");
+    let (before, cost) = text.split_once("Cancelling").expect(&text);
     assert!(
-        before.contains("retried") && cost.contains("never gets that event"),
+        before.contains("retrying") && cost.contains("never gets that event"),
         "{text}"
     );
 
@@ -368,11 +372,11 @@ async fn removed_password_is_named_and_its_advice_delivers_the_event() {
     relay.post("hub", &headers, b"{}").await;
 
     let problem = advice(&relay, "failing").await;
-    assert!(problem.starts_with("Read the receiver's"), "{problem}");
+    assert!(problem.contains("application's own output"), "{problem}");
+
+    // The problem's next step is this delivery, which shows that its event had a password.
     let delivery = relay.ctl(&["deliveries", "show", "hub/1"]).await.stdout;
-    for text in [problem, delivery] {
-        assert!(text.contains("--basic-auth"), "{text}");
-    }
+    assert!(delivery.contains("--basic-auth"), "{delivery}");
 
     let update = ["subscriptions", "update", "app", "--basic-auth", "a:b"];
     relay.ctl(&update).await;

@@ -52,19 +52,19 @@ async fn incidents_that_open_in_one_message_resolve_alone_or_together() {
         AGE_PAUSES,
     ];
     run(&mut relay, &steps).await;
-    let alerts = system_events(&relay, "problem.opened").await;
+    let alerts = system_events(&relay, "paused.opened").await;
     let text = alerts[0]["text"].to_string();
     assert!(text.contains(" and 2 more. For example: "), "{text}");
     assert_eq!(firing(&relay, 1).await.len(), 12);
 
     run(&mut relay, &[Run("subscriptions rm app-12 --yes")]).await;
-    system_events(&relay, "problem.opened problem.ended").await;
+    system_events(&relay, "paused.opened paused.ended").await;
     assert_eq!(firing(&relay, 2).await.len(), 11);
 
     let steps = [Sql(
         "update subscription_cursors set cursor = 1, state = 'active' where state = 'paused'",
     )];
     run(&mut relay, &steps).await;
-    system_events(&relay, "problem.opened problem.ended problem.ended").await;
+    system_events(&relay, "paused.opened paused.ended paused.ended").await;
     assert_eq!(firing(&relay, 3).await, BTreeSet::new());
 }

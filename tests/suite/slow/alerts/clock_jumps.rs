@@ -42,8 +42,9 @@ async fn trouble_that_began_just_before_still_raises_its_alert() {
     ])
     .await;
 
-    let alerts = "select count(distinct event_type) from events
-        where event_type in ('subscription.failing', 'source.rejecting')";
+    let alerts =
+        "select count(distinct convert_from(body, 'UTF8')::jsonb #>> '{data,kind}') from events
+        where encode(body, 'escape') ~ '\"kind\": \"(failing|rejecting)\"'";
     relay.db.wait_for_alerts(alerts, "2").await;
 }
 

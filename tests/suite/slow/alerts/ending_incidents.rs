@@ -48,7 +48,12 @@ async fn partly_cancelled_failures_are_not_repaired() {
     relay.db.evaluate_alerts(1).await;
 
     run(&mut relay, &[RETRY_FAILED]).await;
-    assert_ends(&relay, "delivery.failed problem.ended", "cancelled").await;
+    assert_ends(
+        &relay,
+        "delivery.failed failed_deliveries.ended",
+        "cancelled",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -60,7 +65,12 @@ async fn retry_is_no_repair_until_it_succeeds() {
 
     respond(&relay, 200);
     run(&mut relay, &[Run("subscriptions resume NAME")]).await;
-    assert_ends(&relay, "delivery.failed problem.ended", "repaired").await;
+    assert_ends(
+        &relay,
+        "delivery.failed failed_deliveries.ended",
+        "repaired",
+    )
+    .await;
 }
 
 /// An evaluation does not see a failure that was counted before it began, but committed later.
@@ -76,7 +86,7 @@ async fn failure_with_a_slow_commit_is_announced_after_the_end_of_earlier_ones()
         for sql in [
             "update system_notices set counted_at = now() - interval '5 seconds'",
             "with due as (update alert_evaluation set next_at = now() returning 1)
-             update tracked_problems set absent_since = absent_since - interval '5 minutes'
+             update incidents set absent_since = absent_since - interval '5 minutes'
              where exists (select from due)",
         ] {
             db.execute(sql, &[]).await;
@@ -106,7 +116,7 @@ async fn pausing_a_disabled_subscription_is_no_repair() {
     assert_only(&relay, "subscription.disabled").await;
 
     run(&mut relay, &[Run("subscriptions resume NAME")]).await;
-    assert_ends(&relay, "subscription.disabled problem.ended", "repaired").await;
+    assert_ends(&relay, "subscription.disabled disabled.ended", "repaired").await;
 }
 
 #[tokio::test]
@@ -118,11 +128,11 @@ async fn cancelling_the_backlog_of_a_pause_is_no_repair() {
         AGE_PAUSES,
     ];
     run(&mut relay, &pause).await;
-    system_events(&relay, "problem.opened").await;
+    system_events(&relay, "paused.opened").await;
 
     let cancel = Run("deliveries cancel --subscription NAME --yes");
     run(&mut relay, &[cancel]).await;
-    assert_ends(&relay, "problem.opened problem.ended", "cancelled").await;
+    assert_ends(&relay, "paused.opened paused.ended", "cancelled").await;
 }
 
 /// Kills subscribe, and lets two hours and a run of maintenance pass.
@@ -150,14 +160,14 @@ async fn crash_subscribe(relay: &mut Relay) {
 async fn crashed_service_is_a_problem_until_it_runs_or_is_dismissed() {
     let mut relay = broken_shop().await;
     crash_subscribe(&mut relay).await;
-    assert_only(&relay, "problem.opened").await;
+    assert_only(&relay, "service_down.opened").await;
 
     run(&mut relay, &[Start(Program::Subscribe)]).await;
-    let first_crash = "problem.opened problem.ended";
+    let first_crash = "service_down.opened service_down.ended";
     assert_ends(&relay, first_crash, "repaired").await;
 
     crash_subscribe(&mut relay).await;
-    system_events(&relay, &format!("{first_crash} problem.opened")).await;
+    system_events(&relay, &format!("{first_crash} service_down.opened")).await;
 
     run(&mut relay, &[Dismiss]).await;
     assert_ends(&relay, &format!("{first_crash} {first_crash}"), "expired").await;
@@ -174,8 +184,8 @@ async fn forgotten_spare_process_is_no_repair() {
         from service_instances where service = 'subscribe'",
     );
     run(&mut relay, &[spare_has_crashed]).await;
-    system_events(&relay, "problem.opened").await;
+    system_events(&relay, "service_down.opened").await;
 
     maintain(&relay).await;
-    assert_ends(&relay, "problem.opened problem.ended", "expired").await;
+    assert_ends(&relay, "service_down.opened service_down.ended", "expired").await;
 }

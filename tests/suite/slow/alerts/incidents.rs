@@ -14,31 +14,31 @@ use hooks_testkit::relay::Program;
 async fn pause_is_no_recovery() {
     let mut relay = broken_shop().await;
     run(&mut relay, FAIL_FOR_SIX_MINUTES).await;
-    system_events(&relay, "subscription.failing").await;
+    system_events(&relay, "failing.opened").await;
 
     run(
         &mut relay,
         &[Run("subscriptions pause NAME --reason PRIVATE"), AGE_PAUSES],
     )
     .await;
-    assert_only(&relay, "subscription.failing problem.opened").await;
+    assert_only(&relay, "failing.opened paused.opened").await;
 
     run(&mut relay, &[Run("subscriptions resume NAME")]).await;
-    assert_only(&relay, "subscription.failing problem.opened problem.ended").await;
+    assert_only(&relay, "failing.opened paused.opened paused.ended").await;
 }
 
 #[tokio::test]
 async fn cancelling_ends_the_incident_and_the_next_outage_alerts() {
     let mut relay = broken_shop().await;
     run(&mut relay, FAIL_FOR_SIX_MINUTES).await;
-    system_events(&relay, "subscription.failing").await;
+    system_events(&relay, "failing.opened").await;
 
     run(
         &mut relay,
         &[Run("deliveries cancel --subscription NAME --yes")],
     )
     .await;
-    let ended = "subscription.failing subscription.recovered";
+    let ended = "failing.opened failing.ended";
     let alerts = system_events(&relay, ended).await;
     assert!(
         alerts[1]["text"].to_string().contains("were cancelled"),
@@ -46,7 +46,7 @@ async fn cancelling_ends_the_incident_and_the_next_outage_alerts() {
     );
 
     run(&mut relay, FAIL_FOR_SIX_MINUTES).await;
-    system_events(&relay, &format!("{ended} subscription.failing")).await;
+    system_events(&relay, &format!("{ended} failing.opened")).await;
 }
 
 #[tokio::test]
@@ -56,7 +56,7 @@ async fn retry_in_the_middle_of_a_backlog_keeps_its_incident() {
     let others_succeed = "update subscription_cursors set failing_since = null;
         update attempts set started_at = now() - interval '6 minutes'";
     run(&mut relay, &[Sql(others_succeed)]).await;
-    system_events(&relay, "problem.opened").await;
+    system_events(&relay, "retrying.opened").await;
 
     let backlog = "insert into deliveries
             (id, subscription_id, source, sequence, received_at, state, next_attempt_at)
@@ -64,7 +64,7 @@ async fn retry_in_the_middle_of_a_backlog_keeps_its_incident() {
             received_at + (n - 500) * interval '1 ms', state, next_attempt_at + interval '1 hour'
         from deliveries, generate_series(1, 1000) n";
     run(&mut relay, &[Sql(backlog)]).await;
-    assert_only(&relay, "problem.opened").await;
+    assert_only(&relay, "retrying.opened").await;
 }
 
 #[tokio::test]
@@ -75,7 +75,7 @@ async fn second_inspector_repeats_and_blocks_nothing() {
 
     for signal in [Signal::Stop, Signal::Cont, Signal::Kill] {
         second.signal(signal);
-        assert_only(&relay, "subscription.failing").await;
+        assert_only(&relay, "failing.opened").await;
     }
 }
 
@@ -94,7 +94,7 @@ async fn broken_chats_do_not_feed_each_other() {
         ],
     )
     .await;
-    system_events(&relay, "problem.opened").await;
+    system_events(&relay, "paused.opened").await;
 
     run(
         &mut relay,
@@ -104,7 +104,11 @@ async fn broken_chats_do_not_feed_each_other() {
         ],
     )
     .await;
-    assert_only(&relay, "problem.opened problem.opened problem.opened").await;
+    assert_only(
+        &relay,
+        "paused.opened alerts_undelivered.opened alerts_undelivered.opened",
+    )
+    .await;
 }
 
 const NINE_MINUTES_LATER: Step = Elapse(
@@ -136,7 +140,7 @@ async fn workers_report_only_that_the_inspector_is_dead() {
     );
 
     run(&mut relay, &[Start(Program::Inspector)]).await;
-    assert_only(&relay, "evaluation.stopped subscription.failing").await;
+    assert_only(&relay, "evaluation.stopped failing.opened").await;
 }
 
 #[tokio::test]
@@ -163,9 +167,9 @@ async fn chat_of_the_form_gets_an_end_only_after_its_beginning() {
 
     relay.receiver.respond("/chat", Script::status(500));
     let announce = Sql("select store_system_event(id, type, type, '{}', 1, null)
-        from subscriptions, unnest('{subscription.failing, subscription.recovered}'::text[]) type
+        from subscriptions, unnest('{problem.opened, problem.ended}'::text[]) type
         where name = 'shop';
-        select store_system_event('shop', 'source.silent', 'other', '{\"source\": \"shop\"}', 1, null)");
+        select store_system_event('shop', 'problem.opened', 'other', '{\"source\": \"shop\"}', 1, null)");
     let tries = "select string_agg(sequence || ':' || (attempts > 0), ' ' order by sequence)
         = '1:true 2:false 3:true' from deliveries";
     run(&mut relay, &[announce, Await(tries)]).await;

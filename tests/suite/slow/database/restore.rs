@@ -173,7 +173,7 @@ async fn alert_after_a_restore_does_not_wait_for_a_webhook() {
     db.execute("refresh materialized view database_identity", &[])
         .await;
 
-    let alert = "select store_system_event('shop', 'source.silent', 'evt_1', '{}', 1, null)";
+    let alert = "select store_system_event('shop', 'problem.opened', 'evt_1', '{}', 1, null)";
     let sequence: Option<i64> = db.query_one(alert, &[]).await.get(0);
 
     assert!(sequence > Some(1_000_000), "{sequence:?}");

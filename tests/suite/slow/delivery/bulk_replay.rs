@@ -328,7 +328,7 @@ async fn replay_into_a_failing_handler_stops_and_its_advice_delivers_everything(
     let untried = "select count(*) from deliveries where attempts = 0";
     relay.db.wait_for(untried, "0").await;
     let list = follow_advice(&relay, &messages, "subscriptions show", &[]).await;
-    assert!(list.contains("500 Internal Server Error"), "{list}");
+    assert!(list.contains("500  Internal Server Error"), "{list}");
 
     relay.receiver.respond("/ledger", Script::status(200));
     follow_advice(&relay, &messages, "deliveries retry", &["--yes"]).await;
@@ -360,7 +360,7 @@ async fn retry_and_replay_report_a_failed_attempt_in_the_same_way_for_one_as_for
         }
 
         let list = follow_advice(&relay, &output.stderr, "subscriptions show", &[]).await;
-        assert!(list.contains("500 Internal Server Error"), "{list}");
+        assert!(list.contains("500  Internal Server Error"), "{list}");
     }
 
     let audited = "select string_agg(action || ':' || affected, ' ' order by id) from audit

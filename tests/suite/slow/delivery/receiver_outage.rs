@@ -155,11 +155,8 @@ async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
         .wait_for("select signature from attempts", "secret_missing")
         .await;
 
-    let doctor = relay.try_ctl_with(&["doctor"], &[]).await.stdout;
-    assert!(
-        doctor.contains("has not handed over the secret"),
-        "{doctor}"
-    );
+    let shown = relay.ctl(&["subscriptions", "show", "shop"]).await.stdout;
+    assert!(shown.contains("has not handed over the secret"), "{shown}");
 }
 
 #[tokio::test]
@@ -182,7 +179,7 @@ async fn assert_no_new_outage(failure: Script) {
             &[],
         )
         .await;
-    system_events(&relay, "subscription.failing").await;
+    system_events(&relay, "failing.opened").await;
 
     relay
         .receiver
@@ -212,10 +209,7 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
         where state = 'pending'";
 
     let stdout = relay.ctl(&["subscriptions", "show", "shop"]).await.stdout;
-    assert!(
-        stdout.contains("responds with 500 Internal Server Error"),
-        "{stdout}"
-    );
+    assert!(stdout.contains("7  500  Internal Server Error"), "{stdout}");
 
     let advice = stdout
         .lines()
@@ -412,12 +406,12 @@ async fn rejecting_and_silent_sources_are_reported_until_they_recover() {
     .await;
 
     reject_for_six_minutes(&relay).await;
-    system_events(&relay, "source.rejecting").await;
+    system_events(&relay, "rejecting.opened").await;
 
     store_event(&relay, "door", &[], b"{}").await;
     let hour_later = "update source_rejections set provider_last_at = now() - interval '1 hour'";
     relay.db.execute(hour_later, &[]).await;
-    system_events(&relay, "source.rejecting source.recovered").await;
+    system_events(&relay, "rejecting.opened rejecting.ended").await;
 
     relay
         .db
@@ -427,11 +421,11 @@ async fn rejecting_and_silent_sources_are_reported_until_they_recover() {
         )
         .await;
 
-    let opened = "source.rejecting source.recovered source.silent";
+    let opened = "rejecting.opened rejecting.ended silent.opened";
     system_events(&relay, opened).await;
 
     store_event(&relay, "beat", &[], b"{}").await;
-    let events = system_events(&relay, &format!("{opened} source.recovered")).await;
+    let events = system_events(&relay, &format!("{opened} silent.ended")).await;
 
     assert_text(&events[0], "Source door has rejected 3 requests");
     assert_text(

@@ -49,15 +49,13 @@ async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
 
     let text = "Subscription the \"shop\" has been lagging for 6 hours, because the receiver \
         does not keep up. 40 events are waiting.";
-    assert_text(
-        &system_events(&relay, "subscription.lagging").await[0],
-        text,
-    );
+    assert_text(&system_events(&relay, "lagging.opened").await[0], text);
 
-    let doctor = relay.try_ctl_with(&["doctor"], &[]).await.stdout;
+    let show = ["subscriptions", "show", "the \"shop\""];
+    let shown = relay.ctl(&show).await.stdout;
     assert!(
-        doctor.contains("40 events are waiting. It is lagging, because the receiver"),
-        "{doctor}"
+        shown.contains("40 events are waiting. It is lagging, because the receiver"),
+        "{shown}"
     );
 
     let overview = relay.get(ADMIN, "/").await.text();
@@ -82,7 +80,7 @@ async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
         .await;
     gate.open();
 
-    system_events(&relay, "subscription.lagging subscription.caught_up").await;
+    system_events(&relay, "lagging.opened lagging.ended").await;
     wait_for_metrics(&relay, |metrics| {
         !metrics.contains("\nhooks_push_pending_events")
     })

@@ -230,11 +230,9 @@ async fn lowered_body_limit_is_reported() {
         ])
         .await;
     wait_for_severity(Some("notice")).await;
-    for command in [&["sources", "show", "hub"][..], &["doctor"]] {
-        let output = relay.ctl(command).await.stdout;
-        assert!(output.contains("from 25.0 MiB to 4.0 MiB"), "{output}");
-        assert!(output.contains("HOOKS_MAX_BODY_SIZE"), "{output}");
-    }
+    let output = relay.ctl(&["sources", "show", "hub"]).await.stdout;
+    assert!(output.contains("from 25.0 MiB to 4.0 MiB"), "{output}");
+    assert!(output.contains("HOOKS_MAX_BODY_SIZE"), "{output}");
 
     set_limit("25MiB").await;
     wait_for_severity(Some("warning")).await;

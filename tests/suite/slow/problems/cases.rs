@@ -49,7 +49,7 @@ const PLAIN: Case = Case {
     all_clear: None,
 };
 
-/// A problem whose alerts have no types of their own.
+/// A problem that alerts.
 const ALERTING: Case = Case {
     alert: Some("problem.opened"),
     all_clear: Some("problem.ended"),
@@ -89,7 +89,8 @@ const AGE_STATE: Step = Sql(
 );
 
 const BLOCKED: Case = Case {
-    kind: "blocked",
+    kind: "retrying",
+    prefix: "blocked-",
     cause: &[
         Respond(400),
         Subscribe("--retry 1h --ordering-key customer"),
@@ -100,9 +101,7 @@ const BLOCKED: Case = Case {
     ],
     delay: &[AGE_ATTEMPTS, AGE_STATE],
     repair: &[NEXT_TRY],
-    alert: Some("subscription.blocked"),
-    all_clear: Some("subscription.unblocked"),
-    ..PLAIN
+    ..ALERTING
 };
 
 const RETRYING: Case = Case {
@@ -140,9 +139,7 @@ const PARTLY_REJECTING: Case = Case {
             update missing_periods set until = now() - interval '2 hours' where source = 'NAME'",
         ),
     ],
-    alert: Some("source.rejecting"),
-    all_clear: Some("source.recovered"),
-    ..PLAIN
+    ..ALERTING
 };
 
 /// Problems that do not affect one another, so that they can share the waits for alerts.
@@ -154,19 +151,17 @@ pub const INDEPENDENT: &[Case] = &[
                 set failing_since = now() - interval '6 minutes'
             where source = 'NAME'")],
         repair: &[Respond(200), NEXT_TRY],
-        alert: Some("subscription.failing"),
-        all_clear: Some("subscription.recovered"),
-        ..PLAIN
+        ..ALERTING
     },
     BLOCKED,
     Case {
-        prefix: "cancel-",
+        prefix: "cancel-key-",
         repair: &[CANCEL_FIRST],
         ..BLOCKED
     },
     // A busy key that always fails. Each of its events replaces the one before.
     Case {
-        kind: "blocked",
+        kind: "retrying",
         prefix: "busy-",
         cause: &[
             Respond(400),
@@ -185,13 +180,11 @@ pub const INDEPENDENT: &[Case] = &[
             AGE_STATE,
         ],
         repair: &[Store(1, STUCK_CUSTOMER)],
-        alert: Some("subscription.blocked"),
-        all_clear: Some("subscription.unblocked"),
-        ..PLAIN
+        ..ALERTING
     },
     // One key for all events. Its only open delivery is untried.
     Case {
-        kind: "blocked",
+        kind: "failing",
         prefix: "one-",
         cause: &[
             Respond(400),
@@ -271,15 +264,13 @@ pub const INDEPENDENT: &[Case] = &[
             AgeEvents("1 hour"),
         ],
         repair: &[Run("subscriptions update NAME --rate 1000")],
-        alert: Some("subscription.lagging"),
-        all_clear: Some("subscription.caught_up"),
         again: Some(&[
             Run("subscriptions update NAME --rate 0.01"),
             Store(5, "cus_fine"),
             AGE_STATE,
             AgeEvents("1 hour"),
         ]),
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "backing_off",
@@ -370,13 +361,11 @@ pub const INDEPENDENT: &[Case] = &[
             where name = 'NAME'",
         )],
         repair: &[Edit("expect_every: 1h", "expect_every: 1d"), RELOAD],
-        alert: Some("source.silent"),
-        all_clear: Some("source.recovered"),
         again: Some(&[Sql(
             "update sources set expected_since = now() - interval '2 days'
             where name = 'NAME'",
         )]),
-        ..PLAIN
+        ..ALERTING
     },
     Case {
         kind: "rejecting",
@@ -388,9 +377,7 @@ pub const INDEPENDENT: &[Case] = &[
             where source = 'NAME'",
         )],
         repair: &[EVENT],
-        alert: Some("source.rejecting"),
-        all_clear: Some("source.recovered"),
-        ..PLAIN
+        ..ALERTING
     },
     PARTLY_REJECTING,
     Case {

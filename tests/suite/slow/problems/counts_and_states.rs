@@ -190,7 +190,7 @@ async fn filter_without_matches_says_so_and_can_be_tried() {
     );
     assert_has(
         &output(&relay, "doctor").await,
-        &["shop: None of the last 60 events matched", command],
+        &["shop: None of the last 60 events matched"],
     );
 
     let path = format!("{}/try", subscription_path(&relay).await);

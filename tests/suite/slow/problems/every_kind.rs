@@ -209,17 +209,17 @@ fn compare_with_cases(problems: &[Problem], cases: &[Case]) -> Result<(), String
 
 #[tokio::test]
 async fn problems_of_sources_and_subscriptions_show_everywhere_until_repaired() {
-    let mut scenario = Scenario::start(INDEPENDENT, "blocked").await;
+    let mut scenario = Scenario::start(INDEPENDENT, "blocked-retrying").await;
     scenario.cause().await;
 
     let member = scenario.viewer(&scenario.member_token);
-    for command in [&["subscriptions", "show", "blocked"][..], &["doctor"]] {
-        let text = member.output(command).await;
-        assert!(
-            text.contains("cus_stuck") && !text.contains('\u{1b}'),
-            "{text}"
-        );
-    }
+    let text = member
+        .output(&["subscriptions", "show", "blocked-retrying"])
+        .await;
+    assert!(
+        text.contains("cus_stuck") && !text.contains('\u{1b}'),
+        "{text}"
+    );
     assert_doctor_helps_without_the_inspector(&scenario.relay).await;
 
     scenario.repair().await;
@@ -240,9 +240,9 @@ async fn assert_doctor_helps_without_the_inspector(relay: &Relay) {
     let report = relay.try_ctl_with(&["doctor"], &env).await.stdout;
     for part in [
         "cannot check for problems",
-        "blocked: subscription.blocked",
-        "silent: source.silent",
-        "needs-secret has no secret",
+        "blocked-retrying: retrying",
+        "silent: silent",
+        "needs-secret: needs_secret",
     ] {
         assert!(report.contains(part), "{part}: {report}");
     }
@@ -316,7 +316,7 @@ async fn commands_show_nothing_as_healthy_without_the_list() {
             .respond("/api/problems", Script::status(status));
 
         for (command, expected, healthy) in [
-            (&["doctor"][..], "Deliveries", "No problems"),
+            (&["doctor"][..], "Problems", "Nothing needs"),
             (&["subscriptions", "list"], "? Active", "Up to date"),
             (&["sources", "list"], "active?", "active "),
         ] {

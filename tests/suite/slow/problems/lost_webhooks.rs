@@ -58,7 +58,7 @@ async fn rejected_webhooks_of_github_are_announced_once_after_the_provider_is_co
     relay.db.wait_for("select count(*) from events", "1").await;
 
     run(&mut relay, &[FIVE_MINUTES_LATER]).await;
-    let alert = &system_events(&relay, "problem.opened").await[0];
+    let alert = &system_events(&relay, "webhooks_missing.opened").await[0];
     assert_text(alert, "Source shop rejected 4 requests that looked like ");
     assert!(
         alert["text"]
@@ -70,12 +70,7 @@ async fn rejected_webhooks_of_github_are_announced_once_after_the_provider_is_co
 
     run(&mut relay, &[Dismiss]).await;
     assert_eq!(kinds(&relay).await, "");
-    assert_only(&relay, "problem.opened").await;
-
-    // They are no longer a problem, but they were rejected.
-    let report = relay.hooksctl(ADMIN).run(&["doctor"]).await.stdout;
-    let count = "4 requests rejected in the last hour";
-    assert!(report.contains(count), "{report}");
+    assert_only(&relay, "webhooks_missing.opened").await;
 
     // Further requests of that hour are listed again, but anybody may have sent them.
     send(&relay, "forged", 3, 401).await;
@@ -87,7 +82,7 @@ async fn rejected_webhooks_of_github_are_announced_once_after_the_provider_is_co
     send(&relay, KEY, 1, 200).await;
     run(&mut relay, &[HALF_A_MINUTE_LATER]).await;
     assert_eq!(kinds(&relay).await, "webhooks_missing");
-    assert_only(&relay, "problem.opened").await;
+    assert_only(&relay, "webhooks_missing.opened").await;
 }
 
 #[tokio::test]
@@ -134,11 +129,12 @@ async fn long_stop_of_ingest_names_the_sources_that_lose_webhooks() {
     let mut relay = push_relay(&format!("{GITHUB}\n{stripe}")).await;
 
     run(&mut relay, &[Stop(Program::Ingest), FIVE_MINUTES_LATER]).await;
-    let alerts = system_events(&relay, "problem.opened").await;
+    let alerts = system_events(&relay, "service_down.opened").await;
     assert_text(&alerts[0], "Ingest has been down for at least 5 minutes");
 
     run(&mut relay, &[Start(Program::Ingest)]).await;
-    let alerts = system_events(&relay, "problem.opened problem.opened problem.ended").await;
+    let all = "service_down.opened webhooks_missing.opened service_down.ended";
+    let alerts = system_events(&relay, all).await;
     assert_text(&alerts[1], "Webhooks from ");
     assert_text(&alerts[2], "Ingest is running again, but");
     for alert in alerts {

@@ -6,5 +6,6 @@ mod counts_and_states;
 mod every_kind;
 mod lost_webhooks;
 mod missing_webhooks;
+mod same_cause;
 mod severity;
 mod views;

@@ -31,28 +31,34 @@ async fn brief_failure_is_shown_but_is_neither_an_outage_nor_a_recovery() {
     let mut relay = whole_relay(SHOP).await;
     let subscribe = Subscribe("--retry 1h --ordering-key customer");
     run(&mut relay, &[Respond(500), subscribe, EVENT]).await;
+    expect_status(&relay, 0, &["shop", "1 event fails with 500."]).await;
+
+    let overview = relay.get(ADMIN, "/").await.text();
+    assert!(overview.contains("1 event fails with 500."), "{overview}");
+
+    run(&mut relay, &[EVENT]).await;
     expect_status(
         &relay,
         0,
-        &["shop", "1 event is in the backlog: every attempt"],
+        &[
+            "shop",
+            "1 event fails with 500, and 1 more waits behind it.",
+        ],
     )
     .await;
-
-    let overview = relay.get(ADMIN, "/").await.text();
-    assert!(overview.contains("responds with 500"), "{overview}");
-
-    run(&mut relay, &[EVENT]).await;
-    expect_status(&relay, 0, &["shop", "1 key has been blocked"]).await;
 
     relay.db.evaluate_alerts(1).await;
     run(&mut relay, &[AGE_FAILURE]).await;
     expect_status(
         &relay,
         1,
-        &["shop", "2 events are in the backlog: every attempt"],
+        &[
+            "shop",
+            "1 event fails with 500, and 1 more waits behind it.",
+        ],
     )
     .await;
-    system_events(&relay, "subscription.failing").await;
+    system_events(&relay, "failing.opened").await;
 
     let relapse = [
         Respond(200),
@@ -65,7 +71,7 @@ async fn brief_failure_is_shown_but_is_neither_an_outage_nor_a_recovery() {
     ];
     run(&mut relay, &relapse).await;
     relay.db.evaluate_alerts(3).await;
-    system_events(&relay, "subscription.failing").await;
+    system_events(&relay, "failing.opened").await;
 }
 
 #[tokio::test]
@@ -74,10 +80,8 @@ async fn server_error_of_a_chat_needs_attention_only_if_it_lasts() {
     let first_alert_fails = [
         Respond(500),
         Run("subscriptions add hooks.system URL --name chat --retry 1h"),
-        Sql(
-            "select store_system_event('shop', 'source.recovered', 'evt_1',
-                '{\"source\": \"shop\"}', 1, null)",
-        ),
+        Sql("select store_system_event('shop', 'problem.ended', 'evt_1',
+                '{\"source\": \"shop\"}', 1, null)"),
     ];
     run(&mut relay, &first_alert_fails).await;
     expect_status(&relay, 0, &["chat", "Alerts do not arrive"]).await;
@@ -169,6 +173,6 @@ async fn stray_request_changes_nothing_about_a_rejecting_source() {
                 provider_first_at = provider_first_at - interval '5 minutes'",
         );
         run(&mut relay, &[five_minutes_later]).await;
-        system_events(&relay, "source.rejecting").await;
+        system_events(&relay, "rejecting.opened").await;
     }
 }

@@ -74,7 +74,7 @@ impl Viewer<'_> {
 
     async fn compare_overview(&self, problems: &[Problem]) -> Result<(), String> {
         // A failure is shown from its beginning, while it is still a notice.
-        let failures = ["alerts_undelivered", "failing", "blocked", "retrying"];
+        let failures = ["alerts_undelivered", "failing", "retrying"];
         let is_shown = |problem: &&Problem| {
             problem.severity != "notice" || failures.contains(&problem.kind.as_str())
         };
@@ -166,28 +166,20 @@ impl Viewer<'_> {
     }
 
     async fn compare_doctor(&self, problems: &[Problem]) -> Result<(), String> {
-        let report = self.output(&["doctor"]).await;
-        let words = report.split_whitespace().collect::<Vec<_>>().join(" ");
+        let doctor = self.relay.hooksctl(self.token).run(&["doctor"]).await;
+        let status = self.relay.hooksctl(self.token).run(&["status"]).await;
+        let report = &doctor.stdout;
 
         for problem in problems {
-            if !words.contains(&format!(" {}: ", problem.name))
-                || !words.contains(&problem.advice.replace('`', ""))
-            {
+            if !report.contains(&format!(" {}: ", problem.name)) {
                 return Err(format!("doctor lacks {problem:?}: {report}"));
             }
         }
 
-        let has_delivery_problem = problems
-            .iter()
-            .any(|problem| problem.subject_kind == "subscription");
         let needs_attention = problems.iter().any(|problem| problem.severity != "notice");
-        let reports_delivery_problem = !words.contains("ok Deliveries");
-        let reports_any_problem = !words.contains("No problems found");
-
-        if reports_delivery_problem != has_delivery_problem
-            || reports_any_problem != needs_attention
-        {
-            return Err(format!("doctor disagrees with {problems:?}: {report}"));
+        let is_all_clear = report.contains("Nothing needs attention");
+        if is_all_clear == needs_attention || doctor.code() != status.code() {
+            return Err(format!("doctor disagrees with {status:?}: {doctor:?}"));
         }
         Ok(())
     }

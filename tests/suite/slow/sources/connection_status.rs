@@ -46,7 +46,7 @@ async fn expect_alert(relay: &Relay) {
         provider_first_at = provider_first_at - interval '6 minutes',
         provider_last_at = provider_last_at - interval '6 minutes'";
     relay.db.execute(age, &[]).await;
-    system_events(relay, "source.rejecting").await;
+    system_events(relay, "rejecting.opened").await;
 }
 
 #[tokio::test]
@@ -101,7 +101,7 @@ async fn sample_does_not_end_a_silence() {
     let age = "update sources set expected_since = now() - interval '2 hours' where name = 'pay'";
     relay.db.execute(age, &[]).await;
 
-    system_events(&relay, "source.silent").await;
+    system_events(&relay, "silent.opened").await;
 }
 
 #[tokio::test]

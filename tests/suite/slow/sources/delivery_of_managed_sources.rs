@@ -124,7 +124,7 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
             &[],
         )
         .await;
-    let alert = &system_events(&relay, "source.rejecting").await[0];
+    let alert = &system_events(&relay, "rejecting.opened").await[0];
     assert!(
         alert["text"]
             .as_str()

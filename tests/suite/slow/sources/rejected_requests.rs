@@ -140,11 +140,7 @@ async fn doctor_shows_every_rejection_and_unknown_sources() {
         .wait_for("select count(*) from rejecting_sources", "2")
         .await;
     let doctor = relay.try_ctl_on_database(&["doctor"]).await.stdout;
-    for part in [
-        "door: 1 request was rejected: too large",
-        "body_size_limit",
-        " dor (2)",
-    ] {
+    for part in ["door: 1 request was rejected: too large", " dor (2)"] {
         assert!(doctor.contains(part), "{part}: {doctor}");
     }
 

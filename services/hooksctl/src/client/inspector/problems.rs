@@ -1,9 +1,8 @@
-//! The list of problems, and the status of the relay.
+//! The list of problems.
 
 use super::Inspector;
 use crate::client::request::NoParameters;
 use anyhow::Result;
-use hooks_inspector_api::overview::Overview;
 use hooks_inspector_api::problems::{Problem, ProblemQuery};
 use uuid::Uuid;
 
@@ -12,12 +11,6 @@ impl Inspector {
     pub async fn problems(&self, query: &ProblemQuery) -> Result<Vec<Problem>> {
         let pages = self.pages(&["api", "problems"], query, "problems")?;
         pages.all().await
-    }
-
-    /// The status of the relay, with the numbers of the last hour.
-    pub async fn overview(&self) -> Result<Overview> {
-        let url = self.url(&["api", "overview"]);
-        self.get(url, "the overview").await
     }
 
     pub async fn dismiss_problem(&self, id: Uuid) -> Result<()> {

@@ -54,7 +54,7 @@ pub enum TargetError {
     /// Unlike [`Self::Tls`], this happens after the request was sent.
     #[error("the TLS connection to {0} failed: {1}")]
     ClientCertificate(String, &'static str),
-    #[error("{0} closed the connection without a response")]
+    #[error("{0} closed the connection without a response; the handler may have crashed")]
     Closed(String),
     #[error("no response within {} s", .0.as_secs_f64())]
     TimedOut(Duration),

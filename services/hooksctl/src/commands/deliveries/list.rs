@@ -44,6 +44,12 @@ pub struct Args {
     /// `replaced`. `backlog` means waiting or retrying, and `failures` means retrying or given up.
     #[arg(long, value_parser = one_of(&StateFilter::ALL), hide_possible_values = true)]
     state: Option<StateFilter>,
+    /// Only failures with this error
+    ///
+    /// `subscriptions show` prints the id of the most frequent error, and `status --json` has the
+    /// others. A status such as 500 or a kind such as timeout selects all of its errors.
+    #[arg(long, value_name = "ID", requires = "subscription")]
+    error: Option<String>,
     /// Wait until a listed delivery has a result
     ///
     /// A failed attempt counts, and so does the result of an older delivery, so name a new
@@ -60,6 +66,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         subscription,
         source,
         state,
+        error,
         wait,
         window,
     } = args;
@@ -74,6 +81,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         subscription: subscription_id,
         source,
         state,
+        error,
         from,
         until,
         limit: Some(window.page_size()),

@@ -35,7 +35,7 @@ use serde_json::json;
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Events such as demo/2, or ids of deliveries
-    #[arg(conflicts_with_all = ["source", "since", "until", "status", "state", "all"])]
+    #[arg(conflicts_with_all = ["source", "since", "until", "status", "error", "state", "all"])]
     deliveries: Vec<String>,
     /// Only to this subscription
     #[arg(long, short = 's', value_name = "NAME")]
@@ -48,6 +48,11 @@ pub struct Args {
     /// Last response had this status
     #[arg(long, value_name = "STATUS")]
     status: Option<i32>,
+    /// Only failures with this error
+    ///
+    /// It takes the same ids as in `deliveries list`.
+    #[arg(long, value_name = "ID", requires = "subscription")]
+    error: Option<String>,
     /// Only in this state, such as given-up
     ///
     /// One of `waiting`, `retrying`, `given-up`, `backlog` and `failures`.
@@ -236,6 +241,7 @@ async fn request(inspector: &Inspector, args: &Args) -> Result<BulkRetry> {
         from,
         until,
         status,
+        error: args.error.clone(),
         state,
         all,
         ..BulkRetry::default()

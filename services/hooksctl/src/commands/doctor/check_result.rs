@@ -3,7 +3,7 @@
 use crate::output::Hint;
 
 /// The section of all checks that have no other.
-pub const SERVICES_SECTION: &str = "Services";
+const SERVICES_SECTION: &str = "Services";
 
 /// How far the checks of the database got. Later checks make up for what they left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -110,16 +110,14 @@ impl CheckResult {
     pub fn section(&self) -> &'static str {
         match self.name {
             "config" => "Configuration",
-            "sources" | "removed source" | "recovery" | "future" => "Sources",
-            "maintenance" | "last maintenance" | "retention" => "Maintenance",
+            "future" => "Sources",
+            "last maintenance" | "retention" => "Maintenance",
             "numbers" => "Numbers",
             "restore" => "Restore",
-            "missing webhooks" => "Webhooks",
             "stream" => "Stream",
-            "deliveries" => "Deliveries",
+            "problems" => "Problems",
             "alerts" => "Alerts",
             "single sign-on" => "Sign-in",
-            "requests" | "unknown sources" => "Requests",
             "database"
             | "writable"
             | "durability"

@@ -4,9 +4,8 @@
 use super::check_result::{CheckResult, DatabaseCoverage};
 use super::report::DoctorReport;
 use super::round_trip::notify_round_trip;
-use super::{Args, clock, restore, services, sources, vacuum};
+use super::{Args, clock, problems, restore, services, vacuum};
 use crate::database::migrations::OLDEST_SERVER;
-use crate::database::sources::summaries;
 use crate::database::{failed, sequences, store, target, url};
 use crate::discovery::DevFolder;
 use crate::output::{duration, hooksctl, printable, rfc3339};
@@ -18,7 +17,6 @@ use hooks_core::db::{
 };
 use hooks_core::query;
 use hooks_ingest_api::store_problems::store_problems;
-use hooks_inspector_api::problems::ProblemKind;
 use hooks_push_api::retention::{OnConflict, Retentions};
 use std::time::{Duration, Instant};
 
@@ -97,41 +95,30 @@ async fn connect(target: &Target, report: &mut DoctorReport) -> Result<Option<Co
     Ok(Some(connection))
 }
 
-/// Checks what the database knows about the sources, maintenance and the running services.
+/// Checks what the database knows about incidents, maintenance and the running services.
 async fn examine_relay(
     connection: &Connection,
     config: Option<&WholeConfig>,
     report: &mut DoctorReport,
 ) -> Result<DatabaseCoverage> {
-    let summaries = summaries(connection, config.map(|config| &config.common)).await?;
-    for source in &summaries {
-        if let Some((kind, result)) = sources::check_result(source) {
-            report.add_unless_listed(kind, &source.name, result)?;
-        }
-    }
-    unknown_sources(connection, report).await?;
-    recovery(connection, report).await?;
     if !report.has_list() {
         open_incidents(connection, report).await?;
     }
 
-    maintenance(connection, report).await?;
+    maintenance_warnings(connection, report).await?;
     if let Some(config) = config {
         retention(connection, config, report).await?;
     }
 
-    let problems = store_problems(connection).await.map_err(failed)?;
-    for problem in &problems {
+    let obstacles = store_problems(connection).await.map_err(failed)?;
+    for problem in &obstacles {
         services::report_store_problem(*problem, report)?;
     }
-    if problems.iter().any(|problem| problem.stops_all_writes()) {
+    if obstacles.iter().any(|problem| problem.stops_all_writes()) {
         return Ok(DatabaseCoverage::Partial);
     }
 
     services::instances(connection, report).await?;
-    if let Some(result) = sources::services_behind(connection).await? {
-        report.add(result)?;
-    }
     Ok(DatabaseCoverage::Complete)
 }
 
@@ -227,32 +214,6 @@ async fn future_events(connection: &Connection, report: &mut DoctorReport) -> Re
     Ok(())
 }
 
-/// Reports requests that got a 404, most often because of a typo in the provider's settings.
-async fn unknown_sources(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
-    let rows = connection
-        .rows(query!(store::UNKNOWN_SOURCES))
-        .await
-        .map_err(failed)?;
-    if rows.is_empty() {
-        return Ok(());
-    }
-
-    let mut names = Vec::new();
-    for row in &rows {
-        let name: &str = row.get("name");
-        let requests: i64 = row.get("requests");
-        names.push(format!("`{name}` ({requests})"));
-    }
-    let names = names.join(", ");
-
-    let detail = format!(
-        "requests for unknown sources: {names}. Compare the provider's URL with those of your \
-         sources"
-    );
-    let result = CheckResult::warning("unknown sources", detail).command(hooksctl!("sources list"));
-    report.add_unless_listed(ProblemKind::UnknownSources, "ingest", result)
-}
-
 /// Reports the alerts that have not ended, in place of the inspector's list.
 async fn open_incidents(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = match connection.rows(query!(store::OPEN_INCIDENTS)).await {
@@ -265,64 +226,24 @@ async fn open_incidents(connection: &Connection, report: &mut DoctorReport) -> R
         let name = printable(row.get("name"));
         let kind = printable(row.get("kind"));
         let since = rfc3339(row.get("since"));
-        report.add(CheckResult::warning(
-            "alerts",
-            format!("{name}: {kind} since {since}"),
-        ))?;
+        let detail = format!("{name}: {kind} since {since}, when an inspector last checked");
+        report.add(CheckResult::bad(problems::NAME, detail))?;
     }
     Ok(())
 }
 
-/// Reports providers that ingest cannot ask for undelivered events.
-async fn recovery(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+/// Reports what the last run of maintenance could not do.
+async fn maintenance_warnings(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = connection
-        .rows(query!(store::FAILED_RECOVERIES))
+        .rows(query!(store::MAINTENANCE_WARNINGS))
         .await
         .map_err(failed)?;
 
     for row in rows {
-        let source: &str = row.get("source");
-        let problem: &str = row.get("problem");
-        let retry = hooksctl!("sources recover {source}");
-        let result = CheckResult::bad("recovery", format!("{source}: {problem}")).command(retry);
-        report.add_unless_listed(ProblemKind::RecoveryFailed, source, result)?;
+        let warning = printable(row.get("warning"));
+        report.add(CheckResult::warning("last maintenance", warning))?;
     }
     Ok(())
-}
-
-/// Reports maintenance that is late or has never run. Nothing else fails because of that, until the
-/// disk is full.
-async fn maintenance(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
-    let last = connection
-        .row(query!(store::LAST_MAINTENANCE))
-        .await
-        .map_err(failed)?;
-
-    if let Some(row) = &last {
-        for warning in row.get::<_, Vec<&str>>("warnings") {
-            report.add(CheckResult::warning("last maintenance", printable(warning)))?;
-        }
-    }
-
-    let problem = match last {
-        Some(row) => {
-            let at = rfc3339(row.get("completed_at"));
-            let is_late: bool = row.get("is_late");
-            if !is_late {
-                let detail = format!("last completed at {at}");
-                return report.add(CheckResult::good("maintenance", detail));
-            }
-            format!("is late: it last completed at {at}")
-        }
-        None => "has never completed".to_owned(),
-    };
-
-    let detail = format!(
-        "{problem}, so expired data is not deleted. Check that the maintenance job \
-         (`hooks-push-worker --maintain`) runs, and read its log"
-    );
-    let result = CheckResult::warning("maintenance", detail);
-    report.add_unless_listed(ProblemKind::MaintenanceOverdue, "Maintenance", result)
 }
 
 /// Reports where the local file has another retention than the services.

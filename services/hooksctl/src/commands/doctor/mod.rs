@@ -9,7 +9,6 @@ mod restore;
 mod round_trip;
 mod services;
 mod sign_on;
-mod sources;
 mod stream;
 mod vacuum;
 
@@ -20,7 +19,7 @@ use crate::interrupt::unless_interrupted;
 use crate::output::{Hint, counted, hooksctl, note};
 use crate::whole_config::WholeConfig;
 use anyhow::Result;
-use check_result::{CheckResult, SERVICES_SECTION};
+use check_result::CheckResult;
 use hooks_core::config::{self, SYSTEM_SOURCE, Service};
 use problems::ProblemList;
 use report::{DoctorReport, ReportStyle};
@@ -29,8 +28,9 @@ use std::path::PathBuf;
 
 /// Check the installation and say how to fix problems
 ///
-/// Checks the configuration, the database, the services and the event stream, and shows the
-/// inspector's list of problems. Warnings do not change the exit code.
+/// Checks the configuration, the database, the services and the event stream, and names the
+/// problems that `status` explains. Exits with 1 if a check fails or a problem needs attention, but
+/// not for a warning about the installation.
 ///
 /// Talks to the database if HOOKS_DATABASE_URL is set, and to ingest, subscribe and the inspector.
 #[derive(Debug, clap::Args)]
@@ -47,7 +47,7 @@ pub struct Args {
     /// Show every check
     #[arg(long, short = 'v')]
     verbose: bool,
-    /// Dismiss a warning, by the id that `doctor` shows
+    /// Dismiss a warning, by the id that `status` shows
     #[arg(long, value_name = "ID")]
     dismiss: Option<uuid::Uuid>,
 }
@@ -82,19 +82,11 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
 
     // The list comes first, so that the other checks can leave out what it has.
     let list = ProblemList::read(global, inspector_health.as_ref()).await;
-    let listed = match &list {
-        Ok(list) => {
-            report.set_listed(&list.problems);
-            list.results()
-        }
-        Err(error) => vec![problems::missing_list(error)],
-    };
-    let (about_services, about_events): (Vec<_>, Vec<_>) = listed
-        .into_iter()
-        .partition(|result| result.section() == SERVICES_SECTION);
+    if let Ok(list) = &list {
+        report.set_listed(&list.problems);
+    }
 
     let coverage = database::examine(config.as_ref(), &args, &mut report).await?;
-    report.add_all(about_services)?;
 
     let source = args.source.or_else(|| config.as_ref().map(first_source));
     let endpoints = || Ok((global.ingest()?, global.subscribe()?, global.inspector()?));
@@ -109,7 +101,10 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
             }
 
             stream::examine(&subscribe, source.as_deref(), &mut report).await?;
-            report.add_all(about_events)?;
+            match &list {
+                Ok(list) => report.add_all(list.results())?,
+                Err(error) => report.add(problems::missing_list(global, error))?,
+            }
 
             let is_unreachable = list.is_err_and(|error| error.is_exit(Exit::Unreachable));
             if inspector.has_token() && !is_unreachable {

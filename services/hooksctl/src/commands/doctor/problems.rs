@@ -1,29 +1,24 @@
-//! Turns the inspector's list of problems into results.
+//! Repeats the inspector's list of problems in brief. Nothing here decides what is wrong.
 
 use super::check_result::{CheckResult, CheckState};
-use super::services::{HealthCheck, alive_check};
+use super::services::HealthCheck;
 use crate::args::Global;
 use crate::error::{Exit, ExitExt as _};
-use crate::output::problems::{describe, describe_missing_list, next_command};
-use crate::output::{counted, duration, hooksctl};
+use crate::output::problems::{describe, describe_missing_list, next_command, plain};
+use crate::output::{hooksctl, printable};
 use anyhow::{Result, ensure};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::overview::Overview;
-use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery, Severity, SubjectKind};
-use hooks_inspector_api::push::{StateWord, Subscription};
-use hooks_push_api::Lag;
-use std::collections::HashMap;
+use hooks_inspector_api::problems::{Problem, ProblemQuery, SubjectKind};
+use hooks_inspector_api::push::Subscription;
 
-/// Deliveries that have been pending for fewer seconds do not count as delayed.
-const MIN_DELAY_SECONDS: f64 = 60.0;
+/// The name of the check. Scripts read it from `--json`.
+pub const NAME: &str = "problems";
 
-/// The problems that the inspector lists, and the subscriptions that they can refer to.
+/// The problems that the inspector lists, and the subscriptions that the caller sees.
 pub struct ProblemList {
     pub problems: Vec<Problem>,
     subscriptions: Vec<Subscription>,
-    /// The numbers of the last hour, if they could be read.
-    overview: Option<Overview>,
 }
 
 impl ProblemList {
@@ -44,129 +39,57 @@ impl ProblemList {
         Ok(Self {
             problems: inspector.problems(&ProblemQuery::default()).await?,
             subscriptions: inspector.subscriptions(None).await?,
-            overview: inspector.overview().await.ok(),
         })
     }
 
-    /// Returns the results by section: one for each problem, and a summary of each healthy area.
+    /// Returns a result for each problem, and one if nobody gets alerts.
     pub fn results(&self) -> Vec<CheckResult> {
-        let subscriptions: HashMap<_, _> = self
-            .subscriptions
-            .iter()
-            .map(|subscription| (&subscription.id, subscription))
-            .collect();
-
-        let mut results = Vec::new();
-        for problem in &self.problems {
-            let id = problem.subject.subscription_id.as_ref();
-            let subscription = id.and_then(|id| subscriptions.get(id).copied());
-            results.push(CheckResult {
-                command: next_command(problem, subscription),
-                ..CheckResult::new(check_name(problem), state(problem), describe(problem))
-            });
+        let mut results = Vec::from_iter(self.problems.iter().map(result));
+        match results.last_mut() {
+            Some(last) if last.command.is_none() => last.command = Some(hooksctl!("status")),
+            Some(_) => {}
+            None => results.push(CheckResult::good(NAME, "none").brief("none")),
         }
 
-        let is_about_subscription =
-            |problem: &Problem| problem.subject.kind == SubjectKind::Subscription;
-        if !self.problems.iter().any(is_about_subscription) {
-            results.push(healthy_deliveries(&self.subscriptions));
-        }
-        if !results.iter().any(|result| result.name == "requests") {
-            results.push(rejected_requests(self.overview.as_ref()));
-        }
         results.extend(missing_alerts(&self.subscriptions));
-
-        results.sort_by_key(CheckResult::section);
         results
     }
 }
 
-/// Reports that the list could not be read. A skipped check would end in "No problems found".
-pub fn missing_list(error: &anyhow::Error) -> CheckResult {
+/// A problem that needs attention fails this command, as it fails `status`. Only those of the relay
+/// are about the installation, and get their advice here.
+fn result(problem: &Problem) -> CheckResult {
+    let state = if problem.needs_attention() {
+        CheckState::Bad
+    } else {
+        CheckState::Advice
+    };
+
+    if problem.subject.kind == SubjectKind::Relay {
+        return CheckResult {
+            command: next_command(problem, None),
+            ..CheckResult::new(NAME, state, describe(problem))
+        };
+    }
+    let name = printable(&problem.subject.name);
+    CheckResult::new(NAME, state, format!("{name}: {}", plain(problem.summary())))
+}
+
+/// Reports that the list could not be read, which must not look healthy. Without a token, the user
+/// has asked only about the installation.
+pub fn missing_list(global: &Global, error: &anyhow::Error) -> CheckResult {
     let detail = describe_missing_list(error);
     if error.is_exit(Exit::Unreachable) {
-        CheckResult::unreachable("deliveries", detail)
-    } else {
-        CheckResult::warning("deliveries", detail)
-    }
-}
-
-/// Returns the check under which a problem appears. Scripts read these names from `--json`.
-fn check_name(problem: &Problem) -> &'static str {
-    match problem.kind {
-        ProblemKind::CannotStore => "store",
-        ProblemKind::ServiceDown => alive_check(&problem.subject.name),
-        ProblemKind::ConfigurationsDiffer => "same config",
-        ProblemKind::DatabaseRestored => "restore",
-        ProblemKind::WebhooksMissing => "missing webhooks",
-        ProblemKind::AlertsUndelivered => "alerts",
-        ProblemKind::RecoveryFailed => "recovery",
-        ProblemKind::SourceRemoved => "removed source",
-        ProblemKind::Rejecting | ProblemKind::RequestsRejected => "requests",
-        _ => match problem.subject.kind {
-            SubjectKind::Relay => "services",
-            SubjectKind::Source => "sources",
-            SubjectKind::Subscription => "deliveries",
-        },
-    }
-}
-
-/// Returns the state of a problem's result, on which the exit code depends.
-///
-/// Deployment scripts rely on exit code 0 while a receiver fails or a service is still starting.
-fn state(problem: &Problem) -> CheckState {
-    let keeps_exit_code = problem.subject.kind == SubjectKind::Subscription
-        || problem.kind == ProblemKind::ServiceDown;
-
-    match problem.severity {
-        Severity::Error if !keeps_exit_code => CheckState::Bad,
-        Severity::Error | Severity::Warning => CheckState::Warning,
-        Severity::Notice => CheckState::Advice,
-    }
-}
-
-/// Counts the rejected requests, because not all of them are listed as a problem.
-fn rejected_requests(overview: Option<&Overview>) -> CheckResult {
-    let Some(overview) = overview else {
-        return CheckResult::skipped("requests", "the inspector has not sent their number");
-    };
-    let Some(rejections) = &overview.rejected else {
-        return CheckResult::skipped("requests", "only administrators see rejected requests");
-    };
-
-    let total: i64 = rejections.iter().map(|recent| recent.requests).sum();
-    if total > 0 {
-        let detail = format!("{} rejected in the last hour", counted(total, "request"));
-        return CheckResult::advice("requests", detail);
-    }
-    if !overview.store_problems.is_empty() {
-        return CheckResult::skipped("requests", "ingest cannot store their number");
+        return CheckResult::unreachable(NAME, detail);
     }
 
-    let brief = "none rejected in the last hour";
-    CheckResult::good("requests", brief).brief(brief)
-}
-
-/// Summarizes the deliveries when no subscription has a problem.
-fn healthy_deliveries(subscriptions: &[Subscription]) -> CheckResult {
-    let lag: Lag = subscriptions
-        .iter()
-        .map(|subscription| subscription.lag)
-        .sum();
-    let longest = lag.oldest_seconds.unwrap_or_default();
-
-    let brief = if subscriptions.is_empty() {
-        "no subscriptions".to_owned()
-    } else if longest < MIN_DELAY_SECONDS {
-        "no failures, none delayed".to_owned()
-    } else {
-        format!(
-            "no failures; {}, the longest for {}",
-            StateWord::Backlog.with_count(&lag),
-            duration(longest)
-        )
-    };
-    CheckResult::good("deliveries", &brief).brief(&brief)
+    let has_token = global
+        .inspector()
+        .is_ok_and(|inspector| inspector.has_token());
+    if has_token {
+        return CheckResult::bad(NAME, detail);
+    }
+    CheckResult::warning(NAME, detail)
 }
 
 /// Suggests subscribing to alerts, if there are subscriptions but none gets them.

@@ -4,7 +4,8 @@
 use super::check_result::{CheckResult, CheckState};
 use crate::discovery::DevFolder;
 use crate::error::{CommandError, Exit};
-use crate::output::{Colour, Mark, Paint, counted, is_unicode, labelled, line, note};
+use crate::output::problems::all_clear;
+use crate::output::{Colour, Mark, Paint, counted, is_unicode, labelled, line, note, prose};
 use crate::platform::HAS_DEV;
 use anyhow::Result;
 use console::measure_text_width;
@@ -61,8 +62,8 @@ impl DoctorReport {
 
     /// Stores the inspector's list of problems, so that no problem is reported twice.
     ///
-    /// The checks of the database find some of the same problems. They are needed while the
-    /// inspector is down, or if the token may not see everything.
+    /// Three kinds are also checked directly, because they matter most while the inspector is down:
+    /// ingest cannot store, a service does not run, or the database was restored.
     pub fn set_listed(&mut self, problems: &[Problem]) {
         self.listed = Some(problems.to_vec());
     }
@@ -71,26 +72,10 @@ impl DoctorReport {
         self.listed.is_some()
     }
 
-    /// Whether the inspector lists a problem of this kind.
-    pub fn lists(&self, kind: ProblemKind) -> bool {
-        self.listed
-            .iter()
-            .flatten()
-            .any(|problem| problem.kind == kind)
-    }
-
-    /// Adds a result, unless the inspector lists a problem of this kind for the subject `name`.
-    pub fn add_unless_listed(
-        &mut self,
-        kind: ProblemKind,
-        name: &str,
-        result: CheckResult,
-    ) -> Result<()> {
+    /// Whether the inspector lists a problem of this kind for the subject `name`.
+    pub fn lists(&self, kind: ProblemKind, name: &str) -> bool {
         let mut listed = self.listed.iter().flatten();
-        if listed.any(|problem| problem.kind == kind && problem.subject.name == name) {
-            return Ok(());
-        }
-        self.add(result)
+        listed.any(|problem| problem.kind == kind && problem.subject.name == name)
     }
 
     pub fn add_all(&mut self, results: Vec<CheckResult>) -> Result<()> {
@@ -209,7 +194,7 @@ impl DoctorReport {
 
         let verdict = self.verdict();
         if self.style == ReportStyle::Summary {
-            line(&verdict)?
+            prose(&verdict)?
         } else {
             note(&verdict)
         }
@@ -241,13 +226,17 @@ impl DoctorReport {
         }
 
         if !counts.is_empty() {
-            counts.join(", ")
-        } else if self.skipped > 0 {
-            let checks = counted(self.skipped as i64, "check");
-            format!("No problems found, but {checks} skipped.")
-        } else {
-            "No problems found.".to_owned()
+            return counts.join(", ");
         }
+
+        let all_clear = all_clear(self.listed.as_deref().unwrap_or_default());
+        if self.skipped == 0 {
+            return all_clear.to_owned();
+        }
+        format!(
+            "{all_clear} Skipped {}.",
+            counted(self.skipped as i64, "check")
+        )
     }
 }
 

@@ -1,13 +1,12 @@
-//! Checks the services: whether they respond, whether they report to the database, and whether all
-//! use the same configuration.
+//! Checks the services: whether they respond, whether they report to the database, and whether
+//! they fit together.
 
 use super::check_result::{CheckResult, DatabaseCoverage};
 use super::clock;
 use super::report::DoctorReport;
 use crate::client::{Endpoint, ServiceKind, cause, unreachable};
 use crate::database::{failed, store};
-use crate::discovery::DevFolder;
-use crate::output::{Hint, duration, printable};
+use crate::output::{duration, printable};
 use anyhow::Result;
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::query;
@@ -19,13 +18,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
+use tokio::time::sleep;
 
 const SERVICES: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
 /// Every process reports every ten seconds. After this many seconds without a report, it counts as
 /// stopped.
-pub const MAX_SILENCE_SECONDS: f64 = 30.0;
+const MAX_SILENCE_SECONDS: f64 = 30.0;
 /// How long a service may take to respond to a health check.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a service may take to apply a change. Services poll for changes every second.
+const CATCH_UP_TIME: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How proxies respond if the service behind them does not.
 const GATEWAY_ERRORS: [StatusCode; 3] = [
     StatusCode::BAD_GATEWAY,
@@ -126,7 +129,7 @@ async fn get(endpoint: &Endpoint, path: &[&str]) -> reqwest::Result<reqwest::Res
 
 /// Reports that ingest cannot store events, unless the report already has that.
 pub fn report_store_problem(problem: StoreProblem, report: &mut DoctorReport) -> Result<()> {
-    if report.lists(ProblemKind::CannotStore) {
+    if report.lists(ProblemKind::CannotStore, "ingest") {
         return Ok(());
     }
 
@@ -208,7 +211,6 @@ fn judge_error(endpoint: &Endpoint, error: &reqwest::Error) -> CheckResult {
 struct Instance {
     service: String,
     version: String,
-    config_hash: String,
     max_connections: Option<i64>,
     has_wrong_keys: bool,
     /// Seconds since its last report.
@@ -230,8 +232,13 @@ pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport
         .collect();
 
     for service in SERVICES {
-        let result = check_service(service, &instances, &alive);
-        report.add_unless_listed(ProblemKind::ServiceDown, service, result)?;
+        if !report.lists(ProblemKind::ServiceDown, service) {
+            report.add(check_service(service, &instances, &alive))?;
+        }
+    }
+    if !alive.is_empty() {
+        let running = brief(&alive);
+        report.add(CheckResult::good("running", &running).brief(running))?;
     }
 
     if let Some(result) = mixed_versions(&alive) {
@@ -249,17 +256,42 @@ pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport
         }
     }
 
-    if report.lists(ProblemKind::ConfigurationsDiffer) {
-        return Ok(());
+    if let Some(result) = services_behind(connection).await? {
+        report.add(result)?;
     }
+    Ok(())
+}
 
-    let in_dev = DevFolder::find().is_some_and(|folder| folder.url("ingest").is_some());
-    let installation = if in_dev {
-        Installation::Dev
-    } else {
-        Installation::Other
-    };
-    report.add(same_config(&alive, installation))
+/// Reports the running services that do not apply the newest change of the managed sources.
+async fn services_behind(connection: &Connection) -> Result<Option<CheckResult>> {
+    let deadline = Instant::now() + CATCH_UP_TIME;
+    loop {
+        let rows = connection
+            .rows(query!(store::SERVICES_BEHIND {
+                max_silent_seconds: MAX_SILENCE_SECONDS
+            }))
+            .await
+            .map_err(failed)?;
+        if rows.is_empty() {
+            return Ok(None);
+        }
+
+        if Instant::now() >= deadline {
+            let names = rows
+                .iter()
+                .map(|row| row.get("service"))
+                .collect::<Vec<&str>>()
+                .join(", ");
+            let detail =
+                format!("the newest change of a source is not applied by {names}; check the logs");
+            return Ok(Some(CheckResult::warning(
+                "same sources",
+                printable(&detail),
+            )));
+        }
+
+        sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Warns of an unfinished upgrade, because older processes ignore newer settings.
@@ -323,7 +355,7 @@ fn role_limits(alive: &[&Instance]) -> Vec<CheckResult> {
 }
 
 /// Returns the name of the check that a service runs.
-pub fn alive_check(service: &str) -> &'static str {
+fn alive_check(service: &str) -> &'static str {
     match service {
         "ingest" => "alive: ingest",
         "subscribe" => "alive: subscribe",
@@ -367,48 +399,6 @@ fn check_service(service: &'static str, all: &[Instance], alive: &[&Instance]) -
     }
 }
 
-/// How the services were started, which decides how to make them read their configuration again.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Installation {
-    Dev,
-    Other,
-}
-
-/// Checks that all running services have read the same hooks.yaml.
-fn same_config(alive: &[&Instance], installation: Installation) -> CheckResult {
-    let hashes: BTreeSet<&str> = alive
-        .iter()
-        .map(|instance| instance.config_hash.as_str())
-        .collect();
-
-    match hashes.len() {
-        0 => CheckResult::skipped("same config", "no service is running"),
-        1 => CheckResult::good("same config", "all services run with the same hooks.yaml")
-            .brief(brief(alive)),
-        2.. if installation == Installation::Dev => CheckResult::warning(
-            "same config",
-            format!(
-                "some services do not use the newest hooks.yaml yet; if this stays, restart `{}`",
-                Hint::start_relay()
-            ),
-        ),
-        _ => {
-            let pairs: BTreeSet<String> = alive
-                .iter()
-                .map(|instance| format!("{} {}", instance.service, instance.config_hash))
-                .collect();
-            let list = pairs.into_iter().collect::<Vec<_>>().join(", ");
-            CheckResult::warning(
-                "same config",
-                format!(
-                    "the services run with different hooks.yaml files ({list}); send them SIGHUP \
-                     or restart them"
-                ),
-            )
-        }
-    }
-}
-
 /// Lists the running services for the summary: `ingest, subscribe, push-worker, inspector (1.0.0)`.
 fn brief(alive: &[&Instance]) -> String {
     let names = ["ingest", "subscribe", "push-worker", "inspector"];
@@ -426,16 +416,14 @@ fn brief(alive: &[&Instance]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::check_result::CheckState;
     use super::*;
 
-    fn instance(service: &str, config_hash: &str, silent: f64) -> Instance {
+    fn instance(service: &str, silent: f64) -> Instance {
         Instance {
             service: service.into(),
             version: "1".into(),
             max_connections: None,
             has_wrong_keys: false,
-            config_hash: config_hash.into(),
             silent,
             role: None,
             role_limit: None,
@@ -443,27 +431,8 @@ mod tests {
     }
 
     #[test]
-    fn different_configurations_are_listed_with_their_services() {
-        let ingest = instance("ingest", "aa", 1.0);
-        let subscribe = instance("subscribe", "bb", 1.0);
-
-        let result = same_config(&[&ingest, &subscribe], Installation::Other);
-
-        assert_eq!(result.state, CheckState::Warning);
-        assert!(
-            result.detail.contains("ingest aa, subscribe bb"),
-            "{}",
-            result.detail
-        );
-        assert_eq!(
-            same_config(&[&ingest, &ingest], Installation::Other).state,
-            CheckState::Good
-        );
-    }
-
-    #[test]
     fn stopped_service_is_distinguished_from_one_that_never_ran() {
-        let all = [instance("ingest", "aa", 90.0)];
+        let all = [instance("ingest", 90.0)];
 
         assert!(
             check_service("ingest", &all, &[])

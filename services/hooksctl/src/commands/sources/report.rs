@@ -33,7 +33,7 @@ pub fn print(
                 .source
                 .status_reason
                 .clone()
-                .unwrap_or_else(|| format!("see `{}`", hooksctl!("doctor")));
+                .unwrap_or_else(|| format!("see `{}`", hooksctl!("status")));
             format!(
                 " It responds with 503, because it is invalid: {}",
                 printable(&reason)

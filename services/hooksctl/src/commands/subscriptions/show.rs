@@ -27,6 +27,9 @@ use serde::Serialize;
 /// normal.
 const MIN_NOTABLE_WAIT_SECONDS: f64 = 60.0;
 
+/// How many blocked keys `subscriptions show` names. More would bury the errors.
+const MAX_BLOCKED_KEYS: usize = 5;
+
 /// The columns that are left out if no subscription has such a setting.
 const FILTER_COLUMN: usize = 2;
 const OPTIONS_COLUMN: usize = 7;
@@ -341,8 +344,12 @@ fn print_status(
         }
     }
 
-    for key in &current.blocked_keys {
+    let keys = &current.blocked_keys;
+    for key in keys.iter().take(MAX_BLOCKED_KEYS) {
         prose(&format!("{}.", describe_blocked_key(subscription, key)))?;
+    }
+    if keys.len() > MAX_BLOCKED_KEYS {
+        prose("The subscription's page in the console lists more keys.")?;
     }
     if let Some(delivery) = &current.blocked_by {
         let show = hooksctl!("deliveries show {}", printable(delivery.as_str()));

@@ -77,6 +77,7 @@ hooks_core::statements! {
     pub PAUSE_SUBSCRIPTIONS = include_str!("pause_subscriptions.sql");
     pub LIST_SOURCES = include_str!("list_sources.sql");
     pub OPEN_INCIDENTS = include_str!("open_incidents.sql");
+    pub ALERT_SUBSCRIPTIONS = include_str!("alert_subscriptions.sql");
     pub OLD_TRANSACTION = include_str!("old_transaction.sql");
     pub OLD_SLOTS = include_str!("old_slots.sql");
 
@@ -165,24 +166,17 @@ hooks_core::statements! {
     /// assigned.
     pub RAISE_HEADS = "select hooks_relay.raise_heads(true) as raised";
 
-    /// The last complete run of maintenance. Returns no row if there was none.
-    pub LAST_MAINTENANCE =
-        "select completed_at, late_at < now() as is_late, warnings
-         from hooks_relay.last_maintenance";
+    /// What the last complete run of maintenance could not do.
+    pub MAINTENANCE_WARNINGS = "select unnest(warnings) as warning from hooks_relay.last_maintenance";
 
     /// The sources whose newest event has a time that is still to come.
     pub FUTURE_HEADS =
         "select source, last_received_at from hooks_relay.source_heads
          where last_received_at > now() + interval '1 minute' order by source";
 
-    /// Names that senders have used within the last hour and that ingest does not know, the most
-    /// frequent first.
-    pub UNKNOWN_SOURCES =
-        "select name, requests from hooks_relay.recent_unknown_sources order by requests desc";
-
     /// The services that have reported within the last hour, and how long ago.
     pub INSTANCES =
-        "select service, version, config_hash, max_connections, has_wrong_keys,
+        "select service, version, max_connections, has_wrong_keys,
              extract(epoch from now() - seen_at)::float8 as silent,
              role,
              (select nullif(rolconnlimit, -1)::bigint
@@ -198,13 +192,6 @@ hooks_core::statements! {
              - current_setting('superuser_reserved_connections')::int
              - coalesce(current_setting('reserved_connections', true)::int, 0))::bigint as allowed
          from pg_database where datname = current_database()";
-
-    /// Sources whose last recovery failed. Ingest runs it at least once a day.
-    pub FAILED_RECOVERIES =
-        "select source, problem
-         from hooks_relay.recoveries
-         where problem is not null and ran_at > now() - interval '25 hours'
-         order by source";
 
     /// Withdraws a request for a recovery, unless another one has replaced it.
     pub WITHDRAW_RECOVERY =

@@ -1,9 +1,14 @@
--- The open incidents of existing subscriptions and of silent sources, oldest first. `doctor` has
--- checks for the other kinds.
-select incident.kind, coalesce(subscription.name, incident.subject) as name, incident.since
+-- The incidents whose problem the last evaluation has found, oldest first. `doctor` checks three
+-- kinds by itself. The subject of missing webhooks is an id that tells a person nothing.
+select incident.kind, incident.since,
+    case
+        when incident.kind = 'webhooks_missing' then 'Event log'
+        else coalesce(subscription.name, incident.subject)
+    end as name
 from hooks_relay.incidents as incident
 left join hooks_relay.subscriptions as subscription
-    on subscription.id = incident.subject and subscription.deleted_at is null
-where incident.closed_at is null
-    and (subscription.id is not null or incident.kind = 'source.silent')
+    on subscription.id = incident.subject and incident.subject_kind = 'subscription'
+where incident.closed_at is null and incident.absent_since is null
+    and subscription.deleted_at is null
+    and incident.kind not in ('cannot_store', 'service_down', 'database_restored')
 order by incident.since

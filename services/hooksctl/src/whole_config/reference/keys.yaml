@@ -368,7 +368,7 @@ sections:
         about: Lets push-workers, and replays in the folder of `hooksctl dev`, renew the provider's [stale signatures](../concepts/stale-signatures.md).
       expect_every:
         type: duration
-        about: Raises the [alert](../guides/alerts.md) `source.silent` after this time without an event. At least `1m`.
+        about: Raises an [alert](../guides/alerts.md) of the kind `silent` after this time without an event. At least `1m`.
       envelope:
         type: boolean
         default: false

@@ -3,7 +3,9 @@
 use hooks_core::FieldError;
 use hooks_core::event::delivery::FailureReason;
 use hooks_inspector_api::push::LastOutcome;
+use hooks_outgoing::probe;
 use hooks_push_api::ErrorKind;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::fmt;
 use std::str::FromStr;
 use tokio_postgres::types::{FromSql, Type};
@@ -25,6 +27,18 @@ impl Cause {
     /// Whether a retry can succeed. It cannot if the event is gone.
     pub fn can_retry(self) -> bool {
         self != Self::Ended(FailureReason::Expired)
+    }
+
+    /// Whether the receiver can't be reached, or a gateway in front of it says so.
+    pub fn means_down(self) -> bool {
+        match self {
+            Self::Status(status) => u16::try_from(status).is_ok_and(probe::means_down),
+            Self::Network(kind) => !kind.follows_request(),
+            Self::Outcome(outcome) => {
+                matches!(outcome, LastOutcome::Timeout | LastOutcome::NetworkError)
+            }
+            Self::Ended(_) => false,
+        }
     }
 
     /// The cause as pages show it, such as `503`, `timeout` or `connection refused`.
@@ -66,6 +80,19 @@ impl FromStr for Cause {
     }
 }
 
+impl Serialize for Cause {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for Cause {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        text.parse().map_err(de::Error::custom)
+    }
+}
+
 impl<'a> FromSql<'a> for Cause {
     fn from_sql(
         kind: &Type,
@@ -95,8 +122,8 @@ pub enum ErrorKeys {
 
 /// The failures with one cause, or a part of those with one status.
 ///
-/// Its text is the console's parameter `cause`: `500`, `500.KEY` or `500.not.KEY.KEY`, where a key
-/// has 16 hexadecimal digits. The API knows no keys, so that their rule may change.
+/// Its text is `500`, `500.KEY` or `500.not.KEY.KEY`, where a key has 16 hexadecimal digits. The API
+/// calls that the id of an error, and promises nothing about it, so that the rule for keys may change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailureGroup {
     /// What all of the failures have in common.
@@ -106,6 +133,28 @@ pub struct FailureGroup {
 }
 
 impl FailureGroup {
+    /// The cause as statements and the audit log spell it. It has no keys, because an erasure could
+    /// not remove them from the audit log.
+    pub fn cause_text(&self) -> String {
+        self.cause.to_string()
+    }
+
+    /// The parameter `$error_key` of the statements that select the group.
+    pub fn error_key(&self) -> Option<i64> {
+        match self.keys {
+            ErrorKeys::Only(key) => Some(key),
+            ErrorKeys::All | ErrorKeys::Except(_) => None,
+        }
+    }
+
+    /// Their parameter `$excluded_keys`.
+    pub fn excluded_keys(&self) -> Option<&[i64]> {
+        match &self.keys {
+            ErrorKeys::Except(keys) => Some(keys.as_slice()),
+            ErrorKeys::All | ErrorKeys::Only(_) => None,
+        }
+    }
+
     /// Whether a failure belongs to the group. The statements of a bulk retry decide it likewise.
     pub fn contains(&self, cause: Option<Cause>, error_key: Option<i64>) -> bool {
         if cause != Some(self.cause) {

@@ -1,7 +1,7 @@
 //! Retries and cancels deliveries. Failed deliveries are the dead letters, which stay failed until
 //! somebody retries, replays or cancels them.
 
-use super::cause::{ErrorKeys, FailureGroup};
+use super::cause::FailureGroup;
 use super::error::OperatorError;
 use super::newest_of_keys::NewestOfKeys;
 use super::recipients::Recipient;
@@ -66,24 +66,16 @@ impl BulkFilter {
         self.state.and_then(StateFilter::retrying)
     }
 
-    /// The cause as statements and the audit log spell it. It has no keys, because an erasure could
-    /// not remove them from the audit log.
     fn cause_text(&self) -> Option<String> {
-        self.cause.as_ref().map(|group| group.cause.to_string())
+        self.cause.as_ref().map(FailureGroup::cause_text)
     }
 
     fn error_key(&self) -> Option<i64> {
-        match self.cause.as_ref()?.keys {
-            ErrorKeys::Only(key) => Some(key),
-            ErrorKeys::All | ErrorKeys::Except(_) => None,
-        }
+        self.cause.as_ref()?.error_key()
     }
 
     fn excluded_keys(&self) -> Option<&[i64]> {
-        match &self.cause.as_ref()?.keys {
-            ErrorKeys::Except(keys) => Some(keys.as_slice()),
-            ErrorKeys::All | ErrorKeys::Only(_) => None,
-        }
+        self.cause.as_ref()?.excluded_keys()
     }
 }
 

@@ -86,6 +86,9 @@ pub struct DeliveryQuery {
     /// Only deliveries in this state.
     #[param(inline)]
     pub state: Option<StateFilter>,
+    /// Only failures with this error: the `id` of one of a problem's `errors`. Needs
+    /// `subscription`.
+    pub error: Option<String>,
     /// Received within this period before now, such as `15m`, `24h` or `7d`.
     pub last: Option<String>,
     /// Received at or after this time (RFC 3339).
@@ -417,6 +420,9 @@ pub struct BulkRetry {
     /// HTTP status of the last attempt.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<i32>,
+    /// Only failures with this error: the `id` of one of a problem's `errors`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
     /// Only `waiting`, `retrying`, `pending` or `failed` deliveries, or only `failures`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<StateFilter>,

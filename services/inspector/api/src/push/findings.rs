@@ -14,7 +14,7 @@ pub struct Findings {
 /// quote events, so treat them as untrusted.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Finding {
-    /// The receiver's status, such as `500`, or `timeout` or `network_error`.
+    /// The receiver's status, such as `500`, or a kind of error, such as `timeout`.
     pub cause: String,
     /// What the failed events have, as a sentence. Names and values are between backticks.
     pub message: String,

@@ -76,7 +76,7 @@ source_settings! {
     paused: bool,
     /// Whether push-workers may renew the provider's signatures.
     renew_signatures: bool,
-    /// A longer time without an event, such as `1h`, is reported as `source.silent`.
+    /// A longer time without an event, such as `1h`, is reported as the problem `silent`.
     expect_every: String,
     /// Whether published data is stored inside `{"type", "timestamp", "data"}`.
     envelope: bool,

@@ -1,23 +1,7 @@
--- The incidents of these $kinds, each with the reason for its end in case that no rule finds it.
--- For the basic kinds, only the table `incidents` says whether one is open. Takes no locks.
-with basic as (
-    select basic_kind.kind, basic_kind.subject_kind, incident.subject, incident.since,
-        incident.opened_at
-    from hooks_relay.incidents incident
-    join hooks_relay.basic_alerts basic_kind on basic_kind.type = incident.kind
-    where incident.closed_at is null
-),
-incident as (
-    select kind, subject, subject_kind, tracked.absent_since, tracked.delivery_id,
-        tracked.announced_at, tracked.size, tracked.grown_since, tracked.shrunk_since,
-        coalesce(tracked.severity, 'error') as severity,
-        coalesce(basic.since, tracked.since) as since,
-        coalesce(basic.opened_at, tracked.opened_at) as opened_at
-    from hooks_relay.tracked_problems tracked
-    full join basic using (kind, subject, subject_kind)
-    where kind = any($kinds::text[])
-)
-select incident.*,
+-- The incidents of these $kinds that have not ended. In case that no rule finds one, it says why and
+-- when its problem has ended. Takes no locks.
+select kind, subject, subject_kind, severity, since, opened_at, absent_since, delivery_id,
+    announced_at, size, grown_since, shrunk_since, cause, other_cause_since,
     coalesce(subscription.name, incident.subject) as name,
     case incident.subject_kind when 'source' then incident.subject
         else subscription.source end as source,
@@ -29,6 +13,11 @@ select incident.*,
             left join hooks_relay.source_rejections using (source)
             where source = incident.subject)
             then 'expired'
+        when incident.kind = 'silent' and (
+            select provider_received_at <= incident.since
+            from hooks_relay.provider_heads
+            where source = incident.subject)
+            then 'setting_changed'
         -- A process was forgotten or dismissed, and none has taken its place.
         when incident.kind = 'service_down' and not exists (
             select from hooks_relay.service_instances
@@ -64,22 +53,36 @@ select incident.*,
             then 'cancelled'
         -- These concern many deliveries, and the one that is remembered may be the only success.
         when subscription.cancelled_at > incident.since and incident.kind in (
-            'failed_deliveries', 'retrying', 'blocked', 'lagging', 'paused', 'backing_off')
+            'failed_deliveries', 'retrying', 'lagging', 'paused', 'backing_off')
             then 'cancelled'
         else 'repaired'
-    end as reason
-from incident
+    end as reason,
+    case
+        -- An ordinary failure after an outage starts the absence again, but the outage ended when
+        -- its oldest delivery did.
+        when incident.kind = 'failing' and delivery.completed_at > incident.since
+            then delivery.completed_at
+        -- That delivery may be a bad event from before the outage, which is still being retried.
+        when incident.kind = 'failing' and subscription.outage_ended_at > incident.since
+            then subscription.outage_ended_at
+        when incident.kind = 'rejecting' then (
+            select last_at
+            from hooks_relay.source_rejections
+            where source = incident.subject and last_at > incident.since)
+    end as ended_at
+from hooks_relay.incidents incident
 left join lateral (
     select id, name, settings.source, deleted_at is not null as is_deleted, recovered_at, state,
-        cancelled_at
+        cancelled_at, outage_ended_at
     from hooks_relay.subscriptions settings
     join hooks_relay.subscription_cursors on subscription_id = id
     where incident.subject_kind = 'subscription' and id = incident.subject collate "C"
     limit 1
 ) subscription on true
 left join lateral (
-    select state, failure, replaced_by
+    select state, failure, replaced_by, completed_at
     from hooks_relay.deliveries
     where id = incident.delivery_id
     limit 1
 ) delivery on true
+where incident.closed_at is null and incident.kind = any($kinds::text[])

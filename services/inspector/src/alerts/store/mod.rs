@@ -12,7 +12,7 @@ use time::OffsetDateTime;
 use tokio_postgres::types::Json;
 
 hooks_core::statements! {
-    TRACKED_INCIDENTS = include_str!("incidents.sql");
+    CURRENT_INCIDENTS = include_str!("incidents.sql");
     SIGNS_OF_LIFE = include_str!("signs_of_life.sql");
 
     EVALUATION_STATUS =
@@ -67,7 +67,7 @@ pub(crate) async fn take_turn(db: &Connection) -> Result<Option<Turn>, StoreErro
 /// Reads the incidents, except those of kinds that only a newer replica knows.
 pub(crate) async fn incidents(db: &Connection) -> Result<Vec<Incident>, StoreError> {
     let kinds = ProblemKind::ALL.map(ProblemKind::as_str).to_vec();
-    Ok(db.list(query!(TRACKED_INCIDENTS { kinds })).await?)
+    Ok(db.list(query!(CURRENT_INCIDENTS { kinds })).await?)
 }
 
 /// Stores an evaluation's result. Returns the type and the subject of each stored event.

@@ -5,9 +5,10 @@ use super::laptop;
 use super::laptop_data::LaptopResult;
 use crate::audit::store::entries::AuditRow;
 use crate::console::parts::outcome::{
-    full_text, offer_to_record, replaced_by, response, response_preview, short_response, text_of,
+    full_text, offer_to_record, replaced_by, response, response_preview, short_response,
 };
 use crate::http::RequestContext;
+use crate::push::failure_groups::text_of;
 use crate::sources::laptops::short_outcome;
 use crate::ui::icons::styled_icon;
 use crate::ui::phrases::{counted, signature, status_text};

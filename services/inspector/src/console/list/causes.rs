@@ -3,10 +3,11 @@
 use super::count::{Count, Undelivered};
 use super::filter::chosen_cause;
 use super::view::View;
-use crate::console::parts::failures::{CauseCard, FailureGroups, Place, findings_link};
+use crate::console::parts::failures::{CauseCard, Place, findings_link};
 use crate::console::parts::group_name::NamedGroup;
 use crate::events::undelivered::{Entries, Entry};
 use crate::http::error::Error;
+use crate::push::failure_groups::FailureGroups;
 use crate::push::store::deliveries::{FailureRow, failures};
 use crate::ui::icons::styled_icon;
 use crate::ui::list_address::{Param, Tab};

@@ -23,7 +23,7 @@ use crate::ui::words::{Tone, grouped, status, time_ago};
 use first_visit::FirstVisit;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::overview::{Overview, Period};
-use hooks_inspector_api::problems::{NextAction, Problem, ProblemKind, ProblemQuery};
+use hooks_inspector_api::problems::{NextAction, ProblemKind, ProblemQuery};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_push_api::Lag;
 use maud::{Markup, html};
@@ -88,7 +88,8 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         ));
     }
 
-    let problems = Problems::read(&context, &sources, Some(&ProblemQuery::default())).await?;
+    let mut problems = Problems::read(&context, &sources, Some(&ProblemQuery::default())).await?;
+    problems.read_errors(&context).await?;
     let visit = FirstVisit::read(&context, &sources).await?;
     if let Some(visit) = &visit
         && visit.provider().is_none()
@@ -139,7 +140,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let content = html! {
         section id="status" data-fresh=(refresh_seconds) {
             (last_step.unwrap_or_default())
-            (relay.problem_list(&context))
+            (problem_view::overview_list(&context, &relay.problems.all, relay.no_problems()))
             (alerts)
         }
         div id="subscriptions" data-fresh=(refresh_seconds) { (wirings) }
@@ -206,15 +207,6 @@ impl RelayStatus {
             .iter()
             .map(|subscription| subscription.lag)
             .sum()
-    }
-
-    /// What needs attention, or else a line that says that nothing does. Any brief failures follow.
-    fn problem_list(&self, context: &RequestContext) -> Markup {
-        let brief_failures = problem_view::brief_failures(context, &self.problems.all);
-        if self.problems.all.iter().any(Problem::needs_attention) {
-            return problem_view::attention_list_with(context, &self.problems.all, brief_failures);
-        }
-        html! { ul.problems.card { (self.no_problems()) (brief_failures) } }
     }
 
     /// Says only what is known. An empty queue doesn't mean that all events were delivered, because

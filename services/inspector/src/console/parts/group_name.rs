@@ -1,18 +1,14 @@
 //! Says in words which group of failures an address means, because its keys tell a person nothing.
 
-use super::outcome::last_error;
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::push::api::deliveries::details;
 use crate::push::cause::{ErrorKeys, FailureGroup};
+use crate::push::failure_groups::{OTHER_RESPONSES, headline_of};
 use crate::push::store::deliveries::FailureRow;
 use hooks_core::db::Connection;
-use hooks_inspector_api::push::DeliveryDetail;
-use hooks_outgoing::handler_error::headline;
 use maud::{Markup, html};
 
-/// The name of the responses of a status that have no group of their own.
-pub const OTHER_RESPONSES: &str = "Other responses";
 /// Stands for an error without an example, as after its deliveries were retried.
 const NO_EXAMPLE: &str = "An error that no recent failure has";
 
@@ -83,9 +79,4 @@ impl NamedGroup {
             ],
         }
     }
-}
-
-/// The headline of a delivery's last response.
-pub fn headline_of(example: &DeliveryDetail) -> Option<String> {
-    last_error(example).map(headline)
 }

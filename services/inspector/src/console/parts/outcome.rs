@@ -2,6 +2,7 @@
 
 use crate::http::RequestContext;
 use crate::push::cause::Cause;
+use crate::push::failure_groups::last_error;
 use crate::push::rights::may_change;
 use crate::ui::confirm;
 use crate::ui::icons::styled_icon;
@@ -55,6 +56,9 @@ pub fn response(
             Some(ErrorKind::ConnectionRefused) => "refused the connection",
             Some(ErrorKind::Tls) => "could not be reached over TLS",
             Some(ErrorKind::Dns) => "has an unknown host name",
+            Some(ErrorKind::ConnectionClosed) => {
+                "closed the connection without a response, so its handler may have crashed"
+            }
             None => "could not be reached",
         },
         LastOutcome::NotAllowed | LastOutcome::Unsendable | LastOutcome::NotSent => {
@@ -227,33 +231,6 @@ fn last_try(detail: &DeliveryDetail) -> Option<String> {
         delivery.last_error_kind,
     )?;
     Some(format!("It {description}."))
-}
-
-/// The text of the response, or why there was no response.
-pub fn text_of(attempt: &Attempt) -> Option<&str> {
-    let text = match &attempt.response {
-        Some(response) => Some(response.0.as_str()),
-        None if attempt.status.is_none() => attempt.error.as_deref(),
-        None => None,
-    };
-    text.filter(|text| !text.is_empty())
-}
-
-/// The error of the last request, while the delivery is failed or pending because of it.
-pub fn last_error(detail: &DeliveryDetail) -> Option<&str> {
-    let is_undelivered = matches!(
-        detail.delivery.state,
-        DeliveryState::Pending | DeliveryState::Failed
-    );
-    if !is_undelivered || detail.queue.unsent_reason.is_some() {
-        return None;
-    }
-
-    let last_attempt = detail.attempt_history.last()?;
-    if last_attempt.outcome == Outcome::Succeeded {
-        return None;
-    }
-    text_of(last_attempt)
 }
 
 /// The headline of an error. If the error begins with it, the next lines follow, because they

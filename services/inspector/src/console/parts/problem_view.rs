@@ -14,18 +14,14 @@ use maud::{Markup, html};
 
 /// How many problems a list shows at once.
 const MAX_LINES: usize = 5;
+/// How many errors stand below a problem's line.
+const MAX_ERRORS: usize = 3;
 /// How many it shows after unfolding the rest. The lists of sources and subscriptions have them all.
 const MAX_UNFOLDED: usize = 30;
 
 /// Whether requests fail, but not yet for long enough to need attention.
 fn is_brief_failure(problem: &Problem) -> bool {
-    let is_failure = matches!(
-        problem.kind,
-        ProblemKind::AlertsUndelivered
-            | ProblemKind::Failing
-            | ProblemKind::Blocked
-            | ProblemKind::Retrying
-    );
+    let is_failure = problem.is_about_failures() || problem.kind == ProblemKind::AlertsUndelivered;
     is_failure && !problem.needs_attention()
 }
 
@@ -43,40 +39,56 @@ pub fn attention_list<'a>(
     context: &RequestContext,
     problems: impl IntoIterator<Item = &'a Problem>,
 ) -> Markup {
-    attention_list_with(context, problems, html! {})
-}
-
-/// [`attention_list`] with further lines at its end.
-pub fn attention_list_with<'a>(
-    context: &RequestContext,
-    problems: impl IntoIterator<Item = &'a Problem>,
-    last_lines: Markup,
-) -> Markup {
     let listed: Vec<&Problem> = problems
         .into_iter()
         .filter(|problem| problem.needs_attention())
         .collect();
-    let total = listed.len();
 
-    html! { @if total > 0 {
-        h2.sr {
-            (counted(total as i64, "thing"))
-            @if total == 1 { " needs attention" } @else { " need attention" }
-        }
-        ul.problems.card { (folded_lines(context, listed)) (last_lines) }
+    html! { @if !listed.is_empty() {
+        (hidden_heading(listed.len()))
+        ul.problems.card { (folded_lines(context, listed)) }
     } }
 }
 
-/// The lines of the failures that need no attention yet.
-pub fn brief_failures(context: &RequestContext, problems: &[Problem]) -> Markup {
-    let brief = problems.iter().filter(|problem| is_brief_failure(problem));
-    folded_lines(context, brief.collect())
+/// Like [`attention_list`], but also with the failures that need no attention yet. `all_clear` is
+/// the only line if there are none of either.
+pub fn overview_list(context: &RequestContext, problems: &[Problem], all_clear: Markup) -> Markup {
+    let mut listed = Vec::from_iter(problems);
+    listed.retain(|problem| problem.needs_attention() || is_brief_failure(problem));
+    let urgent = listed
+        .iter()
+        .filter(|problem| problem.needs_attention())
+        .count();
+
+    html! {
+        @if urgent > 0 { (hidden_heading(urgent)) }
+        ul.problems.card {
+            @if listed.is_empty() { (all_clear) } @else { (folded_lines(context, listed)) }
+        }
+    }
+}
+
+fn hidden_heading(total: usize) -> Markup {
+    html! { h2.sr {
+        (counted(total as i64, "thing"))
+        @if total == 1 { " needs attention" } @else { " need attention" }
+    } }
 }
 
 /// A line for each of the first few problems, and one that unfolds the others.
 fn folded_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Markup {
     let total = listed.len();
-    listed.truncate(MAX_UNFOLDED);
+    // Each sort has its own limit, so that brief failures displace nothing that needs attention.
+    let (mut urgent, mut brief) = (0, 0);
+    listed.retain(|problem| {
+        let count = if problem.needs_attention() {
+            &mut urgent
+        } else {
+            &mut brief
+        };
+        *count += 1;
+        *count <= MAX_UNFOLDED
+    });
     let (first, rest) = listed.split_at(total.min(MAX_LINES));
 
     html! {
@@ -84,7 +96,7 @@ fn folded_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Markup {
         @if !rest.is_empty() { li.rest { details {
             summary { "and " (grouped((total - first.len()) as i64)) " more" }
             ul { @for problem in rest { (short_line(context, problem)) } }
-            @if total > listed.len() { p.hint { "Only the first " (MAX_UNFOLDED) " are listed." } }
+            @if total > listed.len() { p.hint { "Only the first " (listed.len()) " are listed." } }
         } } }
     }
 }
@@ -110,7 +122,7 @@ fn short_line(context: &RequestContext, problem: &Problem) -> Markup {
 
     html! { li data-problem=(problem.kind) data-subject=(problem.subject.name) {
         @match path(&problem.subject) {
-            Some(path) => a href=(path) { (cells) },
+            Some(path) => a href=(path) { (cells) (errors(problem)) },
             None => details.fold {
                 summary { (cells) }
                 div.remedy {
@@ -120,6 +132,17 @@ fn short_line(context: &RequestContext, problem: &Problem) -> Markup {
             },
         }
     } }
+}
+
+/// The most frequent errors of a problem, in the last row of its line.
+fn errors(problem: &Problem) -> Markup {
+    html! { @if !problem.errors.is_empty() { span.errors {
+        @for error in problem.errors.iter().take(MAX_ERRORS) {
+            " " b { (grouped(error.count)) }
+            " " span.status.bad { (error.cause) }
+            " " samp.cut title=(error.text) { (error.text) }
+        }
+    } } }
 }
 
 /// What the time `since` of a problem means.
@@ -134,10 +157,7 @@ fn since_label(problem: &Problem) -> &'static str {
 /// Says what a click on a problem's line shows.
 fn invitation(problem: &Problem) -> &'static str {
     match problem.kind {
-        ProblemKind::Failing
-        | ProblemKind::Blocked
-        | ProblemKind::FailedDeliveries
-        | ProblemKind::Retrying => "Review failures",
+        _ if problem.is_about_failures() => "Review failures",
         ProblemKind::Lagging | ProblemKind::BackingOff => "See the backlog",
         ProblemKind::Rejecting | ProblemKind::RequestsRejected => "See why",
         _ => "What to do",
@@ -161,7 +181,10 @@ pub fn line(context: &RequestContext, problem: &Problem) -> Markup {
 /// What is wrong, and what to do.
 pub fn text(problem: &Problem) -> Markup {
     html! {
-        (prose(&problem.message)) " "
+        @if problem.is_about_failures() {
+            strong { (prose(problem.summary())) } " " (prose(problem.details())) br;
+        }
+        @else { (prose(&problem.message)) " " }
         @if problem.kind == ProblemKind::ServiceDown && let Some(since) = problem.since {
             (since_label(problem)) (time_ago(since)) ". "
         }

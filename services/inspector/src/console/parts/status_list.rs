@@ -109,10 +109,8 @@ impl StatusRow {
         let text = match problem.kind {
             _ if undelivered.is_empty() => problem.label.clone(),
             // The numbers already say what these labels would.
-            ProblemKind::Failing
-            | ProblemKind::FailedDeliveries
-            | ProblemKind::Retrying
-            | ProblemKind::Lagging => undelivered,
+            _ if problem.is_about_failures() => undelivered,
+            ProblemKind::Lagging => undelivered,
             _ => format!("{}, {undelivered}", problem.label),
         };
         (problem_view::tone(problem), text)

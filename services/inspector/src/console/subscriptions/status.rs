@@ -14,7 +14,7 @@ use crate::ui::layout::finding;
 use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::phrases::{capped, counted, pending_count};
 use crate::ui::words::{Tone, count, grouped, prose, time_until};
-use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery};
+use hooks_inspector_api::problems::{Problem, ProblemQuery};
 use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_push_api::{Lag, SubscriptionState};
 use maud::{Markup, html};
@@ -88,12 +88,6 @@ impl StatusPanel {
         self.retrying + self.given_up
     }
 
-    /// Whether this problem says that deliveries wait for a receiver that is down.
-    fn is_outage(&self, problem: &Problem) -> bool {
-        problem.kind == ProblemKind::Failing
-            && (problem.needs_attention() || self.waiting.events > 0)
-    }
-
     /// Whether deliveries wait for a time to pass, which an operator can cut short.
     fn is_delayed(&self) -> bool {
         let activity = &self.activity;
@@ -130,28 +124,13 @@ impl StatusPanel {
         } }
     }
 
-    /// Renders the problems that the causes don't tell, including those of the relay.
+    /// Renders its problems with their advice, and those of the relay.
     pub fn problem_list(&self, context: &RequestContext) -> Markup {
         let is_operator = context.caller.is_operator();
 
-        let mut lines = Vec::new();
-        let untold = self
-            .own_problems()
-            .filter(|problem| !is_told_by_causes(problem));
-        for problem in untold.chain(self.problems.of_relay()) {
-            if is_operator && self.is_outage(problem) {
-                let words = html! {
-                    strong { (prose(&problem.message)) } br; (prose(&problem.next_step.advice))
-                };
-                lines.push(finding(
-                    problem_view::tone(problem),
-                    words,
-                    self.retry_button(context),
-                ));
-            } else {
-                lines.push(problem_view::line(context, problem));
-            }
-        }
+        let problems = self.own_problems().chain(self.problems.of_relay());
+        let mut lines =
+            Vec::from_iter(problems.map(|problem| problem_view::line(context, problem)));
 
         if self.activity.blocked_by.is_some() {
             let words = html! {
@@ -161,16 +140,12 @@ impl StatusPanel {
         }
 
         // While deliveries are retrying, the button of the failures ends the delay.
-        if is_operator && self.is_delayed() && self.retrying == 0 && !self.is_down() {
+        if is_operator && self.is_delayed() && self.retrying == 0 && self.waiting.events > 0 {
             let words = html! { "The backlog is waiting for its next attempt." };
             lines.push(finding(Tone::Busy, words, self.retry_button(context)));
         }
 
         html! { @if !lines.is_empty() { ul.findings { @for line in lines { (line) } } } }
-    }
-
-    fn is_down(&self) -> bool {
-        self.own_problems().any(|problem| self.is_outage(problem))
     }
 
     /// When the next request starts, unless one is in progress or none will start.
@@ -218,15 +193,12 @@ impl StatusPanel {
     }
 
     /// Renders the heading of the causes, with the buttons for all failures.
-    pub fn failure_head(&self, context: &RequestContext, causes: usize) -> Markup {
+    pub fn failure_head(&self, context: &RequestContext) -> Markup {
         let exists = self.subscription.state != SubscriptionState::Deleted;
-        let has_buttons = exists && context.caller.is_operator() && !self.is_down();
+        let has_buttons = exists && context.caller.is_operator();
 
         html! { @if self.failures() > 0 { div.head {
-            h2 {
-                (capped(self.failures(), "failure"))
-                @if causes > 0 { ", with " (counted(causes as i64, "cause")) }
-            }
+            h2 { (capped(self.failures(), "failure")) }
             @if has_buttons { (self.bulk_buttons(context)) }
         } } }
     }
@@ -261,24 +233,4 @@ impl StatusPanel {
         let label = html! { (icon("retry")) "Retry " (words) };
         confirm::link(&path, label, "button primary")
     }
-
-    /// Folds the problems that the causes tell, because their advice is on no other page.
-    pub fn failure_advice(&self, context: &RequestContext) -> Markup {
-        let told: Vec<_> = self
-            .own_problems()
-            .filter(|problem| is_told_by_causes(problem))
-            .collect();
-
-        html! { @if !told.is_empty() { details.more {
-            summary { "What to do" }
-            ul.findings { @for problem in told { (problem_view::line(context, problem)) } }
-        } } }
-    }
-}
-
-fn is_told_by_causes(problem: &Problem) -> bool {
-    matches!(
-        problem.kind,
-        ProblemKind::Retrying | ProblemKind::FailedDeliveries
-    )
 }

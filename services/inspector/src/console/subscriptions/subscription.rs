@@ -3,12 +3,13 @@
 use super::facts;
 use super::status::StatusPanel;
 use crate::console::parts::chart::AttemptChart;
-use crate::console::parts::failures::{CauseCard, FailureGroups, MAX_OPEN, Place};
+use crate::console::parts::failures::{CauseCard, MAX_OPEN, Place};
 use crate::console::parts::newest::NewestEvents;
 use crate::console::parts::outcome;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::push::api::subscriptions::{find, listed_url};
+use crate::push::failure_groups::FailureGroups;
 use crate::push::store;
 use crate::sources::series::{self, Aggregate};
 use crate::ui::fields::{button, copy_icon};
@@ -21,15 +22,19 @@ use crate::ui::phrases::pending_count;
 use crate::ui::plot::{self, Span, Unit};
 use crate::ui::words::{duration, grouped, time_ago};
 use hooks_actions::push::ordering;
+use hooks_core::Timestamp;
 use hooks_inspector_api::overview::{Period, Point};
 use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_push_api::{BlockedKey, SubscriptionState};
 use maud::{Markup, html};
+use time::OffsetDateTime;
 
 /// How many events fill the room beside the facts.
 const NEWEST_ROWS: usize = 11;
 /// How many of these rows a cause displaces.
 const ROWS_PER_CAUSE: usize = 4;
+/// How many blocked keys are shown. The others are folded.
+const MAX_OPEN_KEYS: usize = 5;
 const REFRESH_SECONDS: u8 = 5;
 
 /// The title of a subscription's pages.
@@ -59,7 +64,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         AttemptChart::of_subscription(&context, &subscription.id, source, period, span.axis)
             .await?;
     let mut newest = None;
-    if groups.count() < MAX_OPEN {
+    if groups.count() < MAX_OPEN && blocked.is_empty() {
         let rows = NEWEST_ROWS - ROWS_PER_CAUSE * groups.count();
         newest = Some(NewestEvents::read(&context, source, Some(&subscription.id), rows).await?);
     }
@@ -84,9 +89,8 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
 
         div.split {
             section id="recent" data-fresh=(REFRESH_SECONDS) {
-                (status.failure_head(&context, groups.count()))
+                (status.failure_head(&context))
                 (causes)
-                (status.failure_advice(&context))
                 @if groups.has_response() { (outcome::offer_to_record(&context, &subscription)) }
                 (blocked_keys(&subscription, &blocked))
                 @if let Some(newest) = &newest { (newest.render(&context, Markup::default())) }
@@ -158,23 +162,27 @@ fn actions(context: &RequestContext, subscription: &Subscription) -> Markup {
 }
 
 fn blocked_keys(subscription: &Subscription, keys: &[BlockedKey]) -> Markup {
+    let (open, folded) = keys.split_at(keys.len().min(MAX_OPEN_KEYS));
+
+    html! { @if !keys.is_empty() {
+        div.head { h2 { "Blocked keys" } }
+        (key_table(subscription, open))
+        @if !folded.is_empty() { details.more id="more-keys" {
+            summary { (folded.len()) " more" }
+            (key_table(subscription, folded))
+        } }
+    } }
+}
+
+fn key_table(subscription: &Subscription, keys: &[BlockedKey]) -> Markup {
     let source = &subscription.source;
-    let settings = &subscription.settings;
-    let explanation = if settings.debounce.is_some() {
-        "Requests for the keys of these events keep failing, although newer events have arrived."
-    } else {
-        "Later events with the same key wait for these deliveries, so fix the receiver and retry \
-         them. If you cancel one instead, the receiver never gets that event."
-    };
-    let without_value = if settings.ordering_key.is_some() {
+    let without_value = if subscription.settings.ordering_key.is_some() {
         "not shown"
     } else {
         "all events"
     };
 
-    html! { @if !keys.is_empty() {
-        div.head { h2 { "Blocked keys" } }
-        p { (explanation) }
+    html! {
         div.card.scroll { table.records {
             thead { tr {
                 th { "Event" } th { "Key" } th { "Failing since" } th.num { "Waiting" }
@@ -196,7 +204,17 @@ fn blocked_keys(subscription: &Subscription, keys: &[BlockedKey]) -> Markup {
                 }
             } } }
         } }
-    } }
+    }
+}
+
+/// Ends a series with the value in its headline, which the samples trail by up to a minute.
+fn with_current(samples: &[Point], value: f64) -> Vec<Point> {
+    let mut points = samples.to_vec();
+    points.push(Point {
+        at: Timestamp(OffsetDateTime::now_utc()),
+        value,
+    });
+    points
 }
 
 /// Plots the size of the backlog and the age of its oldest event, each below its current value.
@@ -213,12 +231,15 @@ fn backlog_plots(
         plot::lines(name, points, ("", &[]), unit, span, &list).with_headline(name, &path, current)
     };
 
-    let size = chart("Backlog", sizes, Unit::Number, pending_count(lag));
+    let sizes = with_current(sizes, lag.events as f64);
+    let ages = with_current(ages, lag.oldest_seconds.unwrap_or_default());
+
+    let size = chart("Backlog", &sizes, Unit::Number, pending_count(lag));
     let (oldest, legend) = match lag.oldest_seconds {
         Some(seconds) => (duration(seconds), "now"),
         None => ("–".to_owned(), ""),
     };
-    let age = chart("Oldest in the backlog", ages, Unit::Seconds, oldest);
+    let age = chart("Oldest in the backlog", &ages, Unit::Seconds, oldest);
 
     html! { (size.with_legend("waiting or retrying")) (age.with_legend(legend)) }
 }

@@ -14,7 +14,8 @@ use hooks_filter::Json;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
-use std::collections::{BTreeSet, HashMap};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use traffic::{Provider, Sent, traffic, words};
 
 /// A kind of event that the handler can't deal with.
@@ -264,6 +265,27 @@ impl Incident {
         self.bugs.iter().any(|(bug, _)| matches(bug))
     }
 
+    /// The failures for each error, the most frequent first. Each bug has its own. Other failures
+    /// have one for each type of event, which is the grouping that most invites a false claim.
+    fn errors(&self) -> Vec<Vec<i64>> {
+        let mut by_error: BTreeMap<&str, Vec<i64>> = BTreeMap::new();
+        for sequence in &self.failed {
+            let bug = self
+                .bugs
+                .iter()
+                .find(|(_, planted)| planted.contains(sequence));
+            let error = match bug {
+                Some((bug, _)) => bug.field,
+                None => self.sent[*sequence as usize].event_type,
+            };
+            by_error.entry(error).or_default().push(*sequence);
+        }
+
+        let mut errors = Vec::from_iter(by_error.into_values());
+        errors.sort_by_key(|sequences| Reverse(sequences.len()));
+        errors
+    }
+
     /// The failed events and their delivered neighbours, as the inspector's statements read them.
     fn events(&self) -> (Vec<Event>, Vec<Event>) {
         let failed: Vec<i64> = self.failed.iter().rev().take(MAX_EVENTS).copied().collect();
@@ -440,6 +462,7 @@ fn is_equivalent(shared: &Shared, bug: &Bug) -> bool {
 
 #[derive(Debug, Default)]
 struct Score {
+    records_errors: bool,
     incidents: usize,
     bugs: usize,
     named: usize,
@@ -459,11 +482,16 @@ impl Score {
             applications: 0,
             is_named_undivided: false,
         };
-        let result = parts::find(&mut examination, &failed, &neighbours).now_or_never();
+        let mut errors = Vec::new();
+        if self.records_errors {
+            errors = incident.errors();
+        }
+
+        let result = parts::find(&mut examination, &failed, &errors, &neighbours).now_or_never();
         let Some(Ok(patterns)) = result else {
             panic!("a simulation neither waits nor fails");
         };
-        assert!(examination.applications <= 7);
+        assert!(examination.applications <= 7 + errors.len().min(3));
 
         self.incidents += 1;
         self.bugs += incident.bugs.len();
@@ -485,9 +513,21 @@ impl Score {
 
 #[test]
 fn planted_bugs_are_named_and_fewer_than_one_claim_in_a_hundred_is_false() {
+    simulate(false);
+}
+
+#[test]
+fn recorded_errors_keep_false_claims_below_one_in_a_hundred() {
+    simulate(true);
+}
+
+fn simulate(records_errors: bool) {
     let default_rounds = hooks_testkit::small_or_full(2, 8);
     let rounds: u64 = hooks_testkit::size("HOOKS_TEST_INCIDENTS", default_rounds);
-    let [mut many, mut few, mut two, mut three, mut innocent] = [(); 5].map(|()| Score::default());
+    let [mut many, mut few, mut two, mut three, mut innocent] = [(); 5].map(|()| Score {
+        records_errors,
+        ..Score::default()
+    });
 
     for (number, bug) in (0..).zip(&BUGS) {
         let named_before = many.named + few.named;

@@ -1,5 +1,6 @@
 //! Reads the facts from which the rules derive problems.
 
+use crate::push::cause::Cause;
 use crate::state::State;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
@@ -8,9 +9,7 @@ use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::MIN_UNMATCHED;
 use hooks_push_api::timeout::{ShortLivedSignature, Timeout};
-use hooks_push_api::{
-    Lag, Outcome, SignatureRenewal, SigningScheme, SubscriptionState, WindowReason,
-};
+use hooks_push_api::{Lag, SignatureRenewal, SigningScheme, SubscriptionState, WindowReason};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::HashMap;
@@ -64,6 +63,7 @@ pub struct SubscriptionFacts {
     /// The database's time, with which the other times are compared.
     pub read_at: OffsetDateTime,
     pub has_script: bool,
+    pub ordered: bool,
     pub has_ordering_key: bool,
     pub is_debounced: bool,
     /// The encrypted settings, if they contain certificates.
@@ -120,6 +120,8 @@ pub struct SubscriptionFacts {
     pub blocked_since: Option<OffsetDateTime>,
     /// The deliveries that block their keys, oldest failure first.
     pub blockers: Vec<DeliveryId>,
+    /// How many events wait for those deliveries.
+    pub blocked_events: i64,
     /// With `debounce`: the last delivery that was tried for the first blocker's key.
     pub blocked_example: Option<Json<LastTry>>,
     /// The first failure of the open delivery that has been failing longest.
@@ -130,8 +132,12 @@ pub struct SubscriptionFacts {
     pub retrying: i64,
     /// How many of them a user has queued again, without a try since then.
     requeued: i64,
-    /// The last response to the newest of them.
-    pub newest_retry_status: Option<i32>,
+    /// The most frequent cause among a hundred of them.
+    pub retry_cause: Option<Cause>,
+    /// How many different causes those have.
+    pub retry_causes: i64,
+    /// Whether the recorded response to one of those names the handler's error.
+    pub retries_name_error: bool,
     /// Its filter, if its source's provider sends only some types.
     pub filter: Option<Value>,
     /// Those types.
@@ -144,6 +150,12 @@ impl SubscriptionFacts {
         Some(Timeout(std::time::Duration::from_secs_f64(
             self.timeout_seconds?,
         )))
+    }
+
+    /// When the oldest failure began that still lasts. With `debounce`, it outlives its delivery.
+    pub fn first_failure_at(&self) -> Option<OffsetDateTime> {
+        let beginnings = [self.retrying_since, self.blocked_since];
+        beginnings.into_iter().flatten().min()
     }
 
     /// How many open deliveries have failed since they were queued, as the workspace counts them.
@@ -166,10 +178,12 @@ impl SubscriptionFacts {
 pub struct LastTry {
     pub id: DeliveryId,
     pub sequence: i64,
-    pub status: Option<i32>,
+    pub cause: Option<Cause>,
+    /// Whether the recorded response names the handler's error.
+    pub names_error: bool,
+    /// The relay's own description of the failure.
     pub error: Option<String>,
     pub signature: Option<SignatureRenewal>,
-    pub outcome: Option<Outcome>,
 }
 
 /// The presets whose signatures are short-lived.

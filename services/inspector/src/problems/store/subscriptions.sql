@@ -24,7 +24,7 @@ lag as materialized (
 ),
 subscriptions as (
     select subscription.id, subscription.name, subscription.source, subscription.updated_at,
-        subscription.ordering_key is not null as has_ordering_key,
+        subscription.ordered, subscription.ordering_key is not null as has_ordering_key,
         subscription.debounce is not null as is_debounced,
         'transform' = any(subscription.encrypted_names) as has_script,
         case when 'tls' = any(subscription.encrypted_names)
@@ -75,12 +75,12 @@ select subscription.*, now() as read_at,
     end as failing_since,
     failures.total as failed, failures.since as failed_since,
     blocked.since as blocked_since, coalesce(blocked.ids, '{}') as blockers,
+    coalesce(blocked.waiting, 0) as blocked_events,
     script.cancels_all as script_cancels_all,
     retrying.since as retrying_since,
     retries.total as retrying, retries.requeued,
-    (select status from hooks_relay.attempts
-     where delivery_id = retries.newest_id and not late
-     order by number desc limit 1) as newest_retry_status,
+    retry_causes.most_frequent as retry_cause, retry_causes.total as retry_causes,
+    retry_causes.has_error_key is true as retries_name_error,
     examples.failed as failed_example, examples.open as open_example,
     examples.blocked as blocked_example
 from subscriptions subscription
@@ -113,7 +113,8 @@ cross join lateral (
 ) script
 -- The deliveries that block their keys.
 cross join lateral (
-    select min(since) as since, array_agg(delivery_id order by since, sequence) as ids
+    select min(since) as since, array_agg(delivery_id order by since, sequence) as ids,
+        sum(waiting)::bigint as waiting
     from hooks_relay.blocked_keys(subscription.id)
     where subscription.has_ordering_key and subscription.open > 1
         or subscription.is_debounced and subscription.open > 0
@@ -175,10 +176,9 @@ left join lateral (
 -- Its open deliveries that have been tried. Those are due last.
 cross join lateral (
     select count(*) as total, array_agg(id) as ids,
-        count(*) filter (where tries_since_queued = 0) as requeued,
-        max(id) filter (where not from_other_source) as newest_id
+        count(*) filter (where tries_since_queued = 0) as requeued
     from (
-        select id, from_other_source, attempts + unsent_total as tries,
+        select id, attempts + unsent_total as tries,
             cycle_attempts + unsent as tries_since_queued
         from hooks_relay.deliveries
         where retrying.id is not null
@@ -189,6 +189,15 @@ cross join lateral (
     ) due_last
     where tries > 0
 ) retries
+-- Why a hundred of those fail.
+cross join lateral (
+    select mode() within group (order by cause) as most_frequent, count(distinct cause) as total,
+        bool_or(error_key is not null) as has_error_key
+    from unnest(retries.ids[1:100]) as retried (id)
+    cross join lateral (
+        select cause, error_key from hooks_relay.deliveries_with_cause where id = retried.id offset 0
+    ) failure
+) retry_causes
 -- The streak is the failed tries since the last success. On a quiet source, the retries of a few bad
 -- events are enough for one. It is only examined once it would count as an outage (`BRIEF_FAILURE`).
 cross join lateral (
@@ -223,14 +232,15 @@ cross join lateral (
     ) failed_try
     where at > subscription.recovered_at and (
         -- The request has not reached the handler.
-        error_kind is not null
+        error_kind in ('dns', 'connection_refused', 'tls')
         -- The receiver did not respond like this while it accepted other events.
         or response_seen_since > subscription.recovered_at
         -- The event has begun to fail after the last success, and no alert has counted it.
         or event_fails_since > greatest(subscription.recovered_at, (
-            select max(announced_at)
-            from hooks_relay.tracked_problems
-            where kind in ('retrying', 'blocked') and subject = subscription.id collate "default"))
+            select announced_at
+            from hooks_relay.incidents
+            where kind = 'retrying' and subject = subscription.id collate "default"
+                and closed_at is null))
     )
 ) new_failure
 -- The last tries of the deliveries that `failures`, `retrying` and `last_tried` have found. It
@@ -244,15 +254,20 @@ cross join lateral (
             jsonb_build_object(
                 'id', delivery.id,
                 'sequence', delivery.sequence,
-                'status', case when delivery.unsent_reason is null then attempt.status end,
-                'outcome', case when delivery.unsent_reason is null then attempt.outcome end,
+                'cause', case
+                    when delivery.unsent_reason is not null then 'not_sent'
+                    else coalesce(attempt.status::text, attempt.error_kind, attempt.outcome)
+                end,
+                'names_error', attempt.error_key is not null,
                 'error', coalesce(
                     delivery.unsent_reason, attempt.error, replace(delivery.failure, '_', ' ')),
                 'signature', attempt.signature
             ) as example
         from hooks_relay.deliveries delivery
+        -- While a delivery is being sent again, its last result is that of the attempt before.
         left join hooks_relay.attempts attempt
-            on attempt.delivery_id = delivery.id and attempt.number = delivery.attempts
+            on attempt.delivery_id = delivery.id
+                and attempt.number = delivery.attempts - (delivery.state = 'processing')::int
                 and attempt.outcome <> 'succeeded'
         where coalesce(failures.newest_id, retrying.id, last_tried.id) is not null
             and delivery.id in (failures.newest_id, retrying.id, last_tried.id)

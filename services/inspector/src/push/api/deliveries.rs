@@ -5,6 +5,7 @@ use crate::event_log::store::events::{self, WITHOUT_BODY};
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Json, NoContent, Query, RequestContext, paging, period_start};
+use crate::push::cause::FailureGroup;
 use crate::push::deliveries::{self, BulkFilter, RetrySummary};
 use crate::push::store::deliveries::{CancelScope, DeliveryFilter, count_failed, count_pending};
 use crate::push::{credential, rights, store, timeout};
@@ -47,6 +48,17 @@ fn source_filter(requested: Option<String>, visible: VisibleSources) -> Option<V
     Some(vec![source])
 }
 
+/// Parses the parameter `error`.
+fn failure_group(id: Option<&str>) -> Result<Option<FailureGroup>, Error> {
+    let group = id.map(str::parse).transpose();
+    group.map_err(|_| {
+        Error::invalid(
+            "error: must be the id of an error in the list of problems, such as 503, timeout or \
+             500.9f3a61c07be2d845",
+        )
+    })
+}
+
 /// Lists the matching deliveries that the caller may see.
 pub(crate) async fn list(
     context: RequestContext,
@@ -57,6 +69,11 @@ pub(crate) async fn list(
     // PostgreSQL rejects text with NUL.
     if before_id.as_ref().is_some_and(|id| id.contains('\0')) {
         return Err(paging::invalid_cursor());
+    }
+
+    let group = failure_group(query.error.as_deref())?;
+    if group.is_some() && query.subscription.is_none() {
+        return Err(Error::invalid("error: also give the `subscription`"));
     }
 
     let visible = context.caller.visible_sources();
@@ -79,6 +96,7 @@ pub(crate) async fn list(
             .map(|(id, source)| (id, source.as_str())),
         sources: sources.as_deref(),
         state: query.state,
+        group: group.as_ref(),
         from: period_start(query.last.as_deref(), query.from.map(Into::into))?,
         until: query.until.map(Into::into),
         before_sequence,
@@ -325,7 +343,7 @@ pub(crate) async fn bulk_retry(
         from: input.from.map(Into::into),
         until: input.until.map(Into::into),
         status: input.status,
-        cause: None,
+        cause: failure_group(input.error.as_deref())?,
         ids: input.ids,
         state: input.state,
         within: None,

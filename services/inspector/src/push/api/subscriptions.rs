@@ -20,7 +20,7 @@ use hooks_inspector_api::push::{
 };
 use hooks_push_api::alerts::AlertFormat;
 use hooks_push_api::encrypted::EncryptedSetting;
-use hooks_push_api::rejection::{self, COMMON_CAUSES, READ_FIRST};
+use hooks_push_api::rejection::{self, READ_FIRST};
 use hooks_push_api::settings::{NewSubscription, SubscriptionSettings, sign_by_default};
 use hooks_push_api::{KeyPreview, Outcome, RemovedCredential};
 use hooks_verify::{SignatureObstacle, signs_forms, signs_url};
@@ -759,7 +759,7 @@ fn rejected_test_advice(
     if test_note(context, subscription, test).is_some() {
         return None;
     }
-    form_advice(subscription).or_else(|| Some(format!("{READ_FIRST} {COMMON_CAUSES}")))
+    form_advice(subscription).or_else(|| Some(READ_FIRST.to_owned()))
 }
 
 /// Says why the response to a test may be misleading.

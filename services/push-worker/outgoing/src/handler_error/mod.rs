@@ -68,7 +68,7 @@ impl HandlerError {
     }
 
     /// What the errors of one bug share, whichever event caused them. `None` if nothing is stored,
-    /// or if the response doesn't [name an error](names_an_error).
+    /// or if the response says no more than its status, like "Internal Server Error".
     ///
     /// Whoever sees a key can check guesses with it, so it doesn't depend on the `hidden` texts.
     pub fn key(&self, hidden: &Secrets) -> Option<i64> {
@@ -92,13 +92,6 @@ pub fn headline(stored: &str) -> String {
 pub fn first_function(stored: &str) -> Option<String> {
     let extract = Extract::of(cut(stored, MAX_READ_BYTES));
     frames::function(&extract.frame)
-}
-
-/// Whether a stored response says more than its status. An empty body doesn't, and neither does
-/// "Internal Server Error" or the page that a framework shows for every error in production.
-pub fn names_an_error(stored: &str) -> bool {
-    let extract = Extract::of(cut(stored, MAX_READ_BYTES));
-    pattern::names_an_error(&extract.message)
 }
 
 /// Masks further secrets in a stored response. If its markup hides one from `mask`, only its

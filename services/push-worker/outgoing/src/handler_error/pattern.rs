@@ -45,7 +45,7 @@ pub(super) fn key(message: &str, function: Option<&str>) -> Option<i64> {
 }
 
 /// Whether a message has more than filler and apologies.
-pub(super) fn names_an_error(message: &str) -> bool {
+fn names_an_error(message: &str) -> bool {
     let mut rest = message.replace('’', "'");
     for apology in APOLOGIES {
         rest = rest.replace(apology, "");

@@ -6,7 +6,7 @@
 //! NestJS 11.2, Next.js 16.5, Rails 6.1 and Sinatra 3.0.
 
 use crate::handler_errors::find;
-use hooks_outgoing::handler_error::{HandlerError, first_function, names_an_error};
+use hooks_outgoing::handler_error::{HandlerError, first_function};
 use hooks_verify::mask::Secrets;
 use std::path::Path;
 
@@ -76,7 +76,6 @@ fn response_that_says_no_more_than_its_status_has_no_key() {
     ] {
         let error = find(body);
 
-        assert!(!names_an_error(&error.stored), "{error:?}");
         assert_eq!(error.key(&Secrets::default()), None, "{error:?}");
     }
 }
@@ -89,7 +88,6 @@ fn error_beside_filler_has_a_key() {
     ] {
         let error = find(body);
 
-        assert!(names_an_error(&error.stored), "{error:?}");
         assert!(error.key(&Secrets::default()).is_some(), "{error:?}");
     }
 }

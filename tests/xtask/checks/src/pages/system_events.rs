@@ -7,9 +7,12 @@ use hooks_testkit::generated::check_section;
 use std::collections::BTreeSet;
 
 const SUBSCRIPTION: &str = "sub_01kdy2r8n0f5j3p7s1v6y9a4ce";
-/// Replaces `PAUSED` in the data of an event.
-const PAUSED: &str = "Subscription shop has been paused for 60 minutes. 227 events are in the backlog. \
-    Run `hooksctl subscriptions resume shop` to send them.";
+/// Texts that the inspector writes. They replace their names in the data of an event.
+const RETRYING: &str = "18 events fail with 500 at subscription shop, and 30 more wait behind them. \
+    Event github/17 has been failing for 5 minutes. 11 keys are blocked. hooks keeps retrying. Run \
+    `hooksctl subscriptions show shop` to see what to do.";
+const RESUMED: &str = "Subscription shop was resumed. The problem lasted 66 minutes, from Jan 15, \
+    07:54 to 09:00 UTC.";
 
 struct SystemEvent {
     kind: &'static str,
@@ -23,66 +26,32 @@ struct SystemEvent {
 
 const EVENTS: &[SystemEvent] = &[
     SystemEvent {
-        kind: "subscription.failing",
-        when: "Every try of an active subscription has failed for five minutes, including those \
-            that sent no request. `status` and `error` describe the last try. `pending` counts the \
-            events that wait; if it `is_upper_bound`, there may be fewer. The incident stays open \
-            while any delivery keeps failing, so a [repeated](#repeated-alerts) event can also \
-            mean that many do while others succeed. Its `error` is then null.",
+        kind: "problem.opened",
+        when: "A [problem](troubleshooting.md) has lasted, has become an error, or has \
+            [got worse](#repeated-alerts).",
         subject: SUBSCRIPTION,
         count: 1,
-        data: r#"{"status": 503, "error": "the receiver responded with status 503",
-            "pending": 42, "is_upper_bound": false, "since": null}"#,
+        data: r#"{"kind": "retrying", "severity": "warning", "subject": "shop", "since": null,
+            "subject_kind": "subscription", "source": "github", "cause": "500", "size": 48,
+            "summary": "RETRYING", "text": "RETRYING"}"#,
     },
     SystemEvent {
-        kind: "subscription.recovered",
-        when: "The incident `subscription.failing` has ended. `data` counts what is still \
-            stuck at that moment: `blocked_keys` up to 20, and the deliveries that are `retrying` \
-            or given up (`failed`) up to 1,000.",
+        kind: "problem.ended",
+        when: "A problem has ended. If another type has announced it, `after` names that type.",
         subject: SUBSCRIPTION,
         count: 1,
-        data: r#"{"blocked_keys": 0, "retrying": 3, "failed": 1, "reason": "repaired",
-            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
+        data: r#"{"kind": "paused", "severity": "warning", "subject": "shop",
+            "subject_kind": "subscription", "source": "github", "reason": "repaired",
+            "summary": "Events wait, because the subscription is paused.", "text": "RESUMED",
+            "since": "2026-01-15T07:54:00Z", "until": "2026-01-15T09:00:00Z"}"#,
     },
     SystemEvent {
-        kind: "subscription.lagging",
-        when: "An event has waited 15 minutes for its first try. [Lag](subscriptions.md#lag) \
-            explains `limited_by`.",
-        subject: SUBSCRIPTION,
+        kind: "problem.reminder",
+        when: "Once a day, this names up to ten incidents that are still open.",
+        subject: "",
         count: 1,
-        data: r#"{"limited_by": "receiver", "pending": 4200, "is_upper_bound": false,
-            "since": null}"#,
-    },
-    SystemEvent {
-        kind: "subscription.caught_up",
-        when: "After `subscription.lagging`, no event has been waiting five minutes for its first \
-            try.",
-        subject: SUBSCRIPTION,
-        count: 1,
-        data: r#"{"reason": "repaired",
-            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
-    },
-    SystemEvent {
-        kind: "subscription.blocked",
-        when: "A delivery has been failing for 15 minutes, and events with the same [ordering \
-            key](../concepts/ordering.md) wait for it. `data` names the one that has been failing \
-            longest; `pending` counts up to 1,000, and `blocked_keys` up to 20. The event never \
-            contains a key's value. It is not sent during `subscription.failing`. With \
-            `debounce`, it is enough that a key keeps failing while its events are replaced. \
-            Then `data.debounce` is true, and the delivery may already have been replaced.",
-        subject: SUBSCRIPTION,
-        count: 1,
-        data: r#"{"delivery_id": "dlv_01kdy3v5g0c8w2m6q9t4x7z1bh", "source": "github",
-            "sequence": 17, "pending": 3, "blocked_keys": 2, "since": null}"#,
-    },
-    SystemEvent {
-        kind: "subscription.unblocked",
-        when: "After `subscription.blocked`, no event waits for a delivery that has been failing \
-            for 15 minutes. `data` counts what is still stuck, as in `subscription.recovered`.",
-        subject: SUBSCRIPTION,
-        count: 1,
-        data: r#"{"blocked_keys": 0, "retrying": 0, "failed": 0, "reason": "repaired",
-            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
+        data: r#"{"incidents": [{"kind": "paused", "subject": "shop"}], "text":
+            "1 alert is still open: shop (paused). Run `hooksctl status` to see what to do."}"#,
     },
     SystemEvent {
         kind: "subscription.disabled",
@@ -117,33 +86,6 @@ const EVENTS: &[SystemEvent] = &[
         subject: SUBSCRIPTION,
         count: 120,
         data: r#"{"source": "github", "deliveries": 20, "events": 100}"#,
-    },
-    SystemEvent {
-        kind: "source.rejecting",
-        when: "Over five minutes, a source has rejected at least three requests that \
-                look like its provider's (`from_provider`). If its verifier cannot tell, \
-                any three since its last event count. `status` and `error` describe the \
-                last request.",
-        subject: "github",
-        count: 1,
-        data: r#"{"source": "github", "rejected": 12, "status": 401, "error": "bad_signature",
-            "since": null}"#,
-    },
-    SystemEvent {
-        kind: "source.silent",
-        when: "A source with `expect_every` has had no event for that long.",
-        subject: "github",
-        count: 1,
-        data: r#"{"source": "github", "expect_every_seconds": 300, "since": null}"#,
-    },
-    SystemEvent {
-        kind: "source.recovered",
-        when: "The incident `source.rejecting` or `source.silent` has ended. `after` \
-            says which. If `setting_changed` is true, `expect_every` was raised or removed instead.",
-        subject: "github",
-        count: 1,
-        data: r#"{"source": "github", "after": "source.silent", "reason": "repaired",
-            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
     },
     SystemEvent {
         kind: "recovery.failed",
@@ -183,37 +125,6 @@ const EVENTS: &[SystemEvent] = &[
             "lost_until": "2026-01-15T09:00:19Z"}"#,
     },
     SystemEvent {
-        kind: "problem.opened",
-        when: "A [problem](troubleshooting.md) without a type of its own has lasted, or \
-                has become an error. More than ten of one `kind` at once become one \
-                event, whose `subjects` has the `subject` and `source` of each, up to 1,000 \
-                per event. They can end separately.",
-        subject: SUBSCRIPTION,
-        count: 1,
-        data: r#"{"kind": "paused", "severity": "warning", "subject": "shop", "since": null,
-            "subject_kind": "subscription", "source": "github",
-            "summary": "PAUSED", "text": "PAUSED"}"#,
-    },
-    SystemEvent {
-        kind: "problem.ended",
-        when: "Such a problem has ended. If another type has announced it, `after` \
-                names that type.",
-        subject: SUBSCRIPTION,
-        count: 1,
-        data: r#"{"kind": "paused", "severity": "warning", "subject": "shop",
-            "subject_kind": "subscription", "source": "github",
-            "summary": "Events wait, because the subscription is paused.",
-            "text": "Subscription shop was resumed.", "reason": "repaired",
-            "since": "2026-01-15T08:54:00+00:00", "until": "2026-01-15T09:00:00+00:00"}"#,
-    },
-    SystemEvent {
-        kind: "problem.reminder",
-        when: "Once a day, this names up to ten incidents that are still open.",
-        subject: "",
-        count: 1,
-        data: r#"{"incidents": [{"kind": "paused", "subject": "shop"}]}"#,
-    },
-    SystemEvent {
         kind: "evaluation.stopped",
         when: "No inspector has checked for problems for ten minutes. A push-worker sends this \
             once, also if no inspector has ever run. Until an inspector checks again, **no incident \
@@ -226,7 +137,8 @@ const EVENTS: &[SystemEvent] = &[
 
 /// Stores the event and returns its body, with fixed times.
 async fn example(db: &TestDb, event: &SystemEvent) -> String {
-    let data = event.data.replace("PAUSED", PAUSED);
+    let data = event.data.replace("RETRYING", RETRYING);
+    let data = data.replace("RESUMED", RESUMED);
     let is_recent = data.contains(r#""since": null"#);
     let minutes_ago: i32 = if event.kind == "evaluation.stopped" {
         10
@@ -270,7 +182,8 @@ async fn example(db: &TestDb, event: &SystemEvent) -> String {
         .get(0)
 }
 
-/// [`EVENTS`] must have exactly the types for which the database has a message.
+/// [`EVENTS`] must have exactly the types for which the database has a message, besides those of
+/// incidents.
 async fn compare_types(db: &TestDb) -> Findings {
     let sql = r"select found[1]
         from pg_proc, regexp_matches(prosrc, 'when ''(\w+\.[\w.]+)''', 'g') found
@@ -278,7 +191,8 @@ async fn compare_types(db: &TestDb) -> Findings {
     let rows = db.query(sql, &[]).await;
     let types: BTreeSet<&str> = rows.iter().map(|row| row.get(0)).collect();
 
-    let documented: BTreeSet<&str> = EVENTS.iter().map(|event| event.kind).collect();
+    let mut documented: BTreeSet<&str> = EVENTS.iter().map(|event| event.kind).collect();
+    documented.retain(|kind| !kind.starts_with("problem."));
     types
         .symmetric_difference(&documented)
         .map(|kind| {

@@ -46,14 +46,19 @@ impl Tool for ListProblems {
 }
 
 fn describe(problem: &Problem) -> Value {
+    let errors = problem.errors.iter().map(
+        |error| json!({"count": error.count, "cause": error.cause, "text": short(&error.text)}),
+    );
+
     json!({
         "kind": problem.kind,
         "subject": problem.subject,
         "severity": problem.severity,
         "since": problem.since,
-        // These can quote ordering keys and the errors of receivers.
+        // These can quote the errors of receivers.
         "untrusted": {
             "message": short(&problem.message),
+            "errors": Vec::from_iter(errors),
             "advice": shortened(&problem.next_step.advice, MAX_ADVICE_BYTES),
         },
     })

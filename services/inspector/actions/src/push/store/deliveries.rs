@@ -1,7 +1,7 @@
 //! Reads deliveries. Each request reads a limited number of rows, so lists stay fast however long
 //! the history is.
 
-use crate::push::cause::Cause;
+use crate::push::cause::{Cause, FailureGroup};
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::query;
@@ -24,8 +24,14 @@ hooks_core::statements! {
                      or $retrying = (cycle_attempts + unsent > 0))
                  and (not $only_replaced::bool or replaced_by is not null)
                  and ($from::timestamptz is null or received_at >= $from)
-                 and ($until::timestamptz is null or received_at < $until) as wanted
-         from hooks_relay.deliveries
+                 and ($until::timestamptz is null or received_at < $until)
+                 and ($cause::text is null or (
+                     select cause = $cause
+                         and ($error_key::bigint is null or error_key = $error_key)
+                         and (error_key = any($excluded_keys::bigint[])) is not true
+                     from hooks_relay.deliveries_with_cause
+                     where id = delivery.id) is true) as wanted
+         from hooks_relay.deliveries delivery
          where subscription_id = $subscription_id and source = $source
              and ($before_sequence::bigint is null or sequence < $before_sequence)
          order by sequence desc
@@ -115,6 +121,8 @@ pub struct DeliveryFilter<'a> {
     pub sources: Option<&'a [String]>,
     /// Only deliveries in this state.
     pub state: Option<StateFilter>,
+    /// In the list of a subscription: only the failures of this group.
+    pub group: Option<&'a FailureGroup>,
     /// Only events received at or after this time.
     pub from: Option<OffsetDateTime>,
     /// Only events received before this time.
@@ -134,7 +142,7 @@ impl DeliveryFilter<'_> {
         let filters_sources = self.sources.is_some() && self.subscription.is_none();
         let filters_time = self.from.is_some() || self.until.is_some();
 
-        if filters_sources || filters_time || self.state.is_some() {
+        if filters_sources || filters_time || self.state.is_some() || self.group.is_some() {
             SCAN_LIMIT
         } else {
             self.limit
@@ -223,6 +231,9 @@ async fn scan_subscription(
     let states = filter.state.map(StateFilter::states);
     let retrying = filter.state.and_then(StateFilter::retrying);
     let only_replaced = filter.state == Some(StateFilter::Replaced);
+    let cause = filter.group.map(FailureGroup::cause_text);
+    let error_key = filter.group.and_then(FailureGroup::error_key);
+    let excluded_keys = filter.group.and_then(FailureGroup::excluded_keys);
 
     let query = query!(FOR_SUBSCRIPTION {
         subscription_id,
@@ -233,6 +244,9 @@ async fn scan_subscription(
         only_replaced,
         from: filter.from,
         until: filter.until,
+        cause,
+        error_key,
+        excluded_keys,
         limit
     });
 

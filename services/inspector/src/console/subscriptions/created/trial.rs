@@ -9,6 +9,7 @@ use crate::http::{RequestContext, Response, encode};
 use crate::problems::Problems;
 use crate::push::api::deliveries::details;
 use crate::push::api::subscriptions::find;
+use crate::push::failure_groups::text_of;
 use crate::push::store::deliveries::{by_ids, ids_by_event};
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::csrf;
@@ -181,7 +182,7 @@ fn response(detail: &DeliveryDetail) -> Markup {
             }
             " " span.end.hint { (took(attempt.duration_ms)) }
         }
-        @if let Some(text) = outcome::text_of(attempt) {
+        @if let Some(text) = text_of(attempt) {
             @let preview = outcome::response_preview(attempt.status, text);
             div.request { pre { (preview) } (outcome::full_text(text, &preview)) }
         }
