@@ -7,7 +7,7 @@ use hooks_testkit::port;
 use hooks_testkit::relay::Program;
 
 #[tokio::test]
-async fn healthy_relay_has_no_problems() {
+async fn checks_of_a_healthy_installation_pass_but_an_unreadable_list_fails() {
     let relay = registered_relay().await;
     store_demo(&relay, "one", b"1").await;
 
@@ -42,7 +42,8 @@ async fn healthy_relay_has_no_problems() {
     assert_eq!(by_check["running"].state, "ok", "{output:?}");
     assert_eq!(by_check["alive: ingest"].state, "ok", "{output:?}");
     assert_eq!(by_check["alive: push-worker"].state, "warn", "{output:?}");
-    assert_eq!(output.code(), 0, "{output:?}");
+    assert_eq!(by_check["problems"].state, "bad", "{output:?}");
+    assert_eq!(output.code(), 1, "{output:?}");
 }
 
 #[tokio::test]

@@ -214,8 +214,8 @@ async fn open_incidents_are_kept_and_subscriptions_with_a_filter_are_named() {
             ('subscription.failing', 'over', now())) as given (kind, subject, closed_at);
 
         insert into subscriptions (id, name, source, url, secret, created_by, filter)
-        values ('sub_1', 'chat', 'hooks.system', '', '', '', null),
-            ('sub_2', 'pager', 'hooks.system', '', '', '', '{"type": "source.silent"}');"#;
+        values ('sub_1', 'chat', 'hooks.system', 'http://a', '', '', null),
+            ('sub_2', 'pager', 'hooks.system', 'http://a', '', '', '{"type": "source.silent"}');"#;
     execute(&db, &format!("set role {owner}; {alerts_of_1_2}")).await;
 
     let output = migrate(&db).await.expect_success();
