@@ -86,7 +86,7 @@ create or replace function hooks_relay.waits_for_period(
     language sql stable
     return (next_attempt_at = period_ends_at and period_ends_at > now()) is true;
 
--- `cause` says why a delivery has failed or waits for a retry: a status or a kind of error. It is
+-- `cause` says why a delivery has failed or is being retried: a status or a kind of error. It is
 -- null for all others, and for replays from another source, which a subscription's pages do not
 -- list. If it is a status, `error_key` is that of the same attempt. Each of the two costs a
 -- look-up, but only if it is read. A join would need just one, but PostgreSQL may then make it for
@@ -124,7 +124,8 @@ cross join lateral (
     select not delivery.from_other_source
         and (
             delivery.state = 'failed'
-            or delivery.state = 'pending' and delivery.cycle_attempts + delivery.unsent > 0
+            or delivery.state in ('pending', 'processing')
+                and delivery.cycle_attempts + delivery.unsent > 0
         )
 ) failing (has_cause);
 

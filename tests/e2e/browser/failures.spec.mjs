@@ -56,7 +56,7 @@ test("failures are grouped by cause, and are retried by a key or by their cause"
 
   await test.step("a cause has its error, and equal attempts share a line", async () => {
     await page.goto(overview);
-    await see(page, "5 failures, with 2 causes");
+    await see(page, "5 failures");
     await expect(cause(page, 422, 2)).toBeVisible();
     await expectOnScreen(page.getByText(headline, { exact: true }));
     await checkBothSizes(page, "failures");

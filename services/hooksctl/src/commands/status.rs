@@ -9,7 +9,7 @@ use crate::output::{
 };
 use anyhow::Result;
 use console::{Alignment, measure_text_width, pad_str};
-use hooks_inspector_api::problems::{Problem, ProblemQuery, SubjectKind};
+use hooks_inspector_api::problems::{MAX_WITH_ERRORS, Problem, ProblemQuery, SubjectKind};
 
 /// Errors are long, so they don't start at the column of their problem.
 const ERROR_INDENT: usize = 4;
@@ -83,6 +83,15 @@ fn print_table(problems: &[Problem]) -> Result<()> {
     for (row, problem) in rows.iter().zip(problems) {
         labelled(&align(row), &plain(problem.summary()))?;
         print_errors(problem, ERROR_INDENT)?;
+    }
+
+    let failing = problems
+        .iter()
+        .filter(|problem| problem.is_about_failures());
+    if failing.count() > MAX_WITH_ERRORS {
+        line(&format!(
+            "Only the first {MAX_WITH_ERRORS} failing subscriptions show their errors."
+        ))?;
     }
     Ok(())
 }

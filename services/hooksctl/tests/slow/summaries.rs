@@ -115,8 +115,7 @@ async fn retries_and_given_up_deliveries_are_one_problem() {
         .await
         .stdout;
     for part in [
-        "3 events fail with 500.",
-        "1 of the events was given up",
+        "2 events fail with 500, and 1 more was given up.",
         "application's own output",
     ] {
         assert_eq!(shown.matches(part).count(), 1, "{shown}");

@@ -8,7 +8,7 @@ use crate::support::recovery::{
 };
 use crate::support::{event_count, hub, ingest_on, ingest_with, launch, start_ingest};
 use hooks_testkit::db::TestDb;
-use hooks_testkit::process::{Signal, run};
+use hooks_testkit::process::Signal;
 use hooks_testkit::receiver::Script;
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, until, until_done};

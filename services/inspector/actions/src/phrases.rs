@@ -92,15 +92,6 @@ pub fn backing_off(reason: Option<WindowReason>, wait: time::Duration) -> String
     format!("Sending nothing for {wait}{because}.")
 }
 
-/// Says why a try has failed, such as `: connection refused`. Empty if that is unknown.
-pub fn failure_cause(status: Option<i32>, error: Option<&str>) -> String {
-    match (status, error) {
-        (None | Some(300..400), Some(error)) => format!(": {}", error.trim_end_matches('.')),
-        (Some(status), _) => format!(": the receiver responds with {}", status_text(status)),
-        (None, None) => String::new(),
-    }
-}
-
 /// An HTTP status with its name, such as `503 Service Unavailable`.
 pub fn status_text(status: i32) -> String {
     match status_name(status) {

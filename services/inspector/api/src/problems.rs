@@ -7,6 +7,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
+/// For how many problems of a list the errors are read. Each takes up to 2,000 deliveries.
+pub const MAX_WITH_ERRORS: usize = 10;
+
 /// The parameters of `GET /api/problems`. The relay's own problems concern everything, so no
 /// parameter excludes them.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]

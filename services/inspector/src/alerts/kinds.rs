@@ -124,10 +124,10 @@ pub fn describe(kind: ProblemKind) -> Description {
         },
         ProblemKind::Retrying => Description {
             alerting: Alerting::Separately(BRIEF_FAILURE),
-            sentence: "Some deliveries keep failing, and later events with the same ordering key \
-                       wait for them.",
-            advice: "Fix the error that the problem names before the retries run out. If you \
-                     cancel a delivery instead, the receiver never gets that event.",
+            sentence: "Some deliveries keep failing, although others may succeed.",
+            advice: "Fix the error that the problem names before the retries run out. Later \
+                     events with the same ordering key wait meanwhile. If you cancel a delivery \
+                     instead, the receiver never gets that event.",
             end: "They succeed, are given up or are cancelled.",
         },
         ProblemKind::BackingOff => Description {

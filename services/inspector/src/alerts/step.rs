@@ -311,7 +311,7 @@ fn follow<'a>(
 
     let repeat = if has_grown(&mut incident, assessment.alert.size, now) {
         Repeat::Grown
-    } else if has_new_cause(&mut incident, assessment.alert.cause, now) {
+    } else if has_new_cause(&mut incident, assessment, now) {
         Repeat::NewCause
     } else {
         return Update::save_if_changed(incident, previous);
@@ -339,14 +339,15 @@ fn has_grown(incident: &mut Incident, size: Option<i64>, now: OffsetDateTime) ->
 }
 
 /// Follows the cause of an outage, such as a refused connection that gives way to a handler's 500.
-fn has_new_cause(incident: &mut Incident, cause: Option<Cause>, now: OffsetDateTime) -> bool {
-    let (ProblemKind::Failing, Some(cause)) = (incident.kind, cause) else {
+fn has_new_cause(incident: &mut Incident, assessment: &Assessment, now: OffsetDateTime) -> bool {
+    let (ProblemKind::Failing, Some(cause)) = (incident.kind, assessment.alert.cause) else {
         return false;
     };
     let known_cause = *incident.cause.get_or_insert(cause);
 
-    // A receiver that is down shows that in many ways.
-    let is_still_down = cause.means_down() && known_cause.means_down();
+    // A receiver that is down shows that in many ways. One that accepts other events is not down.
+    let is_outage = assessment.problem.kind == ProblemKind::Failing;
+    let is_still_down = is_outage && cause.means_down() && known_cause.means_down();
     let differs = cause != known_cause && !is_still_down;
     has_lasted(&mut incident.other_cause_since, differs, now)
 }

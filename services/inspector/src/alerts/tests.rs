@@ -256,7 +256,11 @@ fn new_cause_after_an_outage_alerts_again() {
         assessments
     };
 
-    for later_kind in [ProblemKind::Failing, ProblemKind::Retrying] {
+    for (later_kind, later_cause) in [
+        (ProblemKind::Failing, "500"),
+        (ProblemKind::Retrying, "500"),
+        (ProblemKind::Retrying, "timeout"),
+    ] {
         let mut chat = Chat::default();
         let refused = failing_with(ProblemKind::Failing, "connection_refused");
         assert_eq!(chat.during(10, &refused), "failing.opened");
@@ -264,7 +268,7 @@ fn new_cause_after_an_outage_alerts_again() {
         let gateway = failing_with(ProblemKind::Failing, "502");
         assert_eq!(chat.during(20, &gateway), "");
 
-        let bug = failing_with(later_kind, "500");
+        let bug = failing_with(later_kind, later_cause);
         assert_eq!(chat.during(5, &bug), "");
         assert_eq!(chat.during(1, &refused), "");
         assert_eq!(chat.during(5, &bug), "");

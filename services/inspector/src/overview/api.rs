@@ -6,6 +6,7 @@ use crate::http::error::Error;
 use crate::http::{Json, NoContent, Query, RequestContext};
 use crate::problems::Problems;
 use crate::problems::store::rejections;
+use crate::push::failure_groups::add_errors;
 use crate::sources::series::{self, Aggregate, TOTAL};
 use crate::sources::store::samples;
 use crate::sources::{self};
@@ -148,6 +149,6 @@ pub(crate) async fn problems(
     }
 
     let mut problems = Problems::read(&context, &sources, Some(&query)).await?;
-    problems.read_errors(&context).await?;
+    add_errors(&context, &mut problems.all).await?;
     Ok(Json(problems.all.into()))
 }

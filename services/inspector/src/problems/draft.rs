@@ -1,7 +1,7 @@
 //! A problem as a rule describes it, before it has a subject.
 
-use crate::push::cause::Cause;
 use crate::ui::phrases::counted;
+use hooks_actions::push::cause::Cause;
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_inspector_api::problems::{

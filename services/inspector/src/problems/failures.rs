@@ -1,13 +1,13 @@
 //! The rules for deliveries that fail. An outage, some retries and given-up deliveries alert at
 //! different times, but they are described alike: first the cause, and then what it costs.
 //!
-//! Nothing here reads a handler's response. Lists add it on request ([`super::Problems::read_errors`]).
+//! Nothing here reads a handler's response. `push::failure_groups` adds it to a list on request.
 
 use super::draft::{Draft, span};
 use super::store::{LastTry, SubscriptionFacts};
-use super::subscription::{BRIEF_FAILURE, Rules};
-use crate::push::cause::Cause;
+use super::subscription::{BRIEF_FAILURE, OVERLOAD_ADVICE, Rules};
 use crate::ui::phrases::{self, are, capped, counted, were};
+use hooks_actions::push::cause::Cause;
 use hooks_inspector_api::problems::{ProblemKind, Severity};
 use hooks_inspector_api::push::{LastOutcome, MAX_COUNTED, REDIRECT_ADVICE, capped_count};
 use hooks_inspector_api::shell::name_or_id;
@@ -22,8 +22,6 @@ use tokio_postgres::types::Json;
 /// How many keys the SQL function `blocked_keys` returns at most.
 const MAX_BLOCKED_KEYS: usize = 20;
 
-pub const OVERLOAD_ADVICE: &str =
-    "Check the receiver's load, or limit the requests with `--max-in-flight` or `--rate`.";
 const READ_OWN_OUTPUT: &str =
     "hooks has no error message from the handler, so look for one in the application's own output.";
 
@@ -50,7 +48,7 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// A delivery has no cause while it is being sent again, or after a newer event has replaced
+    /// A delivery has no cause after a user has retried it, or after a newer event has replaced
     /// it. Its last try or the subscription's last response then stands in.
     fn of_retries(facts: &'a SubscriptionFacts) -> Self {
         let example = facts.open_example.as_ref();
@@ -121,7 +119,7 @@ impl Rules<'_> {
 
         let draft = self
             .retries(ProblemKind::Retrying, severity, &history, since)
-            .size(failing_count(facts) + facts.blocked_events);
+            .size(failing_count(facts));
         Some(draft)
     }
 
@@ -138,11 +136,11 @@ impl Rules<'_> {
         let diagnosis = Diagnosis::of_retries(facts);
         let elapsed = facts.read_at - since;
 
-        let count = failing_count(facts) + facts.failed;
+        let count = failing_count(facts);
         let verb = if count == 1 { "fails" } else { "fail" };
         let failures = format!("{} {verb}{}", capped(count, "event"), diagnosis.phrase());
-        let cost = waiting_clause(&waiting(facts, kind), count);
-        let details = details(facts);
+        let cost = cost(facts, kind);
+        let details = blocked_keys(facts);
 
         let age = phrases::age(elapsed);
         let message = format!("{failures}{cost}. {history} for {age}.{details}");
@@ -322,35 +320,43 @@ fn waiting(facts: &SubscriptionFacts, kind: ProblemKind) -> Lag {
     }
 }
 
-/// Such as `, and 30 more wait behind them`. Empty if none waits.
-fn waiting_clause(waiting: &Lag, failures: i64) -> String {
-    if waiting.events == 0 {
+/// Ends the first sentence, such as `, and 30 more wait behind them`. It may be empty.
+fn cost(facts: &SubscriptionFacts, kind: ProblemKind) -> String {
+    let mut clauses = Vec::new();
+
+    let waiting = waiting(facts, kind);
+    if waiting.events > 0 {
+        let verb = if waiting.events == 1 { "waits" } else { "wait" };
+        let them = if failing_count(facts) == 1 {
+            "it"
+        } else {
+            "them"
+        };
+        let count = phrases::pending_count(&waiting);
+        clauses.push(format!("{count} more {verb} behind {them}"));
+    }
+    if facts.failed > 0 {
+        let count = capped_count(facts.failed);
+        clauses.push(format!("{count} more {} given up", were(facts.failed)));
+    }
+
+    match clauses.as_slice() {
+        [only] => format!(", and {only}"),
+        [first, second] => format!(", {first}, and {second}"),
+        _ => String::new(),
+    }
+}
+
+/// The sentence about blocked keys, after a space. It may be empty.
+fn blocked_keys(facts: &SubscriptionFacts) -> String {
+    let keys = facts.blockers.len() as i64;
+    if !facts.has_ordering_key || keys == 0 {
         return String::new();
     }
 
-    let verb = if waiting.events == 1 { "waits" } else { "wait" };
-    let them = if failures == 1 { "it" } else { "them" };
-    let count = phrases::pending_count(waiting);
-    format!(", and {count} more {verb} behind {them}")
-}
-
-/// The sentences about blocked keys and given-up deliveries, each after a space.
-fn details(facts: &SubscriptionFacts) -> String {
-    let mut text = String::new();
-
-    let keys = facts.blockers.len() as i64;
-    if facts.has_ordering_key && keys > 0 {
-        let is_capped = facts.blockers.len() >= MAX_BLOCKED_KEYS;
-        let at_least = if is_capped { "At least " } else { "" };
-        text += &format!(" {at_least}{} {} blocked.", counted(keys, "key"), are(keys));
-    }
-
-    if facts.failed > 0 {
-        let given_up = capped_count(facts.failed);
-        let were = were(facts.failed);
-        text += &format!(" {given_up} of the events {were} given up, until you retry.");
-    }
-    text
+    let is_capped = facts.blockers.len() >= MAX_BLOCKED_KEYS;
+    let at_least = if is_capped { "At least " } else { "" };
+    format!(" {at_least}{} {} blocked.", counted(keys, "key"), are(keys))
 }
 
 /// What still fails when an incident ends. None if nothing does.

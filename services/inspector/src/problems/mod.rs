@@ -16,8 +16,6 @@ pub use subscription::BRIEF_FAILURE;
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::push::failure_groups::FailureGroups;
-use crate::push::store::deliveries;
 use crate::state::State;
 use hooks_core::db::{Connection, transaction};
 use hooks_core::event::delivery::SubscriptionId;
@@ -33,8 +31,6 @@ use std::collections::HashMap;
 use store::SubscriptionFacts;
 use time::{Duration, OffsetDateTime};
 
-/// For how many problems of a list the errors are read. Each takes up to 2,000 deliveries.
-const MAX_WITH_ERRORS: usize = 10;
 /// How many unreadable sources a survey skips before it fails. Each can cost a timeout.
 const MAX_UNREADABLE: usize = 10;
 
@@ -84,23 +80,13 @@ impl Problems {
         Ok(Self { all, subscriptions })
     }
 
-    /// Adds the most frequent errors to the most urgent problems, as the caller may see them.
-    pub async fn read_errors(&mut self, context: &RequestContext) -> Result<(), Error> {
-        let db = context.connection().await?;
-        let problems = self.all.iter_mut();
-        let about_failures = problems.filter(|problem| problem.is_about_failures());
-
-        for problem in about_failures.take(MAX_WITH_ERRORS) {
-            let Some(id) = &problem.subject.subscription_id else {
-                continue;
-            };
-            let failures = deliveries::failures(&db, id).await?;
-            let mut groups = FailureGroups::of(&failures.rows, failures.is_partial);
-            groups.keep_largest();
-            groups.read_examples(context, &db).await?;
-            problem.errors = groups.frequent_errors();
-        }
-        Ok(())
+    /// Examines the relay and one subscription.
+    pub async fn read_one(context: &RequestContext, id: &SubscriptionId) -> Result<Self, Error> {
+        let query = ProblemQuery {
+            source: None,
+            subscription: Some(id.clone()),
+        };
+        Self::read(context, &[], Some(&query)).await
     }
 
     pub fn of_relay(&self) -> impl Iterator<Item = &Problem> {

@@ -2,7 +2,6 @@
 //! which one of them can apply.
 
 use super::draft::{Draft, span, with_cause};
-use super::failures::OVERLOAD_ADVICE;
 use super::store::SubscriptionFacts;
 use crate::ui::phrases::{self, counted, state_cause};
 use hooks_core::config::{SYSTEM_SOURCE, Source};
@@ -25,6 +24,8 @@ pub const BRIEF_FAILURE: Duration = Duration::minutes(5);
 const CLOCK_TOLERANCE: Duration = Duration::MINUTE;
 /// How early to warn of an expiring certificate: early enough to get a new one from another team.
 const EXPIRY_NOTICE: Duration = Duration::days(14);
+pub const OVERLOAD_ADVICE: &str =
+    "Check the receiver's load, or limit the requests with `--max-in-flight` or `--rate`.";
 
 /// A subscription with everything else that its rules depend on.
 #[derive(Debug)]

@@ -1,42 +1,26 @@
-//! Explains the status of a subscription.
+//! Says what a subscription is doing. Only its problems say what is wrong with it.
 
 use super::store::status::Activity;
-use crate::ui::phrases::{self, backing_off, counted, duration, state_cause};
+use crate::problems::Problems;
+use crate::ui::phrases::{self, counted, duration};
+use hooks_inspector_api::problems::ProblemKind;
 use hooks_inspector_api::push::{Subscription, window};
 use hooks_push_api::SubscriptionState;
-use time::OffsetDateTime;
 
-/// Says for how long every try has failed, and why the last one did. Returns `None` if the
-/// subscription is not failing.
-fn failing_message(subscription: &Subscription, now: OffsetDateTime) -> Option<String> {
-    let since = subscription.failing_since?;
-    if subscription.open <= 0 {
-        return None;
-    }
-    if subscription.settings.debounce.is_some() && subscription.lag.only_waits_for_period() {
-        return None;
-    }
-
-    let cause =
-        phrases::failure_cause(subscription.last_status, subscription.last_error.as_deref());
-    let age = phrases::age(now - since.0);
-    Some(format!("Failing for {age}{cause}."))
-}
-
-/// Says when a failing subscription tries again. Empty if it does not wait.
-pub fn next_try(subscription: &Subscription, activity: &Activity, now: OffsetDateTime) -> String {
-    let backoff_seconds = subscription
-        .backoff_until
-        .map_or(0.0, |at| (at.0 - now).as_seconds_f64());
-    let seconds_until_due = -activity.due_seconds.unwrap_or_default();
-    let wait_seconds = backoff_seconds.max(seconds_until_due);
-
-    if wait_seconds > 0.0 && activity.in_flight == 0 {
-        next_attempt_in(subscription, wait_seconds)
-    } else {
-        String::new()
-    }
-}
+/// The problems that hold up a subscription's events. Each explains those after it.
+const OBSTACLES: [ProblemKind; 11] = [
+    ProblemKind::Disabled,
+    ProblemKind::Paused,
+    ProblemKind::SourcePaused,
+    ProblemKind::AlertsUndelivered,
+    ProblemKind::SetAside,
+    ProblemKind::NoWorker,
+    ProblemKind::Failing,
+    ProblemKind::Lagging,
+    ProblemKind::BackingOff,
+    ProblemKind::Retrying,
+    ProblemKind::NoMatches,
+];
 
 fn next_attempt_in(subscription: &Subscription, seconds: f64) -> String {
     let order = if subscription.settings.ordered {
@@ -47,67 +31,29 @@ fn next_attempt_in(subscription: &Subscription, seconds: f64) -> String {
     format!(" Next attempt in {}.{order}", duration(seconds.ceil()))
 }
 
-/// Describes what the subscription is doing or what holds it up. `workers` is the number of running
-/// push-workers.
+/// Describes what holds the subscription up, or else what it is doing.
 pub fn status_message(
     subscription: &Subscription,
     activity: &Activity,
-    workers: usize,
-    now: OffsetDateTime,
+    problems: &Problems,
 ) -> String {
-    let pending = subscription.pending();
-    let backlog = match pending {
-        0 => String::new(),
-        _ => format!(" {}.", phrases::pending(&subscription.lag)),
-    };
-
-    let stopped_state = match subscription.state {
-        SubscriptionState::Active => None,
-        SubscriptionState::Paused => Some("Paused"),
-        SubscriptionState::Disabled | SubscriptionState::Deleted => Some("Disabled"),
-    };
-    if let Some(state) = stopped_state {
-        let cause = state_cause(
-            subscription.state_by.as_deref(),
-            subscription.state_reason.as_deref(),
-        );
-        return format!("{state}{cause}.{backlog}");
-    }
-    if subscription.source_paused {
-        return format!("Its source is paused.{backlog}");
+    for kind in OBSTACLES {
+        let mut own = problems.of_subscription(&subscription.id);
+        if let Some(problem) = own.find(|problem| problem.kind == kind) {
+            return problem.message.clone();
+        }
     }
 
-    if pending == 0 {
+    if subscription.state == SubscriptionState::Deleted {
+        return "Deleted.".to_owned();
+    }
+    if subscription.pending() == 0 {
         return idle_message(subscription);
     }
-
-    let failing = failing_message(subscription, now);
-    if workers == 0 {
-        let cause = failing.map(|words| words + " ").unwrap_or_default();
-        return format!("{cause}No push-worker is running.{backlog}");
-    }
-
-    if let Some(cause) = subscription.lag.limited_by {
-        let waiting = phrases::pending_since(&subscription.lag);
-        let more = failing.as_deref().unwrap_or(cause.advice());
-        return format!("Lagging, because {}. {waiting} {more}", cause.reason());
-    }
-
     if subscription.open == 0 && subscription.settings.r#where.is_some() {
-        return format!(
-            "Applying its filter to {}.",
-            counted(subscription.behind, "event")
-        );
+        let events = counted(subscription.behind, "event");
+        return format!("Applying its filter to {events}.");
     }
-
-    if let Some(cause) = failing {
-        return format!("{cause}{backlog}{}", next_try(subscription, activity, now));
-    }
-    if let Some(until) = subscription.backoff_until {
-        let pause = backing_off(subscription.window_reason, until.0 - now);
-        return format!("{pause}{backlog}");
-    }
-
     sending_message(subscription, activity)
 }
 
@@ -115,9 +61,6 @@ pub fn status_message(
 fn idle_message(subscription: &Subscription) -> String {
     if subscription.failed > 0 {
         phrases::given_up(subscription.failed)
-    } else if subscription.matches_nothing() {
-        let events = counted(subscription.unmatched, "event");
-        format!("None of the last {events} matched its filter.")
     } else if subscription.settings.r#where.is_some() {
         "Waiting for events that match its filter.".to_owned()
     } else {
@@ -168,7 +111,7 @@ mod tests {
     use super::*;
     use hooks_push_api::settings::SubscriptionSettings;
     use hooks_push_api::{Lag, WindowReason};
-    use time::Duration;
+    use time::OffsetDateTime;
 
     fn lag(events: i64) -> Lag {
         Lag {
@@ -216,10 +159,6 @@ mod tests {
         }
     }
 
-    fn now() -> OffsetDateTime {
-        OffsetDateTime::UNIX_EPOCH + Duration::DAY
-    }
-
     fn idle() -> Activity {
         Activity {
             capacity: 2,
@@ -228,19 +167,17 @@ mod tests {
         }
     }
 
-    /// The status while one worker runs.
+    /// The status without any problem.
     fn message(subscription: &Subscription, activity: &Activity) -> String {
-        status_message(subscription, activity, 1, now())
+        let problems = Problems {
+            all: Vec::new(),
+            subscriptions: Vec::new(),
+        };
+        status_message(subscription, activity, &problems)
     }
 
     #[test]
-    fn status_names_the_first_cause_that_applies() {
-        assert_idle_and_failing_statuses();
-        assert_sending_statuses();
-    }
-
-    fn assert_idle_and_failing_statuses() {
-        let now = now();
+    fn idle_subscription_mentions_what_it_has_given_up() {
         let idle = idle();
         let subscription = example();
 
@@ -258,55 +195,10 @@ mod tests {
             ..subscription.clone()
         };
         assert_eq!(message(&failed, &idle), "2 deliveries were given up.");
-
-        let paused = Subscription {
-            state: SubscriptionState::Paused,
-            state_by: Some("ada".into()),
-            ..subscription.clone()
-        };
-        assert_eq!(
-            message(&paused, &idle),
-            "Paused by ada. 3 events are in the backlog."
-        );
-
-        let gone = Subscription {
-            state: SubscriptionState::Disabled,
-            state_by: Some("push-worker".into()),
-            state_reason: Some("gone".into()),
-            open: 0,
-            lag: lag(0),
-            ..subscription.clone()
-        };
-        assert_eq!(
-            message(&gone, &idle),
-            "Disabled: the receiver responded with 410 Gone."
-        );
-
-        assert_eq!(
-            status_message(&subscription, &idle, 0, now),
-            "No push-worker is running. 3 events are in the backlog."
-        );
-
-        let failing = Subscription {
-            failing_since: Some((now - Duration::minutes(14)).into()),
-            last_status: Some(502),
-            ..subscription.clone()
-        };
-        let cause = "Failing for 14 min: the receiver responds with 502 Bad Gateway. 3 events \
-                     are in the backlog.";
-        assert_eq!(message(&failing, &idle), cause);
-
-        let silent = Subscription {
-            backoff_until: Some((now + Duration::MINUTE).into()),
-            ..failing
-        };
-        assert_eq!(
-            message(&silent, &idle),
-            format!("{cause} Next attempt in 60 s.")
-        );
     }
 
-    fn assert_sending_statuses() {
+    #[test]
+    fn status_names_what_limits_the_sending() {
         let idle = idle();
         let subscription = example();
 

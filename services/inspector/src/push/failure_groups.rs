@@ -3,13 +3,13 @@
 
 use super::api::deliveries::details;
 use super::cause::{Cause, ErrorKeys, FailureGroup, MAX_ERROR_GROUPS};
-use super::store::deliveries::{FailureRow, group_by_cause};
+use super::store::deliveries::{FailureRow, failures, group_by_cause};
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::ui::phrases::status_name;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
-use hooks_inspector_api::problems::FrequentError;
+use hooks_inspector_api::problems::{FrequentError, MAX_WITH_ERRORS, Problem};
 use hooks_inspector_api::push::{Attempt, DeliveryDetail};
 use hooks_outgoing::handler_error::{first_function, headline};
 use hooks_push_api::Outcome;
@@ -21,6 +21,26 @@ pub const OTHER_RESPONSES: &str = "Other responses";
 /// How many causes show examples of their errors. The others are not split into groups, which
 /// would all look the same.
 const MAX_EXAMPLES: usize = 5;
+
+/// Adds the most frequent errors to the most urgent problems, as the caller may see them.
+pub async fn add_errors(context: &RequestContext, problems: &mut [Problem]) -> Result<(), Error> {
+    let db = context.connection().await?;
+    let about_failures = problems
+        .iter_mut()
+        .filter(|problem| problem.is_about_failures());
+
+    for problem in about_failures.take(MAX_WITH_ERRORS) {
+        let Some(id) = &problem.subject.subscription_id else {
+            continue;
+        };
+        let failures = failures(&db, id).await?;
+        let mut groups = FailureGroups::of(&failures.rows, failures.is_partial);
+        groups.keep_largest();
+        groups.read_examples(context, &db).await?;
+        problem.errors = groups.frequent_errors();
+    }
+    Ok(())
+}
 
 /// The listed deliveries of a group.
 #[derive(Debug)]
@@ -122,13 +142,13 @@ impl FailureGroups {
     }
 
     /// Keeps only the groups that a problem lists, the largest first.
-    pub fn keep_largest(&mut self) {
+    fn keep_largest(&mut self) {
         self.groups.sort_by_key(|counted| Reverse(counted.count));
         self.groups.truncate(MAX_EXAMPLES);
     }
 
     /// The groups as a problem lists them.
-    pub fn frequent_errors(&self) -> Vec<FrequentError> {
+    fn frequent_errors(&self) -> Vec<FrequentError> {
         let describe = |counted: &CountedGroup| FrequentError {
             id: counted.group.to_string(),
             count: counted.count as i64,

@@ -3,10 +3,9 @@
 use super::explain::status_message;
 use super::store;
 use super::store::status::Activity;
-use crate::sources;
+use crate::problems::Problems;
 use hooks_core::db::{Connection, StoreError};
 use hooks_inspector_api::push::Subscription;
-use time::OffsetDateTime;
 
 /// Recent results and durations are calculated from this many deliveries of a single subscription.
 const NEWEST_OF_ONE: i64 = 200;
@@ -21,10 +20,11 @@ pub struct Status {
     pub message: String,
 }
 
-/// Reads the status of each of these subscriptions, in their order.
+/// Reads the status of each of these subscriptions, in their order. `problems` must cover them.
 pub(crate) async fn read(
     db: &Connection,
     subscriptions: &[Subscription],
+    problems: &Problems,
 ) -> Result<Vec<Status>, StoreError> {
     let ids: Vec<_> = subscriptions
         .iter()
@@ -37,17 +37,10 @@ pub(crate) async fn read(
     };
     let mut activities = store::status::activity(db, &ids, newest).await?;
 
-    let processes = sources::store::listeners::processes(db).await?;
-    let workers = processes
-        .iter()
-        .filter(|process| process.alive && process.service == "push-worker")
-        .count();
-
-    let now = OffsetDateTime::now_utc();
     let statuses = subscriptions.iter().map(|subscription| {
         let activity = activities.remove(&subscription.id).unwrap_or_default();
         Status {
-            message: status_message(subscription, &activity, workers, now),
+            message: status_message(subscription, &activity, problems),
             activity,
         }
     });

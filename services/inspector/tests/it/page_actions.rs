@@ -20,7 +20,7 @@ async fn assert_waits_for_a_worker(app: &TestApp, ada: &Browser, id: &str) {
     assert_eq!(status["pending"], 1, "{status}");
     assert_eq!(status["attempts"], 0, "{status}");
     let message = status["status_message"].as_str().unwrap_or_default();
-    assert!(message.starts_with("No push-worker"), "{status}");
+    assert!(message.ends_with("no push-worker runs."), "{status}");
 }
 
 #[tokio::test]

@@ -81,8 +81,8 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
 
     system_events(&relay, "failing.opened").await;
     let failing = arrivals(&relay, "/chat", 1).await[0].json();
-    let text = "3 events fail with 500 at subscription shop. No request has succeeded for 6 minutes. \
-        1 of the events was given up";
+    let text = "2 events fail with 500 at subscription shop, and 1 more was given up. No request has \
+        succeeded for 6 minutes.";
     assert_text(&failing, text);
     assert_eq!(failing["source"], json!("door"));
     assert_eq!(failing["data"]["cause"], json!("500"));

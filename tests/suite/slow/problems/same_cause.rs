@@ -186,3 +186,22 @@ async fn printed_commands_list_and_retry_only_the_most_frequent_error() {
         where state <> 'delivered'";
     relay.db.wait_for(undelivered, "3 6").await;
 }
+
+#[tokio::test]
+async fn errors_stay_while_their_deliveries_are_sent_again() {
+    let relay = failing_shop(&TWO_BUGS, ORDERED).await;
+
+    relay.receiver.respond("/shop", Script::hang());
+    let due = "update deliveries set next_attempt_at = now() where next_attempt_at > now()";
+    relay.db.execute(due, &[]).await;
+    let sending = "select count(*) > 0 from deliveries where state = 'processing' and attempts > 0";
+    relay.db.wait_for(sending, "true").await;
+
+    let shown = output(&relay, &["subscriptions", "show", "shop"]).await;
+    for error in [
+        format!("2  500  {CURRENCY_BUG}"),
+        format!("1  500  {COUNTRY_BUG}"),
+    ] {
+        assert!(shown.contains(&error), "{shown}");
+    }
+}

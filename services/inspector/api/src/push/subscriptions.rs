@@ -117,13 +117,6 @@ impl Subscription {
         }
         self.settings.alert_format(&self.source)
     }
-
-    /// Whether it is idle because its filter has excluded all recent events.
-    pub fn matches_nothing(&self) -> bool {
-        self.state == SubscriptionState::Active
-            && self.pending() == 0
-            && self.unmatched >= MIN_UNMATCHED
-    }
 }
 
 /// The parameters of `PATCH /api/subscriptions/{id}`.

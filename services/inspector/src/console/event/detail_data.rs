@@ -5,6 +5,7 @@ use crate::audit::store::entries::AuditRow;
 use crate::events::api::find;
 use crate::http::RequestContext;
 use crate::http::error::Error;
+use crate::problems::Problems;
 use crate::push::api::deliveries::details;
 use crate::push::filter::stored_exclusions;
 use crate::push::status::{self, Status};
@@ -14,6 +15,7 @@ use hooks_core::db::Connection;
 use hooks_core::event::Event;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::Exclusion;
+use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::{DeliveryDetail, Subscription};
 use hooks_inspector_api::sources::Listener;
 use hooks_subscribe_api::duplicates::Duplicates;
@@ -100,7 +102,8 @@ impl EventData {
                 skipping_subscriptions.push(subscription.clone());
             }
         }
-        let pending_subscriptions = with_statuses(&db, lagging_subscriptions).await?;
+        drop(db);
+        let pending_subscriptions = with_statuses(context, lagging_subscriptions).await?;
 
         let is_body_masked = context.state.schemes.mask_body(&mut event);
         Ok(Self {
@@ -178,14 +181,21 @@ async fn operator_actions(
     Ok(audit::store::entries::by_subjects(db, &subjects).await?)
 }
 
+/// Adds their statuses to subscriptions of one source.
 async fn with_statuses(
-    db: &Connection,
+    context: &RequestContext,
     subscriptions: Vec<Subscription>,
 ) -> Result<Vec<(Subscription, Status)>, Error> {
-    if subscriptions.is_empty() {
+    let Some(first) = subscriptions.first() else {
         return Ok(Vec::new());
-    }
+    };
+    let query = ProblemQuery {
+        source: Some(first.source.clone()),
+        subscription: None,
+    };
+    let problems = Problems::read(context, &[], Some(&query)).await?;
 
-    let statuses = status::read(db, &subscriptions).await?;
+    let db = context.connection().await?;
+    let statuses = status::read(&db, &subscriptions, &problems).await?;
     Ok(subscriptions.into_iter().zip(statuses).collect())
 }

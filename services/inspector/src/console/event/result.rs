@@ -13,7 +13,7 @@ use crate::ui::layout::csrf;
 use crate::ui::links::{event_path, new_subscription_path};
 use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::phrases::counted;
-use crate::ui::words::{Tone, took};
+use crate::ui::words::{Tone, prose, took};
 use hooks_core::event::Event;
 use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
 use hooks_filter::Exclusion;
@@ -178,7 +178,7 @@ fn pending_card(context: &RequestContext, subscription: &Subscription, status: &
     let hint = html! { @if context.caller.is_operator() && !is_active { (resume_hint(context)) } };
 
     let title = html! { "Waiting for " (subscription_link(subscription)) };
-    let text = html! { (status.message) (blocker(subscription, &status.activity)) };
+    let text = html! { (prose(&status.message)) (blocker(subscription, &status.activity)) };
     Card::new(Tone::Busy, title, text).with_buttons(hint)
 }
 

@@ -14,7 +14,7 @@ use crate::ui::layout::finding;
 use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::phrases::{capped, counted, pending_count};
 use crate::ui::words::{Tone, count, grouped, prose, time_until};
-use hooks_inspector_api::problems::{Problem, ProblemQuery};
+use hooks_inspector_api::problems::Problem;
 use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_push_api::{Lag, SubscriptionState};
 use maud::{Markup, html};
@@ -50,14 +50,11 @@ impl StatusPanel {
         context: &RequestContext,
         subscription: &Subscription,
     ) -> Result<Self, Error> {
-        let query = ProblemQuery {
-            source: None,
-            subscription: Some(subscription.id.clone()),
-        };
-        let problems = Problems::read(context, &[], Some(&query)).await?;
+        let problems = Problems::read_one(context, &subscription.id).await?;
 
         let db = context.connection().await?;
-        let mut statuses = push::status::read(&db, std::slice::from_ref(subscription)).await?;
+        let mut statuses =
+            push::status::read(&db, std::slice::from_ref(subscription), &problems).await?;
         let status = statuses.pop().ok_or(Error::Internal)?;
 
         let facts = problems.subscriptions.first();

@@ -1,7 +1,7 @@
 //! Reads the facts from which the rules derive problems.
 
-use crate::push::cause::Cause;
 use crate::state::State;
+use hooks_actions::push::cause::Cause;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::query;

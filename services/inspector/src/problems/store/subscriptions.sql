@@ -264,10 +264,8 @@ cross join lateral (
                 'signature', attempt.signature
             ) as example
         from hooks_relay.deliveries delivery
-        -- While a delivery is being sent again, its last result is that of the attempt before.
         left join hooks_relay.attempts attempt
-            on attempt.delivery_id = delivery.id
-                and attempt.number = delivery.attempts - (delivery.state = 'processing')::int
+            on attempt.delivery_id = delivery.id and attempt.number = delivery.attempts
                 and attempt.outcome <> 'succeeded'
         where coalesce(failures.newest_id, retrying.id, last_tried.id) is not null
             and delivery.id in (failures.newest_id, retrying.id, last_tried.id)

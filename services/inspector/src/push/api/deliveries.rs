@@ -48,12 +48,12 @@ fn source_filter(requested: Option<String>, visible: VisibleSources) -> Option<V
     Some(vec![source])
 }
 
-/// Parses the parameter `error`.
+/// Parses the parameter `error`, which may also be a cause as lists print it.
 fn failure_group(id: Option<&str>) -> Result<Option<FailureGroup>, Error> {
-    let group = id.map(str::parse).transpose();
+    let group = id.map(|id| id.replace(' ', "_").parse()).transpose();
     group.map_err(|_| {
         Error::invalid(
-            "error: must be the id of an error in the list of problems, such as 503, timeout or \
+            "`error` must be the id of an error in the list of problems, such as 503, timeout or \
              500.9f3a61c07be2d845",
         )
     })
@@ -73,7 +73,7 @@ pub(crate) async fn list(
 
     let group = failure_group(query.error.as_deref())?;
     if group.is_some() && query.subscription.is_none() {
-        return Err(Error::invalid("error: also give the `subscription`"));
+        return Err(Error::invalid("`error` also needs the `subscription`"));
     }
 
     let visible = context.caller.visible_sources();

@@ -3,6 +3,7 @@
 use super::subscriptions::find;
 use crate::http::error::Error;
 use crate::http::{Json, RequestContext};
+use crate::problems::Problems;
 use crate::push::status::{self, Status};
 use hooks_actions::push::ordering::blocked_keys;
 use hooks_core::Timestamp;
@@ -10,9 +11,10 @@ use hooks_inspector_api::push::SubscriptionStatus;
 
 pub(crate) async fn show(context: RequestContext) -> Result<Json<SubscriptionStatus>, Error> {
     let subscription = find(&context).await?;
+    let problems = Problems::read_one(&context, &subscription.id).await?;
 
     let db = context.connection().await?;
-    let mut statuses = status::read(&db, std::slice::from_ref(&subscription)).await?;
+    let mut statuses = status::read(&db, std::slice::from_ref(&subscription), &problems).await?;
     let Status {
         activity, message, ..
     } = statuses.pop().ok_or(Error::Internal)?;

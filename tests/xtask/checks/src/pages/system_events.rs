@@ -32,7 +32,7 @@ const EVENTS: &[SystemEvent] = &[
         subject: SUBSCRIPTION,
         count: 1,
         data: r#"{"kind": "retrying", "severity": "warning", "subject": "shop", "since": null,
-            "subject_kind": "subscription", "source": "github", "cause": "500", "size": 48,
+            "subject_kind": "subscription", "source": "github", "cause": "500", "size": 18,
             "summary": "RETRYING", "text": "RETRYING"}"#,
     },
     SystemEvent {
