@@ -52,8 +52,6 @@ pub struct Overview {
     pub rejected: Option<Vec<Rejections>>,
     /// The running and recently running processes. Only for administrators.
     pub processes: Vec<Process>,
-    /// Whether running processes use different configurations.
-    pub configurations_differ: bool,
     /// Why ingest cannot store events now. Empty if it can.
     pub store_problems: Vec<StoreProblem>,
     /// Events per minute.

@@ -16,9 +16,8 @@ use hooks_core::Timestamp;
 use hooks_core::api::Page;
 use hooks_core::db::Connection;
 use hooks_ingest_api::store_problems::store_problems;
-use hooks_inspector_api::overview::{Overview, OverviewQuery, Period, Point, Process};
+use hooks_inspector_api::overview::{Overview, OverviewQuery, Period, Point};
 use hooks_inspector_api::problems::{Problem, ProblemQuery};
-use std::collections::BTreeSet;
 use time::OffsetDateTime;
 
 /// Ingest deletes rejected requests and their counts after this period.
@@ -42,15 +41,6 @@ impl RelaySeries {
             workers: series::values(db, "alive", "push-worker", span, Aggregate::Min).await?,
         })
     }
-}
-
-fn configurations_differ(processes: &[Process]) -> bool {
-    let hashes: BTreeSet<_> = processes
-        .iter()
-        .filter(|process| process.alive)
-        .map(|process| &process.config_hash)
-        .collect();
-    hashes.len() > 1
 }
 
 /// Reads the parts that the caller may see, and the span that their time series cover.
@@ -93,7 +83,6 @@ pub(crate) async fn read(
         } else {
             None
         },
-        configurations_differ: configurations_differ(&processes),
         processes,
         store_problems: store_problems(&db).await?,
         ingest_rate,

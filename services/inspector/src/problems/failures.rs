@@ -181,7 +181,8 @@ impl Rules<'_> {
         }
 
         let mut advice = format!(
-            "{} Then retry them. If you cancel them instead, the receiver never gets those events.",
+            "{} Retry them once that is fixed. If you cancel them instead, the receiver never gets \
+             those events.",
             self.advice(&diagnosis)
         );
         if facts.is_debounced {

@@ -84,10 +84,10 @@ async function outage(page, relay, accounting) {
 
   // The page may have loaded while the last delivery was ending.
   await page.reload();
-  await saveForGuide(page, "failures-by-cause", 496);
+  await saveForGuide(page, "failures-by-cause", 528);
 
   await page.goto("/");
-  await saveForGuide(page, "problems", 346);
+  await saveForGuide(page, "problems", 246);
 }
 
 async function newSubscription(page) {

@@ -16,7 +16,7 @@ select kind, subject, subject_kind, severity, since, opened_at, absent_since, de
         when incident.kind = 'silent' and (
             select provider_received_at <= incident.since
             from hooks_relay.provider_heads
-            where source = incident.subject)
+            where source = incident.subject) is not false
             then 'setting_changed'
         -- A process was forgotten or dismissed, and none has taken its place.
         when incident.kind = 'service_down' and not exists (
