@@ -251,11 +251,11 @@ pub fn text_of(attempt: &Attempt) -> Option<&str> {
     text.filter(|text| !text.is_empty())
 }
 
-/// The error of the last request, while the delivery is failed or pending because of it.
+/// The error of the last request, while the delivery is given up or retried because of it.
 pub fn last_error(detail: &DeliveryDetail) -> Option<&str> {
     let is_undelivered = matches!(
         detail.delivery.state,
-        DeliveryState::Pending | DeliveryState::Failed
+        DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Failed
     );
     if !is_undelivered || detail.queue.unsent_reason.is_some() {
         return None;

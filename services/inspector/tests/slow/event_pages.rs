@@ -104,7 +104,8 @@ async fn paused_subscription_explains_why_an_event_did_not_arrive() {
     assert_order(
         &text,
         &[
-            "Waiting for warehouse Paused by ada@example.com: a move.",
+            "Waiting for warehouse 2 events are in the backlog: sending is paused. It was paused by \
+             ada@example.com: a move.",
             "Resume the subscription first.",
         ],
     );

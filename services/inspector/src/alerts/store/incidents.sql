@@ -59,11 +59,11 @@ select kind, subject, subject_kind, severity, since, opened_at, absent_since, de
     end as reason,
     case
         -- An ordinary failure after an outage starts the absence again, but the outage ended when
-        -- its oldest delivery did.
-        when incident.kind = 'failing' and delivery.completed_at > incident.since
+        -- its oldest delivery did. Failures that were announced after that have prolonged it.
+        when incident.kind = 'failing' and delivery.completed_at > incident.announced_at
             then delivery.completed_at
         -- That delivery may be a bad event from before the outage, which is still being retried.
-        when incident.kind = 'failing' and subscription.outage_ended_at > incident.since
+        when incident.kind = 'failing' and subscription.outage_ended_at > incident.announced_at
             then subscription.outage_ended_at
         when incident.kind = 'rejecting' then (
             select last_at
