@@ -109,7 +109,7 @@ function signed(source, id, timestamp) {
 const sources = Object.keys(secrets);
 const told = (type) =>
   chat
-    .filter((message) => message.type === `subscription.${type}`)
+    .filter((message) => message.type === `problem.${type}` && message.data.kind === "failing")
     .map((message) => message.subscription)
     .sort();
 
@@ -133,7 +133,7 @@ async function outage(name, meanwhile) {
   await sql(
     "update subscription_cursors set failing_since = failing_since - interval '10 minutes'",
   );
-  await until("the alerts", () => told("failing").length === 2);
+  await until("the alerts", () => told("opened").length === 2);
   await meanwhile();
   await until("the signatures to expire", () => now() > last + TOLERANCE + 1);
   // All retries are now hours away, except for the next one of each subscription.
@@ -155,10 +155,10 @@ async function outage(name, meanwhile) {
   await until("every event to be accepted", () => ids.every((id) => accepted.has(id)));
   await until("the all-clear", async () => {
     await sql(SKIP_ALERT_DELAYS);
-    return told("recovered").length === 2;
+    return told("ended").length === 2;
   });
   assert.deepEqual(
-    [told("failing"), told("recovered"), chat.length],
+    [told("opened"), told("ended"), chat.length],
     [["slack", "stripe"], ["slack", "stripe"], 4],
   );
   assert.equal(await sql("select count(*) from attempts where status between 400 and 499"), "0");

@@ -326,7 +326,11 @@ fn cost(facts: &SubscriptionFacts, kind: ProblemKind) -> String {
     let mut clauses = Vec::new();
 
     let waiting = waiting(facts, kind);
-    if waiting.events > 0 {
+    if facts.retrying > MAX_COUNTED {
+        // The retries that were not counted can't be told from waiting events.
+        let backlog = phrases::pending_count(&facts.lag);
+        clauses.push(format!("{backlog} are in the backlog"));
+    } else if waiting.events > 0 {
         let verb = if waiting.events == 1 { "waits" } else { "wait" };
         let them = if failing_count(facts) == 1 {
             "it"

@@ -121,7 +121,9 @@ impl Workload {
 
         let words: Vec<_> = command.split(' ').collect();
         let output = run(words[0], &words[1..], &env, b"").await;
-        if !output.status.success() {
+        // This database has failing subscriptions, which `doctor` must report.
+        let expected_code = i32::from(command == "hooksctl doctor");
+        if output.code() != expected_code {
             self.faults.push(format!(
                 "{command}: {:.3000}{}",
                 output.stdout, output.stderr
