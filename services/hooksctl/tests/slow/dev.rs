@@ -170,11 +170,18 @@ async fn changed_configuration_is_applied_and_an_invalid_one_is_reported() {
     let path = project.0.path().join("hooks.yaml");
     let first = project.read("hooks.yaml").expect("written by dev");
 
-    std::fs::write(&path, format!("{first}\nnonsense: 1\n")).expect("write");
+    // A plain write empties the file first, and `dev` could apply that too.
+    let save = |text: String| {
+        let draft = path.with_extension("new");
+        std::fs::write(&draft, text).expect("write");
+        std::fs::rename(&draft, &path).expect("rename");
+    };
+
+    save(format!("{first}\nnonsense: 1\n"));
     dev.wait_log("nonsense", TIMEOUT).await;
 
     let more = "\n  more:\n    verifier: github\n    secret: a-secret-of-the-tests\n";
-    std::fs::write(&path, format!("{first}{more}")).expect("write");
+    save(format!("{first}{more}"));
     dev.wait_log("has changed", TIMEOUT).await;
     until(TIMEOUT, "the new source to take events", async || {
         let sent = project.run(&["send", "more"]).await;
@@ -192,11 +199,11 @@ async fn changed_configuration_is_applied_and_an_invalid_one_is_reported() {
 
     let api_key = hooks_testkit::sign::stripe_api_key("0123456789abcdef");
     let mistaken = format!("\n  more:\n    verifier: stripe\n    secret: {api_key}\n");
-    std::fs::write(&path, format!("{first}{mistaken}")).expect("write");
+    save(format!("{first}{mistaken}"));
     dev.wait_log("sources.more.secret: looks like an API key", TIMEOUT)
         .await;
 
-    std::fs::write(&path, first).expect("write");
+    save(first);
     dev.wait_log("source more is no longer configured", TIMEOUT)
         .await;
 
