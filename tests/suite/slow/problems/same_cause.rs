@@ -205,3 +205,49 @@ async fn errors_stay_while_their_deliveries_are_sent_again() {
         assert!(shown.contains(&error), "{shown}");
     }
 }
+
+#[tokio::test]
+async fn many_blocked_keys_are_folded_below_errors_that_differ_only_in_their_function() {
+    let relay = failing_shop(&TWO_BUGS, ORDERED).await;
+    relay.receiver.respond_with("/shop", |request| {
+        let event = request.json();
+        let function = event["bug"].as_str().expect("a bug");
+        Script::status(500).body(format!(
+            "TypeError: no value\n  at {function} (shop.js:5:9)"
+        ))
+    });
+    for customer in 10..28 {
+        send(&relay, customer, ["ship", "bill"][customer % 2]).await;
+        send(&relay, customer, "none").await;
+    }
+    // Requests that were rejected during the setup must not outrank the failures.
+    for _ in 0..3 {
+        relay.post("pay", &[("X-Api-Key", "wrong")], b"{}").await;
+    }
+
+    until(TIMEOUT, "both problems", async || {
+        let problems = relay.get(ADMIN, "/api/problems").await.json()["items"].take();
+        let first = problems[0].to_string();
+        let parts = [
+            "At least 20 keys",
+            "In ship: TypeError",
+            "In bill: TypeError",
+        ];
+        if problems[1]["kind"] == "rejecting" && parts.iter().all(|part| first.contains(part)) {
+            Ok(())
+        } else {
+            Err(problems)
+        }
+    })
+    .await;
+
+    let row = relay
+        .db
+        .query_one("select id from subscriptions", &[])
+        .await;
+    let path = format!("/subscriptions/{}", row.get::<_, &str>(0));
+    let page = relay.get(ADMIN, &path).await.text();
+    let (shown, folded) = page.split_once("15 more</summary>").expect(&page);
+    assert_eq!(shown.matches("data-l=\"key\"").count(), 5, "{shown}");
+    assert_eq!(folded.matches("data-l=\"key\"").count(), 15, "{folded}");
+}
