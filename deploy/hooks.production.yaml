@@ -2,7 +2,7 @@
 # A template for production. To see all errors, including unknown keys, run:
 #   hooksctl sources check hooks.production.yaml
 
-# The public address of ingest. Some schemes sign it, and hooks shows it for you to paste into the provider's settings.
+# The address of your proxy, for the console and for providers. If ingest has a host name of its own, also set `ingest_url`.
 public_url: https://hooks.example.com
 
 # Proxies in front of ingest and the inspector. X-Forwarded-For counts only if it comes from them.

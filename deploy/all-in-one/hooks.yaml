@@ -1,7 +1,8 @@
 # The built-in configuration of the all-in-one image. To change it, start from a copy, and supply that as
-# /etc/hooks/hooks.yaml (shared/docs/guides/one-container.md).
+# /etc/hooks/hooks.yaml (shared/docs/reference/container.md).
 
 public_url: ${HOOKS_PUBLIC_URL}
+retention: ${HOOKS_RETENTION:-30d}
 
 # The image's nginx. Name your platform's proxies in HOOKS_TRUSTED_PROXIES instead.
 trusted_proxies: [127.0.0.2]
@@ -17,9 +18,9 @@ subscribe:
 
 inspector:
   max_connections: 4
+  heartbeat_url: ${HOOKS_HEARTBEAT_URL:-}
 
 push:
   max_connections: 5
   concurrency: 64
-  # Private addresses are blocked. This allows receivers in your platform's private network.
-  # allow_destinations: [private]
+  allow_destinations: ${HOOKS_ALLOW_DESTINATIONS:-}

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Runs the first command of the guide to production in a copy of the repository's files, and starts the result with the
+# Runs the guide's first command for a server in a copy of the repository's files, and starts the result with the
 # images that .ci/containers has built. Called by files.sh.
 # Usage: configure.sh <new directory>
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 fault() { echo "deploy/configure.sh $*" >&2; exit 1; }
 
-command=$(grep '^deploy/configure.sh' shared/docs/guides/production.md)
+command=$(grep '^deploy/configure.sh' shared/docs/guides/compose.md)
 mkdir "$1"
 cp -r deploy docker-compose.yml .env.example "$1"
 cd "$1"

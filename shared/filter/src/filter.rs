@@ -128,6 +128,8 @@ pub struct Exclusion {
     pub path: String,
     /// The condition as JSON.
     pub condition: String,
+    /// Whether the document has nothing at `path`.
+    pub is_missing: bool,
     /// Set if the condition fails only because the body cannot be read.
     pub unreadable: Option<Unreadable>,
     /// The field of the body that the condition may have meant, such as `body.method` for `method`.
@@ -139,6 +141,7 @@ impl Exclusion {
         Self {
             path: path.to_owned(),
             condition: condition.to_string(),
+            is_missing: false,
             unreadable: None,
             shadowed_field: None,
         }
@@ -154,6 +157,8 @@ impl fmt::Display for Exclusion {
         write!(f, "{}: {}", self.path, self.condition)?;
         if let Some(field) = &self.shadowed_field {
             write!(f, " (for the field in the body, write {field})")?;
+        } else if self.is_missing {
+            write!(f, " (the field is missing)")?;
         }
         Ok(())
     }
@@ -187,11 +192,16 @@ fn find_exclusion(filter: Node<'_>, subject: Subject, value: Value<'_>, path: &s
             }
         }
 
+        if name.starts_with('$') {
+            return Exclusion::new(&path, part);
+        }
+
         return match value.member(&name) {
-            Some(inner) if !name.starts_with('$') => {
-                find_exclusion(part, subject.for_member(&name), inner, &path)
-            }
-            _ => Exclusion::new(&path, part),
+            Some(inner) => find_exclusion(part, subject.for_member(&name), inner, &path),
+            None => Exclusion {
+                is_missing: true,
+                ..Exclusion::new(&path, part)
+            },
         };
     }
 

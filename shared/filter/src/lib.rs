@@ -10,6 +10,7 @@ mod filter;
 mod hints;
 mod index;
 mod json;
+mod negation;
 mod number;
 mod scalar;
 mod search;

@@ -41,8 +41,8 @@ pub use mask::locations::{CredentialFields, Locations};
 pub use mask::source_credential::SourceCredential;
 pub use message::{Message, SigningChanges};
 pub use presets::{
-    ExtraKey, KeyLevel, OrderingSetup, Preset, SecretOrigin, SecretSetup, Setup, SignatureCheck,
-    preset, presets, unknown_preset,
+    ExtraKey, KeyLevel, OrderingSetup, Preset, ProviderCli, SecretOrigin, SecretSetup, Setup,
+    SignatureCheck, preset, presets, unknown_preset,
 };
 pub use renewal::Renewer;
 pub use request::recorded::{OwnedRequest, RecordedRequest};

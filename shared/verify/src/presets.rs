@@ -180,6 +180,8 @@ pub struct Setup {
     /// Keys that the source needs in addition to `verifier` and the secret.
     #[serde(default)]
     pub keys: Vec<ExtraKey>,
+    /// The provider's own program that forwards its events to a developer's machine.
+    pub cli: Option<ProviderCli>,
     /// How to make the provider send a test event, if `hooksctl send` cannot sign one.
     pub test_event: Option<String>,
     /// Whether and for how long the provider retries a failed request.
@@ -202,6 +204,27 @@ pub struct Setup {
     pub docs: String,
     #[serde(default)]
     pub(crate) wrong_secrets: Vec<WrongSecret>,
+}
+
+/// A provider's program for development, which makes a tunnel unnecessary.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ProviderCli {
+    /// What it does, as the introduction to [`Self::forward_command`].
+    pub text: String,
+    /// The command that forwards events, up to the URL.
+    forward: String,
+    /// Where to find the secret with which it signs.
+    pub secret: String,
+    /// A command that makes the provider send an event.
+    pub trigger: String,
+}
+
+impl ProviderCli {
+    /// The command that forwards the provider's events to a source's URL.
+    pub fn forward_command(&self, url: &str) -> String {
+        format!("{} {url}", self.forward)
+    }
 }
 
 /// An ordering key for a provider's events.

@@ -1,7 +1,7 @@
 // Opens every page in both themes, wide and narrow. Checks that it fits the window, can be used by keyboard, and has no
 // axe findings. With HOOKS_SHOTS, also saves screenshots in that folder.
 import { expect } from "@playwright/test";
-import { findings, press, signUp } from "../kit/browser.mjs";
+import { findings, press, signUp, sourceAddress } from "../kit/browser.mjs";
 import { LIGHT_TRACE, SIGNED_OUT, test as base } from "./support/fixtures.mjs";
 import { focusProblems } from "./support/focus.mjs";
 import { PAST_SAMPLES } from "./support/history.mjs";
@@ -141,7 +141,7 @@ test.describe("with traffic", () => {
       await page.getByRole("radio", { name: provider, exact: true }).check();
       await page.getByLabel("Secret (optional)").fill(secret);
       await press(page, "Add source");
-      return page.locator("#url").innerText();
+      return sourceAddress(page);
     };
     await addSource("code", "GitHub", "");
     const url = await addSource("payments", "Stripe", STRIPE_SECRET);

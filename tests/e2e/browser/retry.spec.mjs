@@ -9,7 +9,7 @@ const FAILURES = "/events?state=failures";
 const HANDLER_MS = 2000;
 /** Less than the 15 seconds after which the list is refreshed anyway. */
 const SOON = { timeout: 12_000 };
-const SUCCESS = /No failures|No delivery to a subscription|(was|were) delivered/;
+const SUCCESS = /No subscription has failures|No delivery is retrying|(was|were) delivered/;
 
 test.beforeEach(async ({ relay, warehouse }) => {
   await relay.sendMany(3, "orders", "to_be_pushed");
@@ -101,7 +101,7 @@ test("the outcome follows a retry until it has succeeded", async ({ page, wareho
 
   respond(200);
   await see(page, "All 3 were delivered to warehouse");
-  await see(page, "No failures");
+  await see(page, "No subscription has failures");
   await checkView(page, "retry-done");
 
   await link(page, "Dismiss").click();

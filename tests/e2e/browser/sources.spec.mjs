@@ -1,6 +1,6 @@
 // A managed source from the form to its deletion, with signatures as Stripe sends them.
 import { expect } from "@playwright/test";
-import { press, see } from "../kit/browser.mjs";
+import { press, see, sourceAddress } from "../kit/browser.mjs";
 import { test } from "./support/fixtures.mjs";
 import { PAST_DELIVERIES } from "./support/history.mjs";
 import { WIDE, button, checkView, link, unfold } from "./support/pages.mjs";
@@ -27,7 +27,7 @@ test("a source's page explains a wrong secret and a wrong signature, and rotates
   await press(page, "Add source");
   await expectResult(page, "Needs a secret");
 
-  const url = await page.locator("#url").innerText();
+  const url = await sourceAddress(page);
   const sendWith = (secret) => relay.sendAsStripe({ url, secret });
   expect(await sendWith(secrets[0])).toBe(503);
   await checkView(page, "source-needs-secret");
@@ -116,7 +116,7 @@ test("a provider is found by search, and its source offers a subscription and sh
   await search.press("Enter");
   await page.getByLabel("Secret (optional)").fill(secret);
   await press(page, "Add source");
-  const url = await page.locator("#url").innerText();
+  const url = await sourceAddress(page);
   await expect.poll(() => relay.sendAsStripe({ url, secret })).toBe(200);
 
   await page.goto("/sources/storefront");

@@ -80,14 +80,14 @@ async function sampleEvent(on) {
   console.log("the steps stay after the first event, and the first is ticked without a reload");
 }
 
-/** Returns the address that the page says to enter at Stripe. */
+/** Returns the address that the page gives Stripe's CLI. */
 async function connectStripe(on) {
   await on.getByRole("link", { name: "Stripe" }).click();
   await see(on, "Stripe will send to this address");
   await look(on, "add-source");
   await press(on, "Add source");
 
-  const address = await on.locator("#url").textContent();
+  const address = await browser.sourceAddress(on);
   await look(on, "setup");
   await on.getByLabel("Secret", { exact: true }).fill(SECRET);
   await press(on, "Save secret");

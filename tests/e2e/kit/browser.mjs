@@ -56,6 +56,12 @@ export async function go(on, path) {
 
 export const press = (on, name) => on.getByRole("button", { name, exact: true }).first().click();
 
+/** The address on a source's setup page. For Stripe, it is the end of a command. */
+export async function sourceAddress(on) {
+  const text = await on.locator("#url, #listen").innerText();
+  return text.split(" ").at(-1);
+}
+
 /** Waits until a text is visible and the scripts of its page have run, so that the next key is not lost. */
 export async function see(on, text) {
   await on.getByText(text).filter({ visible: true }).first().waitFor();

@@ -185,6 +185,9 @@ async function wrongVariablesSayWhatToSet() {
     { DATABASE_URL: "mysql://app:hunter2@db/app" },
     { DATABASE_URL: variables.DATABASE_URL.replace("password-of-app", "hunter2") },
     { HOOKS_MAX_BODY_SIZE: "large" },
+    { HOOKS_RETENTION: "90" },
+    { HOOKS_HEARTBEAT_URL: "hc-ping.com/hunter2" },
+    { HOOKS_ALLOW_DESTINATIONS: "10.0.0.0/8,internal" },
     { HOOKS_SECRET_KEYS: "hunter2" },
   ];
   const check = async (changes) => {
@@ -397,12 +400,58 @@ async function largerContainerAcceptsLargerBodies() {
   );
 }
 
+async function variablesReplaceAnOwnFile() {
+  const run = async (...args) => {
+    const command = hooksctl("subscriptions", ...args);
+    await command.exitCode;
+    return command.output;
+  };
+  const addPrivate = ["add", "github", `http://127.0.0.1:${PORT}/ingest/none`, "--name", "private"];
+  const published = ["--publish", `127.0.0.1:${PUBLIC_PORT}:${PORT}`];
+
+  await relay.stop();
+  relay = await Container.start({}, published);
+  assert.match(await run(...addPrivate), /allow_destinations/);
+  await run("add", "hooks.system", `${application}/alerts`);
+
+  await relay.stop();
+  const settings = {
+    HOOKS_ALLOW_DESTINATIONS: "10.0.0.0/8, loopback",
+    HOOKS_HEARTBEAT_URL: `${application}/heartbeat`,
+    HOOKS_RETENTION: "90d",
+  };
+  relay = await Container.start(settings, published);
+
+  await run(...addPrivate);
+  assert.match(await run("test", "private"), /404/);
+  await run("rm", "private", "--yes");
+  await arrival(undefined, "/heartbeat");
+  await untilWorks("the new retention", () =>
+    sql("select 1 from hooks_relay.sources where name = 'github' and retention = '90 days'"),
+  );
+}
+
+async function forgottenRetentionDeletesNothing() {
+  await relay.stop();
+  assert.match((await Container.errors()).join(), /set HOOKS_RETENTION to 90d, or to 30d/);
+
+  const file = `${folder}/without-variables.yaml`;
+  writeFileSync(file, "retention: 30d\n");
+  const mount = ["--volume", `${file}:/etc/hooks/hooks.yaml:ro`];
+  const errors = await Container.errors({ HOOKS_RETENTION: "90d" }, mount);
+  assert.match(errors.join(), /HOOKS_RETENTION is set, but your hooks.yaml doesn't use it/);
+
+  relay = await Container.start({ HOOKS_RETENTION: "30d" });
+  await untilWorks("the default retention", () =>
+    sql(`select 1 from hooks_relay.retention_settings
+      where name = 'retention' and retention = '30 days'`),
+  );
+}
+
 async function builtInFileRejectsDatabaseOfAnother() {
   const file = `${folder}/hooks.yaml`;
-  writeFileSync(
-    file,
-    `${await relay.shell("cat /usr/share/hooks/hooks.yaml")}\nretention: forever\n`,
-  );
+  const builtIn = await relay.shell("cat /usr/share/hooks/hooks.yaml");
+  writeFileSync(file, builtIn.replace(/^retention: .*/m, "retention: forever"));
   await relay.stop();
   relay = await Container.start({}, ["--volume", `${file}:/etc/hooks/hooks.yaml:ro`]);
   await deliver();
@@ -432,6 +481,8 @@ const scenarios = [
   replacementLosesNothing,
   trustedProxyNamesTheSender,
   ...(mode === "--full" ? slow : []),
+  variablesReplaceAnOwnFile,
+  forgottenRetentionDeletesNothing,
   largerContainerAcceptsLargerBodies,
   builtInFileRejectsDatabaseOfAnother,
 ];

@@ -114,8 +114,8 @@ export class Container {
   }
 
   /** Launches a container that must fail, and returns its errors. */
-  static async errors(changes) {
-    const container = await Container.launch(changes);
+  static async errors(changes, options) {
+    const container = await Container.launch(changes, options);
     assert.notEqual(await container.exitCode(), 0);
     return (await container.log()).split("\n").filter((line) => !line.startsWith("note: "));
   }

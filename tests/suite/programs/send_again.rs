@@ -146,6 +146,35 @@ async fn r_sends_the_newest_event_first_and_the_rest_get_one_command_on_exit() {
 }
 
 #[tokio::test]
+async fn r_takes_a_number_and_other_input_is_explained() {
+    let laptop = Laptop::run(FORWARD).await;
+    for sequence in 1..=3 {
+        laptop.store(sequence).await;
+    }
+    laptop.wait_for_offer("0 delivered, 3 given up", 3).await;
+
+    // An event that fails again becomes the last failure.
+    laptop.enter("r 2");
+    laptop.wait_for_offer("0 delivered, 3 given up", 2).await;
+
+    laptop.respond_with(200);
+    laptop.enter("r 1");
+    laptop.wait_for_offer("1 delivered, 2 given up", 2).await;
+    laptop.enter("r shop/1");
+    laptop.wait_for_offer("2 delivered, 2 given up", 2).await;
+
+    for (line, explanation) in [
+        ("retry", "or r 3 for event"),
+        ("r 4", "shop/4 has not been forwarded yet"),
+        ("r other/1", "only the events of shop"),
+    ] {
+        laptop.enter(line);
+        laptop.wait_for(explanation).await;
+    }
+    assert_eq!(laptop.received(), "1 2 3 2 1 1");
+}
+
+#[tokio::test]
 async fn erased_and_replayed_events_are_no_longer_offered() {
     let laptop = Laptop::run(FORWARD).await;
     laptop.store(1).await;

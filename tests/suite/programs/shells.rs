@@ -122,11 +122,9 @@ async fn hooksctl_quotes_a_name_and_alerts_use_the_id() {
     let url = relay.receiver.url("/gone");
     let add = ["subscriptions", "add", "shop", &url, "--name", HOSTILE];
     let advice = relay.ctl(&add).await.stderr;
-    let start = advice
-        .find("hooksctl subscriptions test")
-        .expect("a command");
+    let start = advice.find("hooksctl deliveries list").expect("a command");
     let command = advice[start..].lines().next().expect("a line");
-    assert_eq!(paste(command).await, ["subscriptions", "test", HOSTILE]);
+    assert_eq!(paste(command).await, ["deliveries", "list", "-s", HOSTILE]);
 
     for _ in 0..5 {
         store_event(&relay, "shop", &[], b"paid").await;

@@ -181,6 +181,14 @@ pub fn not_found(path: &Path, name: &str, instead: &Hint) -> anyhow::Error {
         [("for a managed source", instead)]
     };
 
+    if !path.exists() && !can_read_secrets() {
+        let text = format!(
+            "hooksctl doesn't know the secret of `{name}`, because there is no {} here",
+            path.display()
+        );
+        return CommandError::usage(with_commands(&text, &advice)).into();
+    }
+
     let config = match load(path, name) {
         Ok(config) => config,
         Err(error) => {

@@ -291,11 +291,23 @@ pub(crate) async fn whoami(global: &Global, _: WhoamiArgs) -> Result<()> {
     show_me(global, &global.inspector()?).await
 }
 
+/// In the folder of `dev`, signing in would change nothing, because commands use its tokens.
+fn explain_missing_user(inspector: &Inspector) -> String {
+    let base = inspector.base.as_str();
+    let dev_url = DevFolder::find().and_then(|folder| folder.url("inspector"));
+    if dev_url.as_deref() == Some(base.trim_end_matches('/')) {
+        return "this token belongs to no user. In the folder of `dev`, commands use its tokens, \
+                so you don't have to sign in"
+            .to_owned();
+    }
+
+    let login = Hint::login(base);
+    with_commands("this token belongs to no user", &[("sign in", &login)])
+}
+
 async fn show_me(global: &Global, inspector: &Inspector) -> Result<()> {
     let Some(me) = inspector.me().await? else {
-        let login = Hint::login(inspector.base.as_str());
-        let text = with_commands("this token belongs to no user", &[("sign in", &login)]);
-        return Err(CommandError::rejected(text).into());
+        return Err(CommandError::rejected(explain_missing_user(inspector)).into());
     };
 
     if global.json {

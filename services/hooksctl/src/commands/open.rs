@@ -123,9 +123,10 @@ async fn welcome(global: &Global) -> Result<()> {
     }
 
     if dev_from_env().is_some() {
-        line("Try it in another terminal:")?;
-        line(&format!("  {}", hooksctl!("send demo")))?;
-        line(&format!("  {}", hooksctl!("forward demo --to 3000")))?;
+        let forward = hooksctl!("forward demo --to :3000/webhooks");
+        let send = hooksctl!("send demo");
+        line("Try it with your app on port 3000, and a terminal for each command:")?;
+        line(&format!("  {forward}\n  {send}"))?;
     }
 
     interrupts.next().await;

@@ -26,7 +26,7 @@ const SIZE_WIDTH: usize = "1023.9 KiB".len();
 
 /// Print events as they arrive
 ///
-/// Begins with the stored events, except those older than the source's skew window:
+/// Begins with the stored events, except those whose signatures have expired:
 /// `hooksctl events list` has them all. Several sources have one connection each. Sources of
 /// another deployment need its token: set HOOKS_SOURCE_TOKENS=SOURCE=TOKEN,… and --all follows
 /// them, too.
@@ -221,7 +221,7 @@ impl Tail {
             StreamItem::Comment(Comment::Skipped(MissedEvents { count, first, last })) => {
                 self.move_to(source, *last);
                 let text = format!(
-                    "{} left out, older than the skew window: {source}/{}",
+                    "{} left out, because the signature has expired: {source}/{}",
                     counted(*count as i64, "event"),
                     Ranges::from(*first..=*last)
                 );

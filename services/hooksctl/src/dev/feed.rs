@@ -5,11 +5,12 @@ use super::lines::{self, Outcome};
 use crate::client::Inspector;
 use crate::client::stream::{Frame, Parser};
 use crate::output::delivery::{event_name, last_problem};
-use crate::output::{counted, duration, hooksctl, printable, quoted};
+use crate::output::{counted, hooksctl, printable, quoted};
 use anyhow::Result;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_inspector_api::events::EventSummary;
 use hooks_inspector_api::push::{Delivery, DeliveryQuery};
+use hooks_inspector_api::quantity::time_left;
 use reqwest::Response;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -220,7 +221,7 @@ fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now:
         Progress::Nothing => {}
         Progress::Waiting => {
             let seconds = time_to_next_attempt(delivery, now).as_secs_f64().ceil();
-            let result = format!("{target}: {} for newer events", duration(seconds));
+            let result = format!("{target}: {} for newer events", time_left(seconds));
             lines::print(console, &event, Outcome::Waiting, &result, None)
         }
         Progress::Replaced => {
@@ -234,7 +235,10 @@ fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now:
                 .as_secs_f64()
                 .ceil()
                 .max(1.0);
-            let result = format!("{target}: {problem}, next attempt in {}", duration(seconds));
+            let result = format!(
+                "{target}: {problem}, next attempt in {}",
+                time_left(seconds)
+            );
             lines::print(console, &event, Outcome::Retrying, &result, None);
         }
         Progress::Failed => {

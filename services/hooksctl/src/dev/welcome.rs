@@ -146,14 +146,22 @@ fn show_row(console: Console, label: &str, value: &str, remark: &str) {
     console.line(&with_remark(&format!("  {label}  {value}"), &remark));
 }
 
+/// `forward` starts with new events, so it must run before `send`.
 fn show_first_commands(console: Console, source: &str) {
-    let send = hooksctl!("send {source}");
-    let forward = hooksctl!("forward {source} --to 3000");
-
-    console.line("Try it in another terminal:");
-    for command in Hint::extend_path().into_iter().chain([send, forward]) {
+    let show = |command: Hint| {
         console.line(&console.paint(Colour::Strong, &format!("  {command}")));
+    };
+
+    if let Some(command) = Hint::extend_path() {
+        console.line("In each new terminal, first run:");
+        show(command);
+        console.line("");
     }
+
+    console.line("Try it, with a terminal for each command. Your app can replace the first:");
+    show(hooksctl!("receive 3000"));
+    show(hooksctl!("forward {source} --to localhost:3000/webhooks"));
+    show(hooksctl!("send {source}"));
 }
 
 /// Puts a remark at the right edge of the terminal, or below the text if it does not fit.

@@ -45,6 +45,16 @@ pub struct Attempt {
 }
 
 impl Attempt {
+    /// What to do if another attempt would fail for the same reason.
+    pub fn advice(&self) -> Option<&'static str> {
+        if self.status() == Some(404) && self.request_target == "/" {
+            return Some(
+                "--to has no path; add that of your handler, as in --to localhost:3000/webhooks",
+            );
+        }
+        self.outcome.advice()
+    }
+
     pub fn status(&self) -> Option<u16> {
         match &self.outcome {
             AttemptResult::Delivered(status) => Some(*status),

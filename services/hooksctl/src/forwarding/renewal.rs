@@ -27,7 +27,7 @@ pub struct Handover {
     /// The result of [`export`] for each source of `hooks.yaml`, encrypted as for a push-worker.
     file_sources: BTreeMap<String, Option<Vec<u8>>>,
     managed_sources: bool,
-    public_url: Option<String>,
+    ingest_url: Option<String>,
 }
 
 impl Handover {
@@ -43,7 +43,7 @@ impl Handover {
         Self {
             file_sources,
             managed_sources: config.managed_sources,
-            public_url: config.public_url.clone(),
+            ingest_url: config.ingest_url.clone(),
         }
     }
 }
@@ -151,7 +151,7 @@ impl Renewal {
 
         let mut config: Config = default_config(Service::Hooksctl).ok()?;
         config.managed_sources = handover.managed_sources;
-        config.public_url = handover.public_url;
+        config.ingest_url = handover.ingest_url;
 
         let sources = with_secrets(&config).await.ok()??;
         export(sources.get(&self.source)?, &config)

@@ -104,7 +104,7 @@ impl AttemptPrinter {
         for log in &attempt.logs {
             self.below(&format!("console.log: {}", printable(log)));
         }
-        if let Some(advice) = attempt.outcome.advice()
+        if let Some(advice) = attempt.advice()
             && advice != self.last_advice.get()
         {
             self.last_advice.set(advice);

@@ -33,7 +33,7 @@ async fn add_without_a_secret(project: &Project) {
         &[
             "503 until it has a secret",
             "/ingest/billing",
-            "Stripe Dashboard",
+            "stripe listen --forward-to",
             "set-secret",
         ],
     );

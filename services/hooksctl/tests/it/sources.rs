@@ -329,6 +329,6 @@ async fn missing_public_url_is_explained() {
         .await
         .expect_success();
 
-    let expected = "address /ingest/code of ingest; set public_url to see the whole address";
+    let expected = "address /ingest/code of ingest; set ingest_url to see the whole address";
     assert_eq!(lines_of(&output.stdout, "code").last().unwrap(), expected);
 }

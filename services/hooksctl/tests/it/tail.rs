@@ -57,7 +57,7 @@ async fn latest_shows_only_new_events_and_skipped_ones_are_reported() {
         .start();
     let all = as_listener(&relay).launch(&["tail", "demo"]).start();
     all.wait_log(
-        "1 event left out, older than the skew window: demo/1",
+        "1 event left out, because the signature has expired: demo/1",
         TIMEOUT,
     )
     .await;

@@ -7,8 +7,11 @@ use crate::support::screen::{self, COLUMNS};
 use hooks_inspector_api::shell::quoted;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::process::Service;
-use hooks_testkit::{TIMEOUT, until};
+use hooks_testkit::receiver::{Receiver, Request, Script};
+use hooks_testkit::{TIMEOUT, port, sign, until};
 use std::net::SocketAddr;
+
+const STRIPE_SECRET: &str = "whsec_secret_of_the_tests";
 
 fn socket_address(url: &str) -> SocketAddr {
     let port = url
@@ -81,7 +84,7 @@ async fn dev_says_how_to_begin_and_shows_what_happens() {
 
     let logs = dev.logs();
     let ports: Vec<&str> = logs
-        .split("localhost:")
+        .split("http://localhost:")
         .skip(1)
         .map(|rest| &rest[..5])
         .collect();
@@ -95,9 +98,10 @@ async fn dev_says_how_to_begin_and_shows_what_happens() {
   Open       http://localhost:00000/enter?code=CODE         signs you in (works once)
   Config     hooks.yaml (created)                                              changes apply at once
 
-Try it in another terminal:
+Try it, with a terminal for each command. Your app can replace the first:
+  hooksctl receive 0000
+  hooksctl forward demo --to localhost:0000/webhooks
   hooksctl send demo
-  hooksctl forward demo --to 0000
 
 Ctrl-C stops everything. Your data stays in .hooks/.";
     let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
@@ -163,6 +167,95 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
     assert!(!logs.contains("  ! ") && !logs.contains("WARN"), "{logs}");
 }
 
+/// The arguments of each hooksctl command that ends a line of the text.
+fn printed_commands(text: &str) -> Vec<Vec<String>> {
+    without_program_path(text)
+        .lines()
+        .filter_map(|line| line.split_once("  hooksctl "))
+        .map(|(_, command)| command.split(' ').map(str::to_owned).collect())
+        .collect()
+}
+
+/// Runs the printed commands in their order. Each must succeed.
+async fn follow(project: &Project, text: &str) {
+    let commands = printed_commands(text);
+    assert!(!commands.is_empty(), "{text}");
+
+    for command in commands {
+        let service = project.launch(&[]).args(command).start();
+        let status = service.wait_exit(TIMEOUT).await;
+        assert!(status.success(), "{text}\n{}", service.logs());
+    }
+}
+
+#[tokio::test]
+async fn commands_of_the_banner_get_an_event_to_the_receiver() {
+    let project = Project::new();
+    let dev = project.start(&[]).await;
+    let banner = dev.logs().replace("3000", &port::free().to_string());
+    let [receive, forward, send] = printed_commands(&banner)
+        .try_into()
+        .expect("three commands");
+    let start = |command: Vec<String>| project.launch(&[]).args(command).start();
+
+    let receiver = start(receive);
+    let forward = start(forward);
+    forward.wait_log("waiting for events", TIMEOUT).await;
+    assert!(start(send).wait_exit(TIMEOUT).await.success());
+
+    receiver.wait_log("demo.greeting", TIMEOUT).await;
+    stop(dev).await;
+}
+
+/// Responds as a handler that checks Stripe's signature, and then reads `data.object`.
+fn stripe_handler(request: &Request) -> Script {
+    let signature = request.header("stripe-signature").unwrap_or_default();
+    let time = signature.trim_start_matches("t=").split(',').next();
+    let time = time.and_then(|text| text.parse().ok()).unwrap_or(0);
+    let expected = sign::stripe(STRIPE_SECRET, time, &request.body);
+
+    if !expected.iter().any(|(_, value)| value == signature) {
+        return Script::status(400);
+    }
+    let has_object = request.json()["data"]["object"]["id"].is_string();
+    Script::status(if has_object { 200 } else { 500 })
+}
+
+#[tokio::test]
+async fn commands_after_adding_a_subscription_get_an_event_to_a_stripe_handler() {
+    let project = Project::new();
+    let dev = project.start(&[]).await;
+    let handler = Receiver::start().await;
+    handler.respond_elsewhere_with(stripe_handler);
+
+    std::fs::write(project.path("secret"), STRIPE_SECRET).expect("write");
+    let add = ["sources", "add", "stripe", "--secret-file", "secret"];
+    let added = project.run(&add).await.expect_success();
+    let listen = "stripe listen --forward-to http://localhost:";
+    assert!(added.stderr.contains(listen), "{added:?}");
+
+    for (name, options, suggestion) in [
+        ("empty", &[][..], "send stripe"),
+        ("stored", &[], "replay stripe/1"),
+        ("earlier", &["--after", "0"], "Check that they arrive"),
+    ] {
+        let url = handler.url(&format!("/{name}"));
+        let add = ["subscriptions", "add", "stripe", &url, "--name", name];
+        let added = project
+            .run(&[&add, options].concat())
+            .await
+            .expect_success();
+        assert!(added.stderr.contains(suggestion), "{added:?}");
+
+        follow(&project, &added.stderr).await;
+
+        let delivered = ["deliveries", "list", "-s", name, "--state", "delivered"];
+        let listed = project.run(&delivered).await.expect_success();
+        assert!(listed.stdout.contains("stripe/1"), "{name}: {listed:?}");
+    }
+    stop(dev).await;
+}
+
 #[tokio::test]
 async fn first_commands_fit_into_80_columns() {
     let project = Project::new();
@@ -185,9 +278,10 @@ async fn first_commands_fit_into_80_columns() {
              signs you in (works once)
   Config     hooks.yaml (created)                          changes apply at once
 
-Try it in another terminal:
+Try it, with a terminal for each command. Your app can replace the first:
+  hooksctl receive 3000
+  hooksctl forward demo --to localhost:PORT/webhooks
   hooksctl send demo
-  hooksctl forward demo --to 3000
 
 Ctrl-C stops everything. Your data stays in .hooks/.";
     assert_eq!(first, expected.trim_start(), "\n{first}\n");
@@ -310,7 +404,7 @@ async fn existing_configuration_is_kept_and_its_first_source_is_shown() {
 
     let logs = dev.logs();
     assert!(
-        logs.contains("send github") && logs.contains("forward github --to 3000"),
+        logs.contains("send github") && logs.contains("forward github --to localhost:3000"),
         "{logs}"
     );
     assert!(

@@ -55,7 +55,8 @@ No subscriptions. Send every event of a source to a URL, with retries:
 Secret, shown only once. Not needed to check the signature of the provider.
 whsec_SECRET
 
-Check that it arrives:   hooksctl subscriptions test shop",
+To test it, send demo a real event.
+Then check that it arrives:   hooksctl deliveries list -s shop",
     )
     .await;
 
@@ -210,7 +211,7 @@ async fn long_names_hide_no_result_and_break_no_command() {
 
     shows(
         &["subscriptions", "add", "demo", &url, "--name", name],
-        &format!("\n  hooksctl subscriptions test '{name}'"),
+        &format!("\n  hooksctl deliveries list -s '{name}'"),
     )
     .await;
 
@@ -549,8 +550,7 @@ No events of demo match `body.order.id=43`. Search for
         3,
         "
 error: demo/1 has no deliveries
-  list subscriptions:    hooksctl subscriptions list
-  deliver it:            hooksctl replay demo/1 --subscription NAME",
+  list subscriptions:    hooksctl subscriptions list",
     )
     .await;
 

@@ -62,7 +62,7 @@ async fn forward_reports_only_matching_events_as_too_old() {
 
     forward
         .wait_log(
-            "demo/2 left out: older than the source's skew window",
+            "demo/2 left out, because the signature has expired",
             TIMEOUT,
         )
         .await;

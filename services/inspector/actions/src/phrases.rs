@@ -5,7 +5,7 @@ use hooks_inspector_api::push::{
     DISABLED_BY_WORKER, StateWord, capped_count, describe_state_reason,
 };
 use hooks_inspector_api::quantity::noun;
-pub use hooks_inspector_api::quantity::{counted, duration, grouped};
+pub use hooks_inspector_api::quantity::{counted, duration, grouped, time_left};
 use hooks_push_api::{Lag, SignatureRenewal, WindowReason};
 
 /// Says who paused or disabled a subscription, and why, such as ` by ada: a move`.
@@ -89,7 +89,7 @@ pub fn age(elapsed: time::Duration) -> String {
 pub fn backing_off(reason: Option<WindowReason>, wait: time::Duration) -> String {
     let wait = duration(wait.as_seconds_f64().max(1.0));
     let because = hooks_inspector_api::push::window::because(reason);
-    format!("Sending nothing for {wait}{because}.")
+    format!("The next request is delayed by {wait}{because}.")
 }
 
 /// An HTTP status with its name, such as `503 Service Unavailable`.

@@ -23,6 +23,18 @@ pub fn duration(seconds: f64) -> String {
     }
 }
 
+/// The time until something happens. Unlike [`duration`], it rounds to the nearest number, so that
+/// seven days are still `7 d` a moment later.
+pub fn time_left(seconds: f64) -> String {
+    let unit = match seconds {
+        s if s < 2.0 * MINUTE => 1.0,
+        s if s < 2.0 * HOUR => MINUTE,
+        s if s < 2.0 * DAY => HOUR,
+        _ => DAY,
+    };
+    duration((seconds / unit).round() * unit)
+}
+
 /// The [`duration`] of a request. It is stored in whole milliseconds, so 0 means less than one.
 pub fn took(millis: i32) -> String {
     let seconds = f64::from(millis) / 1000.0;
@@ -77,6 +89,13 @@ mod tests {
             ["0", "<1 ms", "25 ms", "2 s", "90 s", "7 min"]
         );
         assert_eq!([0, 1, 1500].map(took), ["<1 ms", "1 ms", "1.5 s"]);
+    }
+
+    #[test]
+    fn time_left_is_rounded_to_the_nearest_number() {
+        let almost = [2.0 * MINUTE, 5.0 * MINUTE, DAY, 7.0 * DAY].map(|seconds| seconds - 1.0);
+        assert_eq!(almost.map(time_left), ["119 s", "5 min", "24 h", "7 d"]);
+        assert_eq!(time_left(6.4 * DAY), "6 d");
     }
 
     #[test]

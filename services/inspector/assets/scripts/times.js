@@ -12,24 +12,27 @@ const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
 /** @param {number} number */
 const pad = (number) => String(number).padStart(2, "0");
 
-/** @param {number} seconds */
-function duration(seconds) {
+/**
+ * @param {number} seconds
+ * @param {(value: number) => number} round
+ */
+function duration(seconds, round) {
   if (seconds < 2 * MINUTE) return `${seconds} s`;
-  if (seconds < 2 * HOUR) return `${Math.floor(seconds / MINUTE)} min`;
-  if (seconds < 2 * DAY) return `${Math.floor(seconds / HOUR)} h`;
-  return `${Math.floor(seconds / DAY)} d`;
+  if (seconds < 2 * HOUR) return `${round(seconds / MINUTE)} min`;
+  if (seconds < 2 * DAY) return `${round(seconds / HOUR)} h`;
+  return `${round(seconds / DAY)} d`;
 }
 
 /**
- * Says how long ago a time is, in the same words as `ago` in words.rs.
+ * Says how long ago a time is, in the same words as `age_text` in words.rs.
  * @param {number} at
  */
 function ago(at) {
   const seconds = Math.trunc((Date.now() - at) / 1000);
   if (Math.abs(seconds) < JUST_NOW_SECONDS) return "just now";
 
-  const span = duration(Math.abs(seconds));
-  return seconds > 0 ? `${span} ago` : `in ${span}`;
+  if (seconds > 0) return `${duration(seconds, Math.floor)} ago`;
+  return `in ${duration(-seconds, Math.round)}`;
 }
 
 /** @param {ParentNode} root */

@@ -2,7 +2,7 @@
 
 use super::store::status::Activity;
 use crate::problems::Problems;
-use crate::ui::phrases::{self, counted, duration};
+use crate::ui::phrases::{self, counted, time_left};
 use hooks_inspector_api::problems::ProblemKind;
 use hooks_inspector_api::push::{Subscription, window};
 use hooks_push_api::SubscriptionState;
@@ -28,7 +28,7 @@ fn next_attempt_in(subscription: &Subscription, seconds: f64) -> String {
     } else {
         ""
     };
-    format!(" Next attempt in {}.{order}", duration(seconds.ceil()))
+    format!(" Next attempt in {}.{order}", time_left(seconds.ceil()))
 }
 
 /// Describes what holds the subscription up, or else what it is doing.
@@ -90,7 +90,7 @@ fn sending_message(subscription: &Subscription, activity: &Activity) -> String {
 
     let seconds_until_due = -activity.due_seconds.unwrap_or_default();
     if !is_sending && activity.waits_for_period {
-        let wait = duration(seconds_until_due.ceil().max(1.0));
+        let wait = time_left(seconds_until_due.ceil().max(1.0));
         return format!("Waiting for newer events. Next request in {wait}.");
     }
     if !is_sending && seconds_until_due > 0.0 {

@@ -12,6 +12,7 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::{Event, body_memory};
 use hooks_filter::{Document, Exclusion, Filter, RecentEvents, split_types};
 use hooks_inspector_api::push::{ExampleEvent, ExcludedBy, FilterPreview, Subscription};
+use hooks_inspector_api::quantity::counted;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
 use time::{Date, OffsetDateTime};
@@ -94,11 +95,15 @@ fn group_for<'a>(groups: &'a mut Vec<ExcludedBy>, exclusion: &Exclusion) -> &'a 
 }
 
 /// Counts an event as matching or as excluded. Returns whether it matches.
-fn count_event(preview: &mut FilterPreview, filter: &Filter, event: &Event) -> bool {
+fn count_event(
+    preview: &mut FilterPreview,
+    filter: &Filter,
+    event: &Event,
+    document: &Document,
+) -> bool {
     preview.checked += 1;
 
-    let document = Document::event(&filter_input(event));
-    let exclusion = filter.explain(&document);
+    let exclusion = filter.explain(document);
     let examples = match &exclusion {
         None => {
             preview.matching += 1;
@@ -177,6 +182,8 @@ pub struct Trial {
     pub rows: Vec<PreviewRow>,
     /// When the oldest of the events was received.
     pub oldest_at: Option<OffsetDateTime>,
+    /// How many events are excluded only because they lack a field that the filter negates.
+    lacking_field: i64,
 }
 
 /// Applies a filter to the newest events of a source.
@@ -188,9 +195,17 @@ pub(crate) async fn try_filter(
 ) -> Result<Trial, Error> {
     let schemes = context.state.schemes.clone();
     let applied = filter.clone();
+    let lenient = filter.allowing_missing_fields();
     let recent = RecentEvents::new(encoding_advice(&schemes, source));
     let visit = move |(trial, recent): &mut (Trial, RecentEvents), event: Event| {
-        let is_match = count_event(&mut trial.preview, &applied, &event);
+        let document = Document::event(&filter_input(&event));
+        let is_match = count_event(&mut trial.preview, &applied, &event, &document);
+        if !is_match
+            && let Some(lenient) = &lenient
+            && lenient.matches(&document)
+        {
+            trial.lacking_field += 1;
+        }
         if is_match && trial.rows.len() < MAX_ROWS {
             trial.rows.push(PreviewRow::of(&schemes, &event));
         }
@@ -215,23 +230,35 @@ pub(crate) async fn try_filter(
 
     // Hints parse the bodies of their samples, which must not hold up other requests.
     let task = tokio::task::spawn_blocking(move || {
-        trial.preview.hint = hint(&filter, &trial.preview, &recent);
+        trial.preview.hint = hint(&filter, &trial, &recent);
         trial
     });
     task.await.map_err(|_| Error::Internal)
 }
 
 /// Advice on the likely mistakes in a filter that has excluded events.
-fn hint(filter: &Filter, preview: &FilterPreview, recent: &RecentEvents) -> Option<String> {
+fn hint(filter: &Filter, trial: &Trial, recent: &RecentEvents) -> Option<String> {
+    let preview = &trial.preview;
     if preview.matching == preview.checked {
         return None;
     }
-    if preview.matching > 0 {
-        return filter.unmatched_part(recent).map(|hint| hint.text);
-    }
 
-    let hints = filter.hints(recent);
-    let texts: Vec<String> = hints.into_iter().map(|hint| hint.text).collect();
+    let hints = if preview.matching > 0 {
+        Vec::from_iter(filter.unmatched_part(recent))
+    } else {
+        filter.hints(recent)
+    };
+    let mut texts: Vec<String> = hints.into_iter().map(|hint| hint.text).collect();
+
+    if trial.lacking_field > 0
+        && let Some(lenient) = filter.allowing_missing_fields()
+    {
+        texts.push(format!(
+            "`!=` matches only events that have the field, so the filter also leaves out {} \
+             without it. To keep those, use this filter instead: `{lenient}`",
+            counted(trial.lacking_field, "event")
+        ));
+    }
     (!texts.is_empty()).then(|| texts.join(" "))
 }
 

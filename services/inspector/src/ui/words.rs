@@ -2,7 +2,7 @@
 
 use super::icons::styled_icon;
 use hooks_core::Timestamp;
-pub use hooks_inspector_api::quantity::{duration, grouped, size, took};
+pub use hooks_inspector_api::quantity::{duration, grouped, size, time_left, took};
 use maud::{Markup, Render, html};
 use time::macros::format_description;
 use time::{OffsetDateTime, UtcOffset};
@@ -26,11 +26,10 @@ pub fn age_text(at: OffsetDateTime, now: OffsetDateTime) -> String {
         return "just now".to_owned();
     }
 
-    let span = duration(seconds.abs() as f64);
     if seconds > 0 {
-        format!("{span} ago")
+        format!("{} ago", duration(seconds as f64))
     } else {
-        format!("in {span}")
+        format!("in {}", time_left(-seconds as f64))
     }
 }
 

@@ -30,5 +30,11 @@ async fn success_is_reported_only_when_every_delivery_has_arrived() {
     let path = incident.retry(&[("all", "1"), ("state", "failures")]).await;
     attempt(&incident.app, 200).await;
     let done = incident.text(&path).await;
-    assert_order(&done, &["All 3 were delivered to shop", "No failures"]);
+    assert_order(
+        &done,
+        &[
+            "All 3 were delivered to shop",
+            "No subscription has failures",
+        ],
+    );
 }

@@ -137,7 +137,7 @@ async fn event_without_a_subscription_says_how_to_get_it() {
         &text,
         &[
             "No subscription for this source",
-            "hooksctl forward alpha --to http://localhost:3000/webhooks",
+            "hooksctl forward alpha --to localhost:3000/webhooks",
             "New subscription",
         ],
     );
@@ -183,7 +183,7 @@ async fn list_shows_the_result_of_each_event_in_words() {
         &page_text(&page),
         &[
             "alpha/4 four",
-            "Stored for listeners",
+            "Stored",
             "alpha/3 three",
             "Delivered to 2 subscriptions",
             "alpha/2 two",

@@ -61,7 +61,7 @@ async fn hidden_steps_are_hidden_for_all_administrators() {
 }
 
 #[tokio::test]
-async fn listener_that_has_left_again_still_counts() {
+async fn listener_that_has_left_again_still_counts_but_is_not_connected() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     app.store("alpha", "0 s", &[]).await;
@@ -69,9 +69,13 @@ async fn listener_that_has_left_again_still_counts() {
         select gen_random_uuid(), gen_random_uuid(), id, 'alpha', now(), 0, now() + interval '1 hour'
         from tokens limit 1";
     app.db.execute(connect, &[]).await;
-    assert!(first_page(&app, &ada).await.contains("One step done"));
+    let page = first_page(&app, &ada).await;
+    assert_order(&page, &["One step done", "Your receiver", "Connected"]);
 
     app.db.execute("delete from listeners", &[]).await;
 
-    assert!(first_page(&app, &ada).await.contains("One step done"));
+    let page = first_page(&app, &ada).await;
+    let expected = ["One step done", "no longer connected", "hooksctl forward"];
+    assert_order(&page, &expected);
+    assert!(!page.contains("Connected"), "{page}");
 }

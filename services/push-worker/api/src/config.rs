@@ -183,6 +183,28 @@ pub struct DeliverySettings {
     pub no_proxy: Vec<String>,
 }
 
+/// Reads one entry of `allow_destinations`. So that it can come from a variable, it may be empty or
+/// have several destinations with commas between them.
+///
+/// # Errors
+/// If a destination is not `loopback`, `private` or an address range.
+pub fn parse_destinations(entry: &str) -> Result<Vec<String>, FieldError> {
+    let mut destinations = Vec::new();
+
+    for text in entry.split([',', ' ']).filter(|text| !text.is_empty()) {
+        let is_valid =
+            matches!(text, "loopback" | "private") || text.parse::<ipnet::IpNet>().is_ok();
+        if !is_valid {
+            let message = format!(
+                "`{text}` is not valid: use `loopback`, `private` or a range such as 10.0.0.0/8"
+            );
+            return Err(message.into());
+        }
+        destinations.push(text.to_owned());
+    }
+    Ok(destinations)
+}
+
 impl DeliverySettings {
     /// Reads these keys of the section, and leaves the others alone.
     pub fn read(table: &Table<'_>) -> Self {
@@ -195,15 +217,12 @@ impl DeliverySettings {
             }),
         };
 
-        let allow_destinations = table.texts("allow_destinations").unwrap_or_default();
-        for (index, text) in allow_destinations.iter().enumerate() {
-            let is_valid = matches!(text.as_str(), "loopback" | "private")
-                || text.parse::<ipnet::IpNet>().is_ok();
-            if !is_valid {
-                let message = format!(
-                    "`{text}` is not valid: use `loopback`, `private` or a range such as 10.0.0.0/8"
-                );
-                table.reject(&format!("allow_destinations[{index}]"), message);
+        let mut allow_destinations = Vec::new();
+        let entries = table.texts("allow_destinations").unwrap_or_default();
+        for (index, text) in entries.iter().enumerate() {
+            match parse_destinations(text) {
+                Ok(destinations) => allow_destinations.extend(destinations),
+                Err(error) => table.reject(&format!("allow_destinations[{index}]"), error),
             }
         }
 

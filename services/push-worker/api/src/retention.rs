@@ -42,6 +42,15 @@ pub fn read_audit_retention(inspector: &Table<'_>) -> Retention {
         .unwrap_or(Retention::For(DEFAULT_AUDIT_RETENTION))
 }
 
+/// Reads the top-level retention with which ingest has last run, if it ever has.
+///
+/// # Errors
+/// If the database cannot be read.
+pub async fn last_used(connection: &Connection) -> Result<Option<Retention>, StoreError> {
+    let settings = read_recorded(connection, query!(OF_SETTINGS)).await?;
+    Ok(settings.get(Retention::KEY).copied())
+}
+
 /// Which value applies if the file and the database disagree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OnConflict {

@@ -142,8 +142,10 @@ pub struct Config {
     pub listen: Listen,
     /// A standby from which subscribe and the inspector read events.
     pub read_database_url: Option<Secret>,
-    /// The URL at which providers reach ingest, without a slash at the end.
+    /// The URL at which people reach the console, without a slash at the end.
     pub public_url: Option<String>,
+    /// The URL at which providers reach ingest: the key `ingest_url`, or else `public_url`.
+    pub ingest_url: Option<String>,
     /// The proxies whose `X-Forwarded-For` is believed.
     pub trusted_proxies: Vec<IpNet>,
     /// The sources of the file. They are private, so that nobody overlooks the managed sources by

@@ -31,6 +31,7 @@ impl Reader<'_> {
                 .unwrap_or_default(),
         };
         let public_url = root.parsed("public_url", absolute_url);
+        let ingest_url = root.parsed("ingest_url", absolute_url);
         let trusted_proxies = networks(root, "trusted_proxies");
         let sources = self.sources(root, &defaults);
         let managed_sources = root.flag("managed_sources").unwrap_or(true);
@@ -40,6 +41,7 @@ impl Reader<'_> {
             database_url,
             listen,
             read_database_url,
+            ingest_url: ingest_url.or_else(|| public_url.clone()),
             public_url,
             trusted_proxies,
             sources,

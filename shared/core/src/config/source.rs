@@ -217,7 +217,7 @@ impl Source {
             },
             public_url: self.public_url.clone(),
             public_url_is_editable: self.managed.is_some() && self.public_url.is_some(),
-            base_url: config.public_url.clone(),
+            base_url: config.ingest_url.clone(),
             verify_token: self.verify_token.clone(),
             cloudevents_origins: self.cloudevents_origins.clone(),
             // As in YAML, null means not set.

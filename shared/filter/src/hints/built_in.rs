@@ -5,7 +5,7 @@ use super::{Hint, MAX_CONDITIONS, RecentEvents, Sample, replace_name};
 use crate::field::Field;
 use crate::filter::Filter;
 use crate::shadow::{is_built_in, is_own_type};
-use crate::short::{Search, Term, Test};
+use crate::short::{Search, Term, Test, write_value};
 
 /// How alike two types must be, from 0 to 1, for one to be suggested instead of the other.
 const MIN_LIKENESS: f64 = 0.6;
@@ -28,6 +28,10 @@ pub(super) fn type_hint(filter: &Filter, recent: &RecentEvents) -> Option<Hint> 
     let is_short = |name: &&String| name.len() <= MAX_TYPE_BYTES;
     let mut candidates = missing.iter().filter(is_short).take(MAX_CONDITIONS);
     candidates.find_map(|wanted| {
+        if let Some(hint) = action_hint(wanted, recent) {
+            return Some(hint);
+        }
+
         let (likeness, nearest) = seen
             .iter()
             .filter(is_short)
@@ -41,6 +45,23 @@ pub(super) fn type_hint(filter: &Filter, recent: &RecentEvents) -> Option<Hint> 
             "No recent event has the type `{wanted}`. The nearest one is `{nearest}`."
         )))
     })
+}
+
+/// Splits a type such as `issues.opened`. GitHub calls that event `issues`, and has the rest in the
+/// field `action`.
+fn action_hint(wanted: &str, recent: &RecentEvents) -> Option<Hint> {
+    let (name, action) = wanted.split_once(['.', ' '])?;
+    let with_any_action = Filter::read(&format!("type={} action?", write_value(name))).ok()?;
+    let has_action = |sample: &Sample| with_any_action.matches(&sample.document);
+    if !recent.samples.iter().any(has_action) {
+        return None;
+    }
+
+    Some(Hint::plain(format!(
+        "No recent event has the type `{wanted}`, but those of the type `{name}` have an action. \
+         Write `type={name} action={}`.",
+        write_value(action)
+    )))
 }
 
 /// Suggests `body.method` for `method`, if no sample meets this condition of the search.

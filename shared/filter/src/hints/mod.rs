@@ -3,6 +3,7 @@
 
 mod built_in;
 mod json_string;
+mod partial_value;
 
 use crate::document::{Document, WalkLimits, split_types};
 use crate::field::Field;
@@ -107,8 +108,6 @@ enum Relation {
     /// The field is the searched one, but has another value.
     HasOtherValue,
     HasLongerPath,
-    /// The searched value is a part of the field's.
-    ContainsValue,
     /// The field is a string with JSON, which may contain the value in other events.
     HoldsJson,
 }
@@ -256,33 +255,26 @@ impl EventSearch {
         }
     }
 
-    /// Names a field of which the bare values are, or may be, only a part.
+    /// Names the fields of which the bare values are, or may be, only a part.
     fn value_hint(&self, samples: &[Sample]) -> Option<Hint> {
         let text = self.values().join(" ");
         if text.is_empty() {
             return None;
         }
 
-        let (relation, field) = closest_field(samples, |_, value| match value? {
+        let closest = closest_field(samples, |_, value| match value? {
             value if value.eq_ignore_ascii_case(&text) => Some(Relation::Satisfies),
-            value if value.contains(&text) => Some(Relation::ContainsValue),
             value if is_json(value) => Some(Relation::HoldsJson),
             _ => None,
-        })?;
-
-        match relation {
-            Relation::ContainsValue => {
-                let search = format!("{field}*={}", write_value(&text));
-                Some(Hint {
-                    text: format!(
-                        "A value must be complete. For a part of one, search for `{search}`."
-                    ),
-                    search: Some(search),
-                })
-            }
-            Relation::HoldsJson => Some(json_string::advice(&field, Some(&write_value(&text)))),
-            _ => None,
+        });
+        if matches!(closest, Some((Relation::Satisfies, _))) {
+            return None;
         }
+
+        partial_value::hint(&text, self.filter(), samples).or_else(|| {
+            let (_, field) = closest?;
+            Some(json_string::advice(&field, Some(&write_value(&text))))
+        })
     }
 }
 
@@ -515,6 +507,28 @@ mod tests {
         ] {
             assert_eq!(suggestions(text, body), [expected], "{text}");
         }
+    }
+
+    #[test]
+    fn part_of_a_value_is_searched_in_every_field_and_keeps_other_conditions() {
+        let body =
+            r#"{"name": "Ada Lovelace", "mail": "ada.lovelace@example.com", "token": "lovelace1"}"#;
+        let expected = r#"{"$and":[{"type":"a"},{"$or":[{"body":{"mail":{"$in":"lovelace"}}},{"body":{"name":{"$in":"Lovelace"}}}]}]}"#;
+
+        assert_eq!(suggestions("LOVELACE type=a", body), [expected]);
+        assert_eq!(
+            suggestions("müller", r#"{"name": "JÖRG MÜLLER"}"#),
+            ["name*=MÜLLER"]
+        );
+    }
+
+    #[test]
+    fn type_with_an_action_is_split() {
+        let recent = recent(Some("issues"), r#"{"action": "closed"}"#);
+        let filter = Filter::read("type=issues.opened").expect("a filter");
+
+        let hint = &filter.hints(&recent)[0].text;
+        assert!(hint.contains("`type=issues action=opened`"), "{hint}");
     }
 
     #[test]

@@ -152,7 +152,10 @@ fn explanation_names_the_first_condition_that_excludes_the_event() {
             r#"{"body": {"a": {"b": 2, "c": 3}}, "type": "x"}"#,
             "body.a.b: 2",
         ),
-        (r#"{"body": {"x": {"y": 1}}}"#, r#"body.x: {"y":1}"#),
+        (
+            r#"{"body": {"x": {"y": 1}}}"#,
+            r#"body.x: {"y":1} (the field is missing)"#,
+        ),
         (
             r#"{"body": {"items": {"sku": "A", "n": 2}}}"#,
             r#"body.items: {"sku":"A","n":2}"#,
@@ -166,7 +169,10 @@ fn explanation_names_the_first_condition_that_excludes_the_event() {
             r#"{"body": {"a": {"$or": [{"b": 2}, {"b": 3}]}}}"#,
             r#"body.a.$or: [{"b":2},{"b":3}]"#,
         ),
-        (r#"{"headers": {"X-None": "a"}}"#, r#"headers.X-None: "a""#),
+        (
+            r#"{"headers": {"X-None": "a"}}"#,
+            r#"headers.X-None: "a" (the field is missing)"#,
+        ),
     ] {
         let filter = Filter::parse(filter).expect("a filter");
         assert_eq!(

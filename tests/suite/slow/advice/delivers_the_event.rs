@@ -121,10 +121,9 @@ async fn new_subscription_leaves_the_handler_its_secret_and_suggests_a_check_tha
     let listed = follow(&relay, &github, "check that it arrives").await;
     assert!(listed.stdout.contains("hub/1"), "{listed:?}");
 
-    // Stripe's signature is renewed, so a test has it.
     let stripe = relay.add_subscription("pay", "billing", &[]).await.stderr;
     assert!(
-        stripe.contains("signature of Stripe") && stripe.contains("subscriptions test"),
+        stripe.contains("signature of Stripe") && !stripe.contains("subscriptions test"),
         "{stripe}"
     );
 

@@ -4,7 +4,7 @@ use crate::error::CommandError;
 use hooks_core::net::remote::is_loopback;
 use hooks_core::service::dev::{COMPOSE_HOST, in_compose};
 use hooks_http1::{Route, request_target};
-use std::borrow::Cow;
+use hooks_inspector_api::push::complete_url;
 use url::Url;
 
 const EXAMPLES: &str = "write a port such as 3000, or a URL such as http://localhost:3000/webhooks";
@@ -21,7 +21,7 @@ impl Target {
     /// Parses a URL, or a short form for this machine: `3000`, `:3000/webhooks`,
     /// `localhost:3000/x`.
     pub fn parse(text: &str) -> Result<Self, CommandError> {
-        let mut url = Url::parse(&spelled_out(text))
+        let mut url = Url::parse(&complete_url(text))
             .map_err(|_| invalid_target(text, "which is not a URL"))?;
         url.set_fragment(None);
         let route = Route::to(&url, Vec::new())
@@ -68,31 +68,6 @@ impl Target {
             host => format!("{host}:{}", self.route.port),
         }
     }
-}
-
-/// Completes the short forms to URLs. Everything else is unchanged.
-pub fn spelled_out(text: &str) -> Cow<'_, str> {
-    let local = text.strip_prefix(':').unwrap_or(text);
-    let authority = local.split(['/', '?']).next().unwrap_or_default();
-
-    let is_only_port = !authority.is_empty() && authority.bytes().all(|byte| byte.is_ascii_digit());
-    if is_only_port {
-        let host = if in_compose() {
-            COMPOSE_HOST
-        } else {
-            "localhost"
-        };
-        return format!("http://{host}:{local}").into();
-    }
-
-    let has_port = authority
-        .rsplit_once(':')
-        .is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-    if has_port && !text.contains("://") {
-        return format!("http://{text}").into();
-    }
-
-    text.into()
 }
 
 fn invalid_target(text: &str, reason: &str) -> CommandError {

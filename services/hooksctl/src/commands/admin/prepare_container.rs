@@ -4,14 +4,20 @@
 use crate::database::roles::RoleOptions;
 use crate::database::{self, migrations, store};
 use crate::whole_config::WholeConfig;
-use anyhow::{Result, anyhow, bail, ensure};
-use hooks_core::config::{self, Config, Service};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use hooks_core::config::{self, Config, Retention, Service};
 use hooks_core::db::{Connection, ConnectionOptions, Target};
 use hooks_core::query;
 use hooks_core::secrets::key_check::{self, NeededSecrets};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::service::production;
+use hooks_inspector_api::config::parse_heartbeat_url;
+use hooks_push_api::config::parse_destinations;
+use hooks_push_api::retention;
 use std::path::PathBuf;
+
+/// The variable from which the built-in file takes the retention.
+const RETENTION: &str = "HOOKS_RETENTION";
 
 /// Check the settings of the all-in-one image, and migrate its database
 ///
@@ -33,6 +39,9 @@ pub(crate) async fn run(args: Args) -> Result<()> {
         .map_err(|error| anyhow!("{error}; set it to the output of `openssl rand -base64 32`"))?;
     let accepts_new_key = key_check::accepts_new_key(&|name| std::env::var(name).ok())
         .map_err(|error| anyhow!("{error}"))?;
+    let file_text = std::fs::read_to_string(&args.file)
+        .with_context(|| format!("{} cannot be read", args.file.display()))?;
+    check_variables(&file_text)?;
     let config: WholeConfig = config::load(&args.file, Service::Hooksctl)?;
     config
         .ingest
@@ -53,11 +62,76 @@ pub(crate) async fn run(args: Args) -> Result<()> {
     if args.built_in {
         record_built_in_file(&connection, &config.hash).await?;
     }
+    if uses_variable(&file_text, RETENTION) && variable(RETENTION).is_none() {
+        check_retention_is_unchanged(&connection, config.retention).await?;
+    }
     if !accepts_new_key {
         check_keys(&connection, &keyring, &config).await?;
     }
 
     migrations::store_bootstrap_token(&connection).await?;
+    Ok(())
+}
+
+/// The value of a variable. As in hooks.yaml, an empty one counts as not set.
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// Whether a line of the file that is not a comment refers to the variable.
+fn uses_variable(file_text: &str, name: &str) -> bool {
+    let references = [format!("${{{name}}}"), format!("${{{name}:-")];
+    let mut lines = file_text
+        .lines()
+        .filter(|line| !line.trim_start().starts_with('#'));
+    lines.any(|line| references.iter().any(|text| line.contains(text)))
+}
+
+/// Checks the optional variables of the built-in file, so that errors name them and not their keys.
+fn check_variables(file_text: &str) -> Result<()> {
+    let check = |name: &str, is_valid: fn(&str) -> bool, expected: &str| {
+        let Some(value) = variable(name) else {
+            return Ok(());
+        };
+        ensure!(
+            uses_variable(file_text, name),
+            "{name} is set, but your hooks.yaml doesn't use it; remove the variable, or write \
+             ${{{name}}} in the file"
+        );
+        ensure!(is_valid(&value), "set {name} to {expected}");
+        Ok(())
+    };
+
+    check(
+        RETENTION,
+        |text| Retention::parse(text).is_ok(),
+        "a duration such as 90d, or to forever",
+    )?;
+    check(
+        "HOOKS_HEARTBEAT_URL",
+        |text| parse_heartbeat_url(text).is_ok(),
+        "a URL that begins with https:// or http://",
+    )?;
+    check(
+        "HOOKS_ALLOW_DESTINATIONS",
+        |text| parse_destinations(text).is_ok(),
+        "private, or to ranges with commas between them, such as 10.0.0.0/8,fd00::/8",
+    )
+}
+
+/// Fails if the file's default would replace the retention that the variable has set before.
+async fn check_retention_is_unchanged(connection: &Connection, default: Retention) -> Result<()> {
+    let last_used = retention::last_used(connection).await?;
+
+    if let Some(last_used) = last_used
+        && last_used != default
+    {
+        bail!(
+            "this database was run with a retention of {last_used}, but {RETENTION} is not set; \
+             set {RETENTION} to {last_used}, or to {default} if hooks should delete events after \
+             that time"
+        );
+    }
     Ok(())
 }
 

@@ -6,9 +6,14 @@ use crate::error::CommandError;
 use crate::output::delivery::resume;
 use crate::output::{hooksctl, printable, quoted, with_commands};
 use anyhow::Result;
+use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::Role;
+use hooks_inspector_api::events::{EventDetail, ExcludedSubscription};
 use hooks_inspector_api::push::{Delivery, Subscription};
 use hooks_push_api::SubscriptionState;
+
+/// How many filters a message quotes.
+const MAX_NAMED: usize = 5;
 
 /// What the name of an event or the id of a delivery refers to.
 pub enum DeliveryLookup {
@@ -37,53 +42,74 @@ pub(crate) async fn find(
         ))
     })?;
 
-    let mut deliveries = inspector
+    let is_selected = |id: &SubscriptionId, name: &str| {
+        subscription.is_none_or(|wanted| wanted == name || wanted == id.as_str())
+    };
+    let EventDetail {
+        mut deliveries,
+        mut excluded,
+        ..
+    } = inspector
         .event_detail(&event.source, event.sequence)
-        .await?
-        .deliveries;
-    if let Some(subscription) = subscription {
-        deliveries.retain(|delivery| {
-            delivery.subscription_name == subscription
-                || delivery.subscription_id.as_str() == subscription
-        });
-    }
+        .await?;
+
+    deliveries.retain(|one| is_selected(&one.subscription_id, &one.subscription_name));
     if !deliveries.is_empty() {
         return Ok(DeliveryLookup::Deliveries(deliveries));
     }
 
-    for candidate in inspector.subscriptions(Some(&event.source)).await? {
-        let is_selected = match subscription {
-            Some(name) => candidate.settings.name == name || candidate.id.as_str() == name,
-            None => true,
-        };
-        if is_selected && candidate.cursor < event.sequence {
-            return Ok(DeliveryLookup::Backlog(event, Box::new(candidate)));
-        }
+    // The subscriptions that would take the event.
+    excluded.retain(|one| is_selected(&one.subscription_id, &one.subscription_name));
+    let mut others = inspector.subscriptions(Some(&event.source)).await?;
+    others.retain(|one| {
+        let is_excluded = excluded.iter().any(|other| other.subscription_id == one.id);
+        is_selected(&one.id, &one.settings.name) && !is_excluded
+    });
+
+    if let Some(behind) = others.iter().find(|one| one.cursor < event.sequence) {
+        return Ok(DeliveryLookup::Backlog(event, Box::new(behind.clone())));
     }
 
-    Err(CommandError::not_found(explain_missing(&event, subscription)).into())
+    let message = explain_missing(&event, subscription, &excluded, &others);
+    Err(CommandError::not_found(message).into())
 }
 
-fn explain_missing(event: &EventName, subscription: Option<&str>) -> String {
-    let deliver = hooksctl!(
-        "replay {event} --subscription {}",
-        quoted(subscription.unwrap_or("NAME"))
-    )
-    .needs(Role::Operator);
-
-    match subscription {
-        Some(name) => with_commands(
-            &format!("{event} has no delivery to {}", printable(name)),
-            &[("deliver it", &deliver)],
-        ),
-        None => with_commands(
-            &format!("{event} has no deliveries"),
-            &[
-                ("list subscriptions", &hooksctl!("subscriptions list")),
-                ("deliver it", &deliver),
-            ],
-        ),
+/// Says why an event has no delivery, with a replay that the filter won't refuse.
+fn explain_missing(
+    event: &EventName,
+    subscription: Option<&str>,
+    excluded: &[ExcludedSubscription],
+    others: &[Subscription],
+) -> String {
+    let mut message = match subscription {
+        Some(name) => format!("{event} has no delivery to {}", printable(name)),
+        None => format!("{event} has no deliveries"),
+    };
+    for one in excluded.iter().take(MAX_NAMED) {
+        message += &format!(
+            "\n  The filter of {} leaves it out: {}",
+            printable(&one.subscription_name),
+            printable(&one.condition)
+        );
     }
+
+    let replay = |name: &str, options: &str| {
+        let name = quoted(&printable(name));
+        hooksctl!("replay {event} --subscription {name}{options}")
+    };
+    let (purpose, command) = match (others, excluded) {
+        ([], []) => ("list subscriptions", hooksctl!("subscriptions list")),
+        ([], [first, ..]) => (
+            "deliver it anyway",
+            replay(&first.subscription_name, " --ignore-filter").needs(Role::Admin),
+        ),
+        ([only], _) => (
+            "deliver it",
+            replay(&only.settings.name, "").needs(Role::Operator),
+        ),
+        _ => ("deliver it", replay("all", "").needs(Role::Operator)),
+    };
+    with_commands(&message, &[(purpose, &command)])
 }
 
 /// Says why a subscription has not reached the event yet, and which command helps.

@@ -220,6 +220,6 @@ fn time_cell(delivery: &Delivery) -> String {
     match delivery.next_attempt_at {
         Some(at) if delivery.waits_for_period => format!("due {}", time(at)),
         Some(at) => format!("next {}", time(at)),
-        None => "in its turn".to_owned(),
+        None => "after earlier events".to_owned(),
     }
 }

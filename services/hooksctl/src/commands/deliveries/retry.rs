@@ -152,7 +152,7 @@ async fn retry(
         return line(&summary(&plan, args.state));
     }
     if plan.count == 0 {
-        return Err(explain_empty(inspector, request).await?.into());
+        return Err(explain_empty(inspector, request, &plan).await?.into());
     }
 
     if !global.json {
@@ -164,9 +164,10 @@ async fn retry(
 
     let retried = unless_interrupted(queue(inspector, request, plan.count)).await?;
     if retried.count + retried.replaced == 0 {
-        let message = "nothing was retried: the deliveries have changed, or their events are no \
-            longer stored";
-        return Err(CommandError::rejected(message).into());
+        let reason = retried.in_flight_note().unwrap_or_else(|| {
+            "The deliveries have changed, or their events are no longer stored.".to_owned()
+        });
+        return Err(CommandError::rejected(format!("nothing was retried. {reason}")).into());
     }
 
     let mut results = Results::default();
@@ -203,7 +204,11 @@ fn subject(args: &Args, count: i64) -> String {
 /// Says why there is nothing to retry.
 ///
 /// If the subscription is not active, its pending deliveries need it to be resumed instead.
-async fn explain_empty(inspector: &Inspector, request: &BulkRetry) -> Result<CommandError> {
+async fn explain_empty(
+    inspector: &Inspector,
+    request: &BulkRetry,
+    plan: &BulkRetryResult,
+) -> Result<CommandError> {
     let mut message = "no matching delivery can be retried".to_owned();
 
     if let Some(id) = &request.subscription {
@@ -214,6 +219,10 @@ async fn explain_empty(inspector: &Inspector, request: &BulkRetry) -> Result<Com
         if subscription.settings.debounce.is_some() {
             message += ". One that only waits for `debounce` is retried only if you name it";
         }
+    }
+
+    if let Some(note) = plan.in_flight_note() {
+        message += &format!(". {note}");
     }
 
     if request.ids.is_some() && !role::may_be_admin() {
@@ -296,6 +305,9 @@ fn summary(plan: &BulkRetryResult, state: Option<StateFilter>) -> String {
         count
     };
 
+    if let Some(note) = plan.in_flight_note() {
+        text += &format!("\n{note}");
+    }
     if let Some(warning) = plan.filter_warning() {
         text += &format!("\n{warning}");
     }

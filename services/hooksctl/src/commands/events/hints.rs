@@ -1,7 +1,7 @@
 //! Asks a service why a search has found nothing. Only the services know the fields of events.
 
 use crate::args::Global;
-use crate::output::printable;
+use crate::output::{hooksctl, printable, quoted, with_commands};
 use anyhow::Result;
 use hooks_core::api::SearchHint;
 use hooks_filter::{EventSearch, RecentEvents};
@@ -26,10 +26,7 @@ pub(crate) async fn search_hints(
         (None, None) => Vec::new(),
     };
     if !hints.is_empty() {
-        return hints
-            .iter()
-            .map(|hint| printable(&hint.message).to_string())
-            .collect();
+        return hints.iter().map(|hint| describe(hint, source)).collect();
     }
 
     let search = EventSearch::parse(text).unwrap_or_default();
@@ -38,6 +35,21 @@ pub(crate) async fn search_hints(
         .iter()
         .map(|hint| printable(&hint.text).to_string())
         .collect()
+}
+
+/// The hint's message, and a command for its search unless the message quotes that.
+fn describe(hint: &SearchHint, source: Option<&str>) -> String {
+    let message = printable(&hint.message).to_string();
+    let Some(search) = &hint.search else {
+        return message;
+    };
+    if hint.message.contains(search) {
+        return message;
+    }
+
+    let search = quoted(&printable(search));
+    let list = hooksctl!("events list {} {search}", source.unwrap_or("--search"));
+    with_commands(&message, &[("", &list)])
 }
 
 async fn from_inspector(

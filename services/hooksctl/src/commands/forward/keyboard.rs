@@ -1,4 +1,4 @@
-//! Waits for `r` and Enter. The terminal's settings stay as they are.
+//! Reads `r` and `r NUMBER`, each followed by Enter. The terminal's settings stay as they are.
 
 use crate::output::Screen;
 use crate::platform::terminal;
@@ -11,10 +11,44 @@ pub const FOREGROUND_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How many lines can wait for an open request. The terminal keeps further ones.
 const MAX_WAITING_LINES: usize = 8;
 
+/// What a line that is not empty asks for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Input {
+    /// `r`: send the event again that has failed last.
+    LastFailure,
+    /// `r 3` or `r stripe/3`: send this event again.
+    Event {
+        source: Option<String>,
+        sequence: i64,
+    },
+    Unknown,
+}
+
+impl Input {
+    fn parse(line: &str) -> Self {
+        let Some(argument) = line.strip_prefix(['r', 'R']) else {
+            return Self::Unknown;
+        };
+        let argument = argument.trim_start();
+        if argument.is_empty() {
+            return Self::LastFailure;
+        }
+
+        let (source, number) = match argument.split_once('/') {
+            Some((source, number)) => (Some(source.to_owned()), number),
+            None => (None, argument),
+        };
+        match number.parse() {
+            Ok(sequence @ 1..) => Self::Event { source, sequence },
+            _ => Self::Unknown,
+        }
+    }
+}
+
 /// A line that the user has typed.
 #[derive(Debug)]
 struct TypedLine {
-    is_r: bool,
+    text: String,
     read_at: Instant,
 }
 
@@ -46,8 +80,8 @@ impl Keyboard {
         self.lines.is_some() && terminal::owns_input()
     }
 
-    /// Waits for `r`, and ignores other lines. Cancelling this loses no input.
-    pub async fn wait_for_r(&mut self, screen: &Screen) {
+    /// Waits for a line that is not empty. Cancelling this loses no input.
+    pub async fn next_input(&mut self, screen: &Screen) -> Input {
         let waiting_since = Instant::now();
 
         while let Some(lines) = &mut self.lines
@@ -57,8 +91,8 @@ impl Keyboard {
             if line.read_at >= waiting_since {
                 screen.erase_input();
             }
-            if line.is_r {
-                return;
+            if !line.text.is_empty() {
+                return Input::parse(&line.text);
             }
         }
         std::future::pending().await
@@ -91,7 +125,7 @@ fn read_line() -> Option<TypedLine> {
 
     let text = bytes.strip_suffix(b"\n")?;
     Some(TypedLine {
-        is_r: text.trim_ascii().eq_ignore_ascii_case(b"r"),
+        text: String::from_utf8_lossy(text).trim().to_owned(),
         read_at: Instant::now(),
     })
 }

@@ -28,11 +28,10 @@ use reporter::Reporter;
 ///
 /// While your receiver is down, forward waits, also behind a proxy such as Docker's. A 5xx is
 /// tried three times within 10 seconds. After any other response, or none in time, it continues
-/// with the next event. When it catches up, events older than the source's skew window are left
-/// out.
+/// with the next event. When it catches up, it leaves out events whose signatures have expired.
 ///
-/// In a terminal, type r and Enter to send the newest event that was not accepted again. For events
-/// that remain undelivered, forward prints a replay command.
+/// In a terminal, type r and Enter to send the event again that has failed last, or r 3 for event
+/// number 3. For events that remain undelivered, forward prints a replay command.
 ///
 /// Talks to: the subscribe service.
 #[derive(Debug, clap::Args)]

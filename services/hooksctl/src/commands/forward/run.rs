@@ -293,7 +293,7 @@ impl Run {
 
         if !events.is_empty() {
             let text = format!(
-                "{}/{events} left out: older than the source's skew window",
+                "{}/{events} left out, because the signature has expired",
                 self.source
             );
             let signature = self.fresh_signature(&events).await;

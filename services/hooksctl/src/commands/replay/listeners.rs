@@ -55,7 +55,7 @@ pub(crate) async fn run(
         "{source} has no known listener. Only one that connected in the last five seconds gets \
          {event}. Connect with"
     );
-    let forward = hooksctl!("forward {source} --to 3000");
+    let forward = hooksctl!("forward {source} --to :3000/webhooks");
     note(&with_commands(&text, &[("", &forward)]));
     Ok(())
 }

@@ -6,6 +6,7 @@ use super::{Args, ReplayScope, listeners};
 use crate::args::Global;
 use crate::client::Inspector;
 use crate::error::CommandError;
+use crate::output::confirm::confirm_on_terminal;
 use crate::output::delivery::{is_stopped, resume_advice};
 use crate::output::fields::warn_about;
 use crate::output::{hooksctl, note, printable, quoted, role, with_commands};
@@ -53,6 +54,11 @@ pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Res
     }
 
     plan.confirm(global, args, &scope)?;
+    let is_foreign = |recipient: &Subscription| recipient.source != args.selection.source;
+    if scope.is_single() && recipients.iter().any(is_foreign) {
+        confirm_on_terminal(args.yes, "Replay it anyway?")?;
+    }
+
     let result = replay.run(global, &plan).await;
     suggest_retries();
     result
@@ -97,7 +103,7 @@ async fn explain_empty_plan(
     let error = match plan.totals.filtered_out {
         0 if args.has_search() => nothing_found(source, args.search.as_deref()),
         0 => CommandError::not_found(scope.empty_message(source, filter)),
-        count => all_filtered_out(count.into()),
+        count => all_filtered_out(count.into(), args),
     };
     Err(error.into())
 }
@@ -131,7 +137,7 @@ async fn recipients(
     Ok(recipients)
 }
 
-/// Prints a warning for each recipient that has `debounce`, or that gets old signatures.
+/// Warns about each recipient that has another source or `debounce`, or that gets old signatures.
 async fn warn_about_recipients(inspector: &Inspector, source: &str, recipients: &[Subscription]) {
     // The events of a deleted source can be replayed too.
     let has_expiring_signatures = recipients.iter().any(keeps_old_signatures)
@@ -142,6 +148,12 @@ async fn warn_about_recipients(inspector: &Inspector, source: &str, recipients: 
 
     for recipient in recipients {
         let mut warnings = Vec::new();
+        if recipient.source != source {
+            warnings.push(format!(
+                "it subscribes to {}, so its handler may not expect events of {source}",
+                recipient.source
+            ));
+        }
         if recipient.settings.debounce.is_some() {
             warnings.push(Debounce::RESEND_WARNING.to_owned());
         }
@@ -157,13 +169,17 @@ fn keeps_old_signatures(subscription: &Subscription) -> bool {
         && subscription.renews_signatures != Some(true)
 }
 
-fn all_filtered_out(count: i64) -> CommandError {
+fn all_filtered_out(count: i64, args: &Args) -> CommandError {
     let mut message = format!(
         "nothing was sent: the filter left out {}",
         plan::events(count)
     );
     if role::may_be_admin() {
-        message += ". To override it, name the subscription and add --ignore-filter";
+        message += if args.subscription == ["all"] {
+            ". To override it, name the subscription and add --ignore-filter"
+        } else {
+            ". To override it, add --ignore-filter"
+        };
     }
     CommandError::rejected(message)
 }

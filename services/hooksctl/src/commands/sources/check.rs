@@ -254,12 +254,12 @@ fn show(global: &Global, config: &Config, source: &Source, verifier: &Verifier) 
     row("address", &address)
 }
 
-/// Describes the address of a source that has no `public_url`.
+/// Describes the address of a source whose public address is unknown.
 fn local_address(source: &Source) -> String {
     let path = source.path();
     match ingest_url() {
         Some(ingest) => format!("{ingest}{path}"),
-        None => format!("{path} of ingest; set public_url to see the whole address"),
+        None => format!("{path} of ingest; set ingest_url to see the whole address"),
     }
 }
 

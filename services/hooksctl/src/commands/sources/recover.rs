@@ -120,7 +120,9 @@ async fn request_in_database(source: &str, request: RecoveryRequest) -> Result<R
         .await
         .map_err(database::failed)?;
     let Some(receipt) = receipt else {
-        let message = format!("`{source}` has no `recover`: see shared/docs/reference/recovery.md");
+        let message = format!(
+            "`{source}` has no `recover`: turn recovery on in the source's settings in the console, or in hooks.yaml"
+        );
         return Err(CommandError::not_found(message).into());
     };
 

@@ -7,9 +7,11 @@ use crate::discovery::ingest_url;
 use crate::output::fields::json_line;
 use crate::output::{Hint, done, hooksctl, line, note, printable, quoted, step};
 use anyhow::Result;
+use hooks_core::net::remote::is_loopback;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::sources::{ChangedSource, Source, SourceStatus};
 use hooks_verify::{HANDSHAKE_NOTE, SecretOrigin, Setup, can_sign, has_handshakes, preset};
+use url::Url;
 
 /// Prints the result of a change.
 ///
@@ -76,6 +78,14 @@ pub fn setup(source: &Source) -> Vec<String> {
     let Some(setup) = provider_setup(source) else {
         return lines;
     };
+    if let Some(cli) = &setup.cli
+        && is_on_this_machine(&url)
+    {
+        let command = cli.forward_command(&printable(&url));
+        lines.push(format!("\n{}\n  {command}\n\n{}", cli.text, cli.secret));
+        lines.push(format!("Documentation: {}", setup.docs));
+        return lines;
+    }
     lines.push(format!("\n{}", setup.url));
 
     if let Some(secret) = &setup.secret {
@@ -100,6 +110,10 @@ pub fn setup(source: &Source) -> Vec<String> {
     lines.extend(handshake_commands(setup, &printable(&source.name)));
     lines.push(format!("Documentation: {}", setup.docs));
     lines
+}
+
+fn is_on_this_machine(url: &str) -> bool {
+    Url::parse(url).is_ok_and(|url| is_loopback(&url))
 }
 
 /// Builds the URL of a source for which the inspector knows none.
@@ -147,7 +161,14 @@ pub fn next_step(global: &Global, source: &Source) -> Option<String> {
         SourceStatus::Active
             if origin != Some(SecretOrigin::Handshake) && can_sign(verifier(source)?) =>
         {
-            step("Try a sample", &send_command(global, source))
+            let send = step("Try a sample", &send_command(global, source));
+            let has_receiver = source.subscriptions + source.listeners > 0;
+            if has_receiver || ingest_url().is_none() {
+                send
+            } else {
+                let forward = hooksctl!("forward {name} --to :3000/webhooks");
+                format!("{}\n{send}", step("In another terminal", &forward))
+            }
         }
         SourceStatus::Active => step("Watch events arrive", &hooksctl!("tail {name}")),
         SourceStatus::Invalid | SourceStatus::Deleted => return None,

@@ -14,7 +14,7 @@ pub struct SourceOptions {
     retention: Option<String>,
     /// URL that the provider calls
     ///
-    /// Needed if the provider signs the URL, and hooks.yaml has no `public_url`.
+    /// Needed if the provider signs the URL, and hooks.yaml has neither `ingest_url` nor `public_url`.
     #[arg(long, value_name = "URL")]
     public_url: Option<String>,
     /// Token of the provider's handshake

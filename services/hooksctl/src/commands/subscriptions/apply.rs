@@ -433,7 +433,6 @@ async fn create(
         key_preview,
         warnings,
         secret_advice,
-        test_advice: _,
     } = inspector.create_subscription(&request.into()).await?;
 
     if let Some(preview) = &key_preview {

@@ -1,12 +1,12 @@
 //! Creates, changes and deletes subscriptions.
 
+use super::first_test;
 use super::masks::unmasked_url;
 use super::settings::SubscriptionOptions;
 use super::show;
 use super::unset::{self, Setting};
 use crate::args::{Global, NewSecret, value};
 use crate::client::Inspector;
-use crate::client::receiver::spelled_out;
 use crate::error::CommandError;
 use crate::output::confirm::{confirm, confirm_on_terminal};
 use crate::output::delivery::filter_text;
@@ -20,8 +20,8 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::events::SearchQuery;
 use hooks_inspector_api::push::{
-    CreateSubscriptionRequest, FilterPreviewQuery, PauseRequest, RotateSecretRequest,
-    SettingsChange, Subscription, is_disabled_as_gone,
+    CreateSubscriptionRequest, FilterPreview, FilterPreviewQuery, PauseRequest,
+    RotateSecretRequest, SettingsChange, Subscription, complete_url, is_disabled_as_gone,
 };
 use hooks_push_api::alerts::AlertFormat;
 use hooks_push_api::settings::StartPosition;
@@ -108,7 +108,7 @@ async fn start_at(inspector: &Inspector, source: &str, since: Timestamp) -> Resu
 }
 
 pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
-    let url = Some(spelled_out(&args.url).into_owned());
+    let url = Some(complete_url(&args.url).into_owned());
     let mut request = CreateSubscriptionRequest {
         source: args.source,
         start: args.after,
@@ -153,8 +153,11 @@ pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
         note(&period.describe(subscription.settings.ordering_key.is_some()));
     }
 
-    if let Some(filter) = filter {
-        report_matches(&inspector, &source, &filter).await;
+    let preview = try_filter(&inspector, &source, filter.as_deref()).await;
+    if let Some(filter) = &filter
+        && let Some(preview) = &preview
+    {
+        report_matches(&source, filter, preview);
     }
     if let Some(preview) = &response.key_preview {
         note(&preview.to_string());
@@ -167,21 +170,7 @@ pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
         print_secret(&response.signing_secret, response.secret_advice.as_deref())?;
     }
 
-    let name = quoted(&printable(&subscription.settings.name));
-    let check = match &response.test_advice {
-        Some(advice) => {
-            note(&format!("\n{}", printable(advice)));
-            step(
-                "Then check that it arrives",
-                &hooksctl!("deliveries list --subscription {name}"),
-            )
-        }
-        None => {
-            let test = hooksctl!("subscriptions test {name}").needs(Role::Operator);
-            format!("\n{}", step("Check that it arrives", &test))
-        }
-    };
-    note(&check);
+    first_test::suggest(&inspector, subscription, request.start, preview.as_ref()).await;
     Ok(())
 }
 
@@ -213,18 +202,25 @@ fn report_alert_format(subscription: &Subscription) {
     }
 }
 
+/// Finds the recent events that the filter matches, or the newest event if there is no filter.
+///
+/// Returns `None` after an error, because the subscription exists already, and its secret must
+/// still be shown.
+pub(super) async fn try_filter(
+    inspector: &Inspector,
+    source: &str,
+    filter: Option<&str>,
+) -> Option<FilterPreview> {
+    let query = FilterPreviewQuery {
+        filter: Some(filter.unwrap_or("{}").to_owned()),
+        last: filter.is_none().then_some(1),
+    };
+    inspector.preview_filter(source, &query).await.ok()
+}
+
 /// Says how many recent events the filter matches, because one that matches none is usually a
 /// mistake.
-pub(super) async fn report_matches(inspector: &Inspector, source: &str, filter: &str) {
-    let query = FilterPreviewQuery {
-        filter: Some(filter.to_owned()),
-        last: None,
-    };
-    // Ignore errors: the subscription already exists, and its secret must still be shown.
-    let Ok(preview) = inspector.preview_filter(source, &query).await else {
-        return;
-    };
-
+pub(super) fn report_matches(source: &str, filter: &str, preview: &FilterPreview) {
     let checked = preview.checked;
     if checked == 0 {
         note(&format!(
@@ -280,7 +276,7 @@ pub struct UpdateArgs {
 pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
     let mut patch = SettingsChange {
         name: args.name,
-        url: args.url.map(|url| spelled_out(&url).into_owned()),
+        url: args.url.map(|url| complete_url(&url).into_owned()),
         ..args.settings.read()?
     };
 

@@ -4,6 +4,7 @@ mod apply;
 mod change;
 mod destination;
 mod export;
+mod first_test;
 mod masks;
 mod plan;
 mod preview;

@@ -1,6 +1,6 @@
 //! `hooksctl subscriptions preview`: what a script does with stored events.
 
-use super::change::report_matches;
+use super::change::{report_matches, try_filter};
 use crate::args::{Global, value};
 use crate::error::{CommandError, Exit};
 use crate::output::delivery::filter_text;
@@ -54,8 +54,10 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         note(&format!(
             "{source} has no recent events for this subscription on which to try the script."
         ));
-        if let Some(filter) = filter_text(&subscription.settings) {
-            report_matches(&inspector, &source, &filter).await;
+        if let Some(filter) = filter_text(&subscription.settings)
+            && let Some(preview) = try_filter(&inspector, &source, Some(&filter)).await
+        {
+            report_matches(&source, &filter, &preview);
         }
     }
     for event in &events {

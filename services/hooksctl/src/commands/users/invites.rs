@@ -105,6 +105,9 @@ async fn add(global: &Global, args: AddArgs) -> Result<()> {
         invite.id, invite.role
     ));
     warn_of_unknown_sources(&invite.unknown_sources);
+    if invite.role != Role::Admin && invite.sources.is_empty() {
+        note("note: this user will see no events, because you gave no source with --scope");
+    }
     line(&printable(&invite.url))
 }
 

@@ -185,6 +185,7 @@ pub fn effect(file: &Value) -> Result<String, Vec<FieldError>> {
         &config.listen,
         &config.read_database_url,
         &config.public_url,
+        &config.ingest_url,
         &config.trusted_proxies,
         &config.managed_sources,
         &config.retention,

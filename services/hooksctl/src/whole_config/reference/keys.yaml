@@ -220,8 +220,16 @@ sections:
         read_by: [ingest, push-worker, inspector]
         in_place: true
         about: >-
-          The address at which providers reach ingest, such as `https://hooks.example.com`. Some schemes sign it. The
-          inspector shows it in the addresses of sources, and accepts its host.
+          The address at which you open the console, such as `https://hooks.example.com`. Invitations and alerts link to it,
+          and the inspector accepts its host.
+      ingest_url:
+        type: url
+        otherwise: "`public_url`"
+        read_by: [ingest, inspector]
+        in_place: true
+        about: >-
+          The address at which providers reach ingest, if it has its own, such as a tunnel's. The addresses of sources begin
+          with it, and some schemes sign it.
       retention:
         type: duration
         values: [forever]
@@ -328,7 +336,7 @@ sections:
           For browsers, see `subscribe.allow_origins`.
       public_url:
         type: url
-        otherwise: top-level `public_url` and the request's path
+        otherwise: top-level `ingest_url` and the request's path
         about: The source's full URL, exactly as you entered it at the provider. Schemes that sign the URL use it.
       methods:
         type: methods
@@ -456,7 +464,7 @@ sections:
         type: strings
         default: []
         read_by: [push-worker, inspector]
-        about: "The destinations that are allowed besides public addresses: `loopback`, `private`, or ranges such as `10.20.0.0/16`."
+        about: "The destinations that are allowed besides public addresses: `loopback`, `private`, or ranges such as `10.20.0.0/16`. One entry may have several, with commas between them."
       retry:
         type: schedule
         default: {schedule: [5s, 30s, 2m, 10m, 30m, 2h, 6h, 12h, 24h]}
@@ -749,7 +757,7 @@ sections:
         type: url
         about: >-
           A URL that the inspector requests twice a minute while [alerts can arrive](../guides/alerts.md#notice-when-hooks-itself-is-down).
-          It is a secret, so take it from a variable, which only the inspector needs.
+          It is a secret, so take it from a variable, which only the inspector needs. An empty value means no heartbeat.
       oidc: {type: oidc, about: Single sign-on with OpenID Connect.}
 
   - id: oidc

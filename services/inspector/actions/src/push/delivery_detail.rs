@@ -5,7 +5,7 @@ use super::ordering::key_of_delivery;
 use super::store::deliveries::{attempts, by_ids};
 use super::store::statements::{SHOW_DELIVERY, SIGNED_AT};
 use crate::event_log::schemes::Schemes;
-use crate::phrases::{backing_off, capped, counted, duration, state_cause};
+use crate::phrases::{backing_off, capped, counted, state_cause, time_left};
 use hooks_core::db::{Connection, FromRow, StoreError, in_one_snapshot, unless_locked};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason};
 use hooks_core::{Timestamp, query};
@@ -275,7 +275,7 @@ impl SendConditions {
         };
 
         if due > self.now {
-            let wait = duration((due - self.now).as_seconds_f64().max(1.0));
+            let wait = time_left((due - self.now).as_seconds_f64().max(1.0));
             if delivery.waits_for_period {
                 return format!("It is sent in {wait}, unless a newer event replaces it.");
             }

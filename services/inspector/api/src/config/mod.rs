@@ -55,7 +55,7 @@ impl InspectorSettings {
         // The other programs need not have the variable that holds it.
         let mut heartbeat_url = None;
         if table.raw("heartbeat_url").is_some() && service == Service::Inspector {
-            heartbeat_url = table.parsed("heartbeat_url", parse_heartbeat_url);
+            heartbeat_url = table.parsed("heartbeat_url", parse_heartbeat_url).flatten();
         }
 
         let settings = Self {
@@ -88,10 +88,16 @@ fn parse_secure_cookies(text: &str) -> Result<Option<bool>, FieldError> {
     }
 }
 
-/// The error does not repeat the text, which is a secret.
-fn parse_heartbeat_url(text: &str) -> Result<Secret, FieldError> {
+/// Checks the URL for the heartbeat. An empty text, as from an optional variable, means none.
+///
+/// # Errors
+/// If it is not an HTTP URL. The error does not repeat the text, which is a secret.
+pub fn parse_heartbeat_url(text: &str) -> Result<Option<Secret>, FieldError> {
+    if text.is_empty() {
+        return Ok(None);
+    }
     if !Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
         return Err("must be an http:// or https:// URL, such as https://hc-ping.com/…".into());
     }
-    Ok(Secret::from(text))
+    Ok(Some(Secret::from(text)))
 }

@@ -463,6 +463,9 @@ pub struct BulkRetryResult {
     /// With `dry_run`: set if failed deliveries of a subscription with `debounce` are among
     /// them. Says that older ones are replaced or, with `ids`, that older state can arrive last.
     pub resend_warning: Option<String>,
+    /// Only if `count` is 0 and no `ids` were given: how many requests the selected subscriptions
+    /// have open. A delivery can't be retried until its request has ended.
+    pub in_flight: i64,
     /// When the oldest of their events was received.
     pub oldest: Option<Timestamp>,
     /// When the newest of their events was received.
@@ -472,6 +475,19 @@ pub struct BulkRetryResult {
 }
 
 impl BulkRetryResult {
+    /// What pages and the command line say if open requests may be why nothing can be retried.
+    pub fn in_flight_note(&self) -> Option<String> {
+        if self.in_flight == 0 {
+            return None;
+        }
+
+        let are = if self.in_flight == 1 { "is" } else { "are" };
+        Some(format!(
+            "{} {are} still open, and a delivery can be retried only after its request has failed.",
+            crate::quantity::counted(self.in_flight, "request")
+        ))
+    }
+
     /// What pages and the command line say about deliveries that a filter would not create today.
     pub fn filter_warning(&self) -> Option<String> {
         let count = match (self.excluded, self.unchecked) {

@@ -160,10 +160,6 @@ pub struct SubscriptionWithSecret {
     /// and so needs no `signing_secret`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_advice: Option<String>,
-    /// Set if a receiver that checks the provider's signature or credential rejects a test request:
-    /// says how to try the subscription instead.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub test_advice: Option<String>,
 }
 
 /// What to do about a receiver that redirects. Counting the redirect as a success would drop every

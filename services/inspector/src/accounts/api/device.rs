@@ -42,11 +42,9 @@ fn subscribe_url(state: &State) -> Option<String> {
 }
 
 /// The address at which the command line reaches ingest, if it is known.
-///
-/// Ingest needs no setting of its own, because `public_url` is its address.
 fn ingest_url(state: &State) -> Option<String> {
     let dev_url = state.dev.as_ref().and_then(|dev| dev.ingest_url.clone());
-    dev_url.or_else(|| state.config.public_url.clone())
+    dev_url.or_else(|| state.config.ingest_url.clone())
 }
 
 pub(crate) async fn poll(

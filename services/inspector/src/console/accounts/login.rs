@@ -356,6 +356,10 @@ const DEVICE_TITLE: &str = "Sign in to the command line";
 pub(crate) async fn device(context: RequestContext) -> Result<Response, Error> {
     let code = device::normalize_code(context.query.get("user_code").unwrap_or_default());
 
+    if context.query.has("done") {
+        let content = html! { p.quiet { "You can close this page." } };
+        return Ok(page(&context, DEVICE_TITLE, content));
+    }
     if code.is_empty() {
         return Ok(page(&context, DEVICE_TITLE, code_form("", None)));
     }

@@ -217,7 +217,12 @@ pub(crate) async fn invite(context: RequestContext) -> Result<Response, Error> {
     };
 
     match invites::create(&context, invite).await {
-        Ok(invite) => Ok(link_page(&context, "New invite", &invite)),
+        Ok(invite) => Ok(link_page(
+            &context,
+            "New invite",
+            &invite,
+            no_access_note(&invite),
+        )),
         Err(error) if error.is_client_error() => {
             Ok(invite_page(&context, &form, Some(&error)).with_status(error.status()))
         }
@@ -227,13 +232,30 @@ pub(crate) async fn invite(context: RequestContext) -> Result<Response, Error> {
 
 pub(crate) async fn connect_link(context: RequestContext) -> Result<Response, Error> {
     let invite = invites::create_connect_link(&context, context.uuid("id", "user")?).await?;
-    Ok(link_page(&context, "Connect single sign-on", &invite))
+    Ok(link_page(
+        &context,
+        "Connect single sign-on",
+        &invite,
+        html! {},
+    ))
+}
+
+fn no_access_note(invite: &CreatedInvite) -> Markup {
+    html! { @if invite.role != Role::Admin && invite.sources.is_empty() {
+        p.note.wait { "This user will see no events until you give them a source." }
+    } }
 }
 
 /// Shows the link of a new invite. This works only once, because only a hash is stored.
-fn link_page(context: &RequestContext, title: &str, invite: &CreatedInvite) -> Response {
+fn link_page(
+    context: &RequestContext,
+    title: &str,
+    invite: &CreatedInvite,
+    note: Markup,
+) -> Response {
     let content = html! {
         (unknown_sources_note(context, &invite.sources))
+        (note)
         (credential_in_body(&invite.credential_in_body))
         div.card {
             p {

@@ -140,6 +140,9 @@ pub(crate) async fn plan_retry(context: RequestContext) -> Result<Response, Erro
         };
         facts.push(("Not active", html! { strong { (text) } }));
     }
+    if let Some(note) = plan.in_flight_note() {
+        facts.push(("Being sent", html! { strong { (note) } }));
+    }
     if let Some(warning) = plan.filter_warning() {
         facts.push(("Filter", html! { strong { (warning) } }));
     }

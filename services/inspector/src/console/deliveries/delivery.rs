@@ -56,7 +56,7 @@ pub fn facts(detail: &DeliveryDetail) -> Markup {
             (delivery.tries) ", " (delivery.cycle_attempts + queue.unsent) " since the last retry"
         }
         @if delivery.completed_at.is_none() {
-            dt { "Due" } dd { (date_and_age_or(delivery.next_attempt_at, "in its turn")) }
+            dt { "Due" } dd { (date_and_age_or(delivery.next_attempt_at, "after earlier events")) }
             dt { "Before it" }
             dd { (capped(queue.ahead, "delivery")) ", " (queue.in_flight) " in progress" }
         }

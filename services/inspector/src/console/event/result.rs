@@ -3,6 +3,7 @@
 use super::detail_data::EventData;
 use super::event_tab::Tab;
 use super::laptop;
+use crate::console::parts::guide::forward_command;
 use crate::console::parts::outcome::{Card, buttons, card, has_failed, resume_hint, success};
 use crate::console::subscriptions::status::blocker;
 use crate::http::{RequestContext, encode};
@@ -324,7 +325,7 @@ fn no_receivers(context: &RequestContext, data: &EventData) -> Card {
 
     let text = html! { @if data.listeners.is_empty() && data.laptops.results.is_empty() && !data.had_listener {
         "The event is stored, and listeners can read it. To get events while you develop: "
-        code { "hooksctl forward " (source) " --to http://localhost:3000/webhooks" }
+        code { (forward_command(source)) }
     } };
     let button = html! { @if context.caller.is_admin() {
         a.button href=(new_subscription_path(source)) { "New subscription" }

@@ -41,10 +41,14 @@ pub(super) fn message(view: &View<'_>, next: Option<&str>) -> Markup {
         } @else if is_filtered {
             h2 { "No events match" }
             p { a href=(ListAddress::PATH) { "Clear filters" } }
+            @if view.tab == Tab::Failed { (laptop_note(view)) }
         } @else if view.tab == Tab::All {
             h2 { "No events yet" }
             @match &view.chosen {
                 Some(chosen) => p { "Each new event for " (chosen.settings.name) " appears here." },
+                None if view.heads.is_empty() && !view.context.caller.is_admin() => p {
+                    "You don’t have access to any source yet. Ask an administrator."
+                },
                 None => p { "Send a test event: " code { (test_command(view.context, example)) } },
             }
         } @else {
@@ -93,13 +97,15 @@ fn empty_tab(view: &View<'_>) -> Markup {
                     a href="/subscriptions/new" { "New subscription" }
                 }
             }
+            @if view.tab == Tab::Failed { (laptop_note(view)) }
         };
     }
 
     html! { @match view.tab {
         Tab::Failed => {
-            h2 { "No failures" }
-            p { "No delivery to a subscription is retrying or was given up." }
+            h2 { "No subscription has failures" }
+            p { "No delivery is retrying or was given up." }
+            (laptop_note(view))
         },
         Tab::Pending => {
             h2 { "Nothing is waiting" }
@@ -109,6 +115,14 @@ fn empty_tab(view: &View<'_>) -> Markup {
             h2 { "No events in this tab" }
             p { a href=(view.tab_path(Tab::All)) { "Show all events" } }
         },
+    } }
+}
+
+/// The tab Failures lists deliveries, and `forward` creates none.
+fn laptop_note(view: &View<'_>) -> Markup {
+    html! { p {
+        "Failures on your laptop aren’t listed here. To see one, open its event in "
+        a href=(view.tab_path(Tab::All)) { "All" } "."
     } }
 }
 
@@ -151,9 +165,11 @@ pub(super) fn search_advice(view: &View<'_>, page: &ListPage) -> Markup {
         } }
         @if is_empty { (general_advice(view)) }
         @if !is_empty && !search.values().is_empty() { p.hint.advice {
-            "Search and export find whole values only. For all of a person's data, an \
-             administrator runs "
-            code { "hooksctl events export --containing TEXT" } "."
+            "Search and export find whole values only."
+            @if view.context.caller.is_admin() {
+                " For all of a person's data, run "
+                code { "hooksctl events export --containing TEXT" } "."
+            }
         } }
         p.hint.advice { (subscribe_link(view)) }
     }
@@ -169,10 +185,12 @@ fn general_advice(view: &View<'_>) -> Markup {
     let has_several_sources = view.chosen.is_none() && heads.len() > 1;
 
     html! { p.hint.advice {
-        "A value must be complete. To compare a field, use " code { "FIELD=VALUE" } " or "
+        "A search finds whole values. To compare a field, use " code { "FIELD=VALUE" } " or "
         code { "headers.NAME=VALUE" } ", and for a part of one, " code { "FIELD*=TEXT" }
-        ". To find a text anywhere, an administrator runs "
-        code { "hooksctl events list --containing TEXT" } "."
+        "."
+        @if view.context.caller.is_admin() {
+            " To find a text anywhere, run " code { "hooksctl events list --containing TEXT" } "."
+        }
         @if has_several_sources && let Some(advice) = encoded { " " (prose(advice)) }
     } }
 }

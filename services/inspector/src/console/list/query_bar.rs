@@ -112,7 +112,7 @@ fn bar(address: &ListAddress, chips: Markup, buttons: Markup) -> Markup {
                 input type="search" name=(Param::Search.name())
                     value=(address.get(Param::Search).unwrap_or_default())
                     maxlength="1000" aria-label="Search events"
-                    placeholder="Search by any value, or by a field such as data.object.currency=eur";
+                    placeholder="Search for a whole value, or a field: data.object.currency=eur";
                 (hidden_fields(&address.without(&[Param::Search])))
             }
             div.chips { (chips) }

@@ -1,6 +1,8 @@
 //! The steps that take an administrator's first webhook all the way to their app.
 
-use crate::console::parts::guide::{providers, test_command};
+use crate::console::parts::guide::{
+    forward_command, ingest_address, providers, receiver_end, test_command,
+};
 use crate::console::parts::preview_row::preview_row;
 use crate::console::parts::problem_view;
 use crate::console::parts::source_tile::{preset_icon, source_icon, tile};
@@ -198,17 +200,29 @@ impl<'a> FirstVisit<'a> {
         }
     }
 
+    fn newest_sequence(&self, name: &str) -> Option<i64> {
+        let source = self.sources.iter().find(|source| source.name == name)?;
+        source.last_received_at.and(Some(source.last_sequence))
+    }
+
     fn receive_step(&self, source: Option<&str>) -> Step {
-        let forward = format!(
-            "hooksctl forward {} --to http://localhost:3000/webhooks",
-            source.unwrap_or("SOURCE")
-        );
+        let mut forward = forward_command(source.unwrap_or("SOURCE"));
+        if let Some(sequence) = source.and_then(|name| self.newest_sequence(name))
+            && !self.has_receiver
+        {
+            // By itself, `forward` would leave out the event of step 1.
+            forward += &format!(" --after {}", sequence - 1);
+        }
         let subscribe_path = source.map_or("/subscriptions/new".to_owned(), new_subscription_path);
 
-        let content = html! { @if self.has_receiver {
-            p { "Your receiver has connected, and gets every new event while it runs." }
+        let content = html! { @if receiver_end(&self.sources).is_connected && self.has_receiver {
+            p { "Every new event now goes on to your handler." }
         } @else {
-            p { "Run this on your laptop while you develop." }
+            @if self.has_receiver {
+                p { "Your receiver is no longer connected. To get new events again, run this:" }
+            } @else {
+                p { "Run this on your laptop while you develop, with your handler’s port and path." }
+            }
             (command("forward", &forward))
             div.quiet { "Already deployed? " a.link href=(subscribe_path) { "Deliver to a URL instead" } }
         } };
@@ -281,19 +295,8 @@ impl<'a> FirstVisit<'a> {
         } else {
             format!("{count} stored")
         };
-        let receiver = FlowEnd {
-            icon: "laptop",
-            name: "Your receiver",
-            state: if self.has_receiver {
-                "Connected"
-            } else {
-                "Not connected"
-            },
-            is_connected: self.has_receiver,
-        };
-
-        let local_url = state.dev.as_ref().and_then(|dev| dev.ingest_url.as_deref());
-        let address = state.config.public_url.as_deref().or(local_url);
+        let receiver = receiver_end(&self.sources);
+        let address = ingest_address(self.context);
 
         html! { div.card id="live-view" data-fresh=(REFRESH_SECONDS) {
             header.line {
@@ -309,7 +312,7 @@ impl<'a> FirstVisit<'a> {
                 }
             } @else {
                 ol.rows { @for row in rows { (preview_row(&state.schemes, row)) } }
-                @if !self.has_receiver { p.foot { "After step 2, your next event goes on to your receiver." } }
+                @if !self.has_receiver { p.foot { "After step 2, your events go on to your receiver." } }
             }
         } }
     }

@@ -3,10 +3,11 @@
 use crate::http::RequestContext;
 use crate::ui::fields::{Field, copyable};
 use crate::ui::form_errors::FormErrors;
-use crate::ui::task::section;
+use crate::ui::task::{FlowEnd, section};
 use crate::ui::words::prose;
 use hooks_inspector_api::shell::quoted;
-use hooks_verify::{Preset, SourceCredential, Verifier, VerifierSettings, presets};
+use hooks_inspector_api::sources::Source;
+use hooks_verify::{Preset, ProviderCli, SourceCredential, Verifier, VerifierSettings, presets};
 use maud::{Markup, html};
 
 /// The providers that are listed first, in this order.
@@ -96,7 +97,7 @@ pub fn notes(preset: Preset) -> Markup {
 pub fn missing_settings(context: &RequestContext, preset: &str) -> Vec<String> {
     let settings = VerifierSettings {
         verifier: preset.into(),
-        base_url: context.state.config.public_url.clone(),
+        base_url: context.state.config.ingest_url.clone(),
         ..VerifierSettings::default()
     };
 
@@ -107,30 +108,56 @@ pub fn missing_settings(context: &RequestContext, preset: &str) -> Vec<String> {
     }
 }
 
-/// The URL of ingest on this machine, if `hooksctl dev` started the inspector.
+/// The URL of ingest on this machine, if `hooksctl dev` started the inspector and providers have no
+/// way to reach it.
 fn local_ingest(context: &RequestContext) -> Option<&str> {
+    if context.state.config.ingest_url.is_some() {
+        return None;
+    }
     context.state.dev.as_ref()?.ingest_url.as_deref()
-}
-
-/// The address of a source for its provider.
-fn public_address(context: &RequestContext, name: &str) -> String {
-    let base = context
-        .state
-        .config
-        .public_url
-        .as_deref()
-        .unwrap_or("https://YOUR-PUBLIC-HOST");
-    format!("{}/ingest/{name}", base.trim_end_matches('/'))
 }
 
 /// Where ingest receives the events of a source, as far as the inspector knows.
 pub fn address(context: &RequestContext, name: &str) -> String {
-    if context.state.config.public_url.is_none()
-        && let Some(local_url) = local_ingest(context)
-    {
-        return format!("{local_url}/ingest/{name}");
+    let base = ingest_address(context).unwrap_or("https://YOUR-PUBLIC-HOST");
+    format!("{base}/ingest/{name}")
+}
+
+/// The URL of ingest, if the inspector knows it.
+pub fn ingest_address(context: &RequestContext) -> Option<&str> {
+    let configured = context.state.config.ingest_url.as_deref();
+    configured.or_else(|| local_ingest(context))
+}
+
+/// The provider's own program for development, if the relay has no public address yet.
+pub fn provider_cli(context: &RequestContext, preset: Preset) -> Option<&'static ProviderCli> {
+    local_ingest(context)?;
+    preset.setup?.cli.as_ref()
+}
+
+/// The command that sends the new events of a source to a handler on the user's machine.
+pub fn forward_command(source: &str) -> String {
+    format!("hooksctl forward {source} --to localhost:3000/webhooks")
+}
+
+/// The user's receiver in a picture of the flow, with what the sources have right now.
+pub fn receiver_end(sources: &[&Source]) -> FlowEnd<'static> {
+    let has_listener = sources.iter().any(|source| source.listeners > 0);
+    let has_subscription = sources.iter().any(|source| source.subscriptions > 0);
+
+    let state = if has_listener {
+        "Connected"
+    } else if has_subscription {
+        "Subscribed"
+    } else {
+        "Not connected"
+    };
+    FlowEnd {
+        icon: "laptop",
+        name: "Your receiver",
+        state,
+        is_connected: has_listener || has_subscription,
     }
-    public_address(context, name)
 }
 
 /// The command that stores a test event in a source.
@@ -144,7 +171,7 @@ pub fn test_command(context: &RequestContext, source: &str) -> String {
 
 /// How providers can reach a relay that has no public address.
 pub fn public_address_hint(context: &RequestContext) -> Markup {
-    if context.state.config.public_url.is_some() {
+    if context.state.config.ingest_url.is_some() {
         return html! {};
     }
 
@@ -157,7 +184,8 @@ pub fn public_address_hint(context: &RequestContext) -> Markup {
     } }
 }
 
-fn ways_to_a_public_address(context: &RequestContext) -> Markup {
+/// How to give ingest a public address, and tell hooks about it.
+pub fn ways_to_a_public_address(context: &RequestContext) -> Markup {
     let local_url = local_ingest(context).unwrap_or("http://localhost:8080");
     html! {
         p {
@@ -166,7 +194,7 @@ fn ways_to_a_public_address(context: &RequestContext) -> Markup {
         }
         div.command { (copyable("tunnel", &format!("cloudflared tunnel --url {local_url}"))) }
         p {
-            "Then set " code { "public_url" } " in " code { "hooks.yaml" }
+            "Then set " code { "ingest_url" } " in " code { "hooks.yaml" }
             " to the address of the proxy or tunnel."
         }
     }

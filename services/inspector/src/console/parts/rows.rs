@@ -155,7 +155,7 @@ impl RowResult {
             }
             _ if is_new => Self::stored("Received"),
             // No subscription has it. A listener may have, but the relay does not record that.
-            _ => Self::stored("Stored for listeners"),
+            _ => Self::stored("Stored"),
         }
     }
 

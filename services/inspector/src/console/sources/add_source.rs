@@ -186,9 +186,7 @@ pub fn form(context: &RequestContext, values: &Pairs, error: Option<&Error>) -> 
         }
         p.quiet {
             "Do you keep your configuration in a file, or is your provider missing? "
-            a href="/help/providers/README" { "Add the source to hooks.yaml" } ". "
-            "You also need the file for secrets from variables or files, a verifier with secrets \
-             of its own (to fetch Plaid's keys), and recovery from GitHub Enterprise Server."
+            a href="/help/providers/README" { "Add the source to hooks.yaml" } "."
         }
     };
 

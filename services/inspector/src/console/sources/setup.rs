@@ -2,7 +2,9 @@
 
 use super::secret_form::{self, SecretOptions};
 use super::{form_again, path, status};
-use crate::console::parts::guide::{self, notes, public_address_hint, test_command};
+use crate::console::parts::guide::{
+    self, forward_command, notes, provider_cli, public_address_hint, receiver_end, test_command,
+};
 use crate::console::parts::problem_view;
 use crate::console::parts::source_tile::source_icon;
 use crate::http::error::Error;
@@ -17,7 +19,7 @@ use crate::ui::links::{event_path, new_subscription_path};
 use crate::ui::task::{self, FlowEnd, Step, TaskPage, flow, heading};
 use crate::ui::words::{Tone, date_time, prose};
 use hooks_inspector_api::sources::{ChangedSource, RejectedRequest, Source, SourceStatus};
-use hooks_verify::Preset;
+use hooks_verify::{Preset, ProviderCli};
 use maud::{Markup, html};
 
 /// How often the page looks for a new request, in seconds.
@@ -181,6 +183,11 @@ impl<'a> SetupPage<'a> {
         self.preset.map_or("your provider", |preset| preset.title)
     }
 
+    /// The provider's own program, if that is the easiest way to get its events here.
+    fn cli(&self) -> Option<&'static ProviderCli> {
+        provider_cli(self.context, self.preset?)
+    }
+
     fn render(
         &self,
         messages: Markup,
@@ -254,17 +261,7 @@ impl<'a> SetupPage<'a> {
             is_connected: self.works(),
         };
 
-        let has_receiver = source.subscriptions > 0 || source.listeners > 0;
-        let receiver = FlowEnd {
-            icon: "laptop",
-            name: "Your receiver",
-            state: if has_receiver {
-                "Connected"
-            } else {
-                "Not connected"
-            },
-            is_connected: has_receiver,
-        };
+        let receiver = receiver_end(&[source]);
 
         html! { div.card id="result" data-fresh=(REFRESH_SECONDS) {
             (flow(sender, &format!("Source {}", source.name), receiver))
@@ -315,7 +312,7 @@ impl<'a> SetupPage<'a> {
             }
             @if source.subscriptions + source.listeners == 0 {
                 " To get the next ones on your laptop, run "
-                code { "hooksctl forward " (source.name) " --to 3000" } "."
+                code { (forward_command(&source.name)) } "."
             }
         };
         let needs_receiver = source.subscriptions == 0;
@@ -354,14 +351,30 @@ impl<'a> SetupPage<'a> {
         let setup = self.preset.and_then(|preset| preset.setup);
         let has_shown_secret = setup.is_some_and(|setup| setup.url_first && setup.secret.is_some())
             && self.source.status == SourceStatus::Active;
+        let is_done = self.works() || has_shown_secret;
+
+        let Some(cli) = self.cli() else {
+            return Step {
+                title: format!("Enter this address at {}", self.provider()),
+                is_done,
+                content: html! {
+                    @if let Some(setup) = setup { p { (prose(&setup.url)) } }
+                    div.command { (copyable("url", &url)) }
+                    (public_address_hint(self.context))
+                },
+            };
+        };
 
         Step {
-            title: format!("Enter this address at {}", self.provider()),
-            is_done: self.works() || has_shown_secret,
+            title: format!("Forward {}’s events to this machine", self.provider()),
+            is_done,
             content: html! {
-                @if let Some(setup) = setup { p { (prose(&setup.url)) } }
-                div.command { (copyable("url", &url)) }
-                (public_address_hint(self.context))
+                p { (prose(&cli.text)) }
+                (task::command("listen", &cli.forward_command(&url)))
+                details {
+                    summary { "Use a public address instead" }
+                    (guide::ways_to_a_public_address(self.context))
+                }
             },
         }
     }
@@ -381,7 +394,11 @@ impl<'a> SetupPage<'a> {
         }
 
         let facts = self.preset.and_then(|preset| preset.setup?.secret.as_ref());
-        let help = html! { @if let Some(facts) = facts { p { (prose(&facts.text)) } } };
+        let text = match self.cli() {
+            Some(cli) => Some(&cli.secret),
+            None => facts.map(|facts| &facts.text),
+        };
+        let help = html! { @if let Some(text) = text { p { (prose(text)) } } };
         let Some(options) = SecretOptions::of(self.context, self.source) else {
             return facts.map(|_| Step {
                 title: "Secret".to_owned(),
@@ -417,15 +434,26 @@ impl<'a> SetupPage<'a> {
                 .preset
                 .is_some_and(|preset| hooks_verify::can_sign(preset.verifier));
 
+        let name = &self.source.name;
+        let has_receiver = self.source.subscriptions + self.source.listeners > 0;
+
         Step {
             title: "Send an event".to_owned(),
             is_done: self.works(),
             content: html! {
-                p {
-                    "Trigger an event at " (self.provider()) ", and this page shows the result."
-                    @if can_send { " To try your handler before that, send a signed sample:" }
+                @if can_send && !has_receiver {
+                    p { "To get the events to your handler, first leave this running:" }
+                    (task::command("forward", &forward_command(name)))
                 }
-                @if can_send { (task::command("send", &test_command(self.context, &self.source.name))) }
+                p {
+                    @match self.cli() {
+                        Some(cli) => { "Run " code { (cli.trigger) } },
+                        None => { "Trigger an event at " (self.provider()) },
+                    }
+                    ", and this page shows the result."
+                    @if can_send { " You can also try your handler with a signed sample:" }
+                }
+                @if can_send { (task::command("send", &test_command(self.context, name))) }
             },
         }
     }

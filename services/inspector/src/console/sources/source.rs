@@ -2,6 +2,7 @@
 
 use super::connection::{Connection, first_handshake};
 use super::{path, removal, settings, settings_path, status};
+use crate::console::parts::guide::forward_command;
 use crate::console::parts::histogram::Bars;
 use crate::console::parts::newest::NewestEvents;
 use crate::console::parts::problem_view;
@@ -167,7 +168,7 @@ fn wiring_card(context: &RequestContext, wiring: &Wiring<'_>) -> Markup {
         (wiring.render(context, None, &wiring.targets(context)))
         @if source.listeners == 0 && source.status != SourceStatus::Deleted { p.foot { span.cut {
             "To get events on your computer, run "
-            code { "hooksctl forward " (source.name) " --to 3000" } "."
+            code { (forward_command(&source.name)) } "."
         } } }
     };
     source_wiring::card(SUBSCRIPTION_COLUMNS, content)

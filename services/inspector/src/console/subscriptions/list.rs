@@ -11,14 +11,13 @@ use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, encode};
 use crate::problems::Problems;
 use crate::push::api::subscriptions::{
-    ensure_visible, find, find_test, instead_of_test, notes, parse_reason, rotate as rotate_secret,
-    secret_advice,
+    ensure_visible, find, find_test, notes, parse_reason, rotate as rotate_secret, secret_advice,
 };
 use crate::push::{subscriptions, test_requests};
 use crate::sources::api::sources::select;
 use crate::ui::fields::{button, copyable};
 use crate::ui::icons::icon;
-use crate::ui::layout::{csrf, detail, finding, page_with, sentence};
+use crate::ui::layout::{detail, finding, page_with, sentence};
 use crate::ui::links::{SUBSCRIPTIONS, new_subscription_path};
 use crate::ui::period;
 use crate::ui::phrases::status_text;
@@ -117,7 +116,6 @@ async fn group_by_source<'a>(
 fn secret_page(context: &RequestContext, subscription: &Subscription, secret: &Secret) -> Response {
     let notes = notes(context, subscription);
     let secret_advice = secret_advice(context, subscription);
-    let instead_of_test = instead_of_test(context, subscription);
     let path = format!("/subscriptions/{}", subscription.id);
 
     let content = html! {
@@ -132,17 +130,7 @@ fn secret_page(context: &RequestContext, subscription: &Subscription, secret: &S
             div.command { (copyable("secret", secret.expose_secret())) }
             @for note in notes { p.quiet { (sentence(&note)) } }
         }
-        @if let Some(advice) = instead_of_test {
-            p { (advice) }
-            div.buttons { a.button.primary href=(path) { "View subscription" } }
-        } @else {
-            div.buttons {
-                form.inline method="post" action=(format!("{path}/test")) {
-                    (csrf(&context.caller)) button.primary { "Send test" }
-                }
-                a.button href=(path) { "View subscription" }
-            }
-        }
+        div.buttons { a.button.primary href=(path) { "View subscription" } }
     };
 
     detail(context, SUBSCRIPTIONS, &subscription.settings.name, content)

@@ -1,6 +1,6 @@
 //! Lists, shows, retries and cancels deliveries.
 
-use super::subscriptions::{old_signature, signature_advice};
+use super::subscriptions::{old_signature, signature_advice, visible};
 use crate::event_log::store::events::{self, WITHOUT_BODY};
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
@@ -12,7 +12,7 @@ use crate::push::{credential, rights, store, timeout};
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
 use hooks_core::db::{Connection, unless_locked};
-use hooks_core::event::delivery::{DeliveryId, DeliveryState};
+use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::event::header;
 use hooks_http1::destination::origin;
 use hooks_inspector_api::push::{
@@ -396,8 +396,14 @@ pub(crate) async fn run_retry(
     mode: BulkMode,
 ) -> Result<BulkRetryResult, Error> {
     let summary = retry_matching(context, filter, mode).await?;
+    let in_flight = if summary.count == 0 && filter.ids.is_none() {
+        open_requests(context, filter).await?
+    } else {
+        0
+    };
 
     Ok(BulkRetryResult {
+        in_flight,
         count: summary.count,
         batches: summary.queued,
         pending: summary.pending,
@@ -410,6 +416,18 @@ pub(crate) async fn run_retry(
         newest: summary.newest.map(Timestamp),
         dry_run: mode == BulkMode::DryRun,
     })
+}
+
+/// How many requests are open to the subscriptions that a retry is for.
+async fn open_requests(context: &RequestContext, filter: &BulkFilter) -> Result<i64, Error> {
+    let mut selected = visible(context, filter.source.as_deref()).await?;
+    if let Some(id) = &filter.subscription {
+        selected.retain(|subscription| subscription.id == *id);
+    }
+    let ids: Vec<&SubscriptionId> = selected.iter().map(|one| &one.id).collect();
+
+    let db = context.connection().await?;
+    Ok(store::status::open_requests(&db, &ids).await?)
 }
 
 /// The sources to which an operator's bulk retry is limited. `None` for an administrator.

@@ -111,27 +111,6 @@ fn form_advice(subscription: &Subscription) -> Option<String> {
     ))
 }
 
-/// Says how to try a subscription whose correct receiver rejects a test.
-pub fn instead_of_test(context: &RequestContext, subscription: &Subscription) -> Option<String> {
-    let source = &subscription.source;
-    let lacks_signature = signing_provider(context, subscription).is_some()
-        && subscription.renews_signatures.is_none();
-    let lacks_credential = subscription.settings.forward_credentials
-        && credential::of_source(context, source).is_some();
-
-    let missing = if lacks_signature {
-        "signature"
-    } else if lacks_credential {
-        "credential"
-    } else {
-        return form_advice(subscription);
-    };
-    Some(format!(
-        "A test request lacks the provider's {missing}, so a correct handler rejects it. To try the \
-         subscription, let the provider send an event to {source}."
-    ))
-}
-
 /// Explains to an administrator why the encrypted settings are missing.
 fn unreadable_settings_note(
     context: &RequestContext,
@@ -453,7 +432,6 @@ fn with_secret(
 ) -> SubscriptionWithSecret {
     SubscriptionWithSecret {
         secret_advice: secret_advice(context, &subscription),
-        test_advice: instead_of_test(context, &subscription),
         subscription: with_notes(context, subscription),
         signing_secret: secret.expose_secret().to_owned(),
         key_preview: None,

@@ -80,15 +80,29 @@ fn example(language: &str, code: &str) -> String {
 type Section = (&'static str, Vec<String>);
 
 fn url_step(preset: &Preset, setup: &Setup) -> Section {
-    let text = format!(
-        "Your URL is `https://<your host>/ingest/{}`. On your own machine, use the host of a \
-         [tunnel](../guides/develop-locally.md#get-a-public-url-with-a-tunnel).",
-        source_name(preset)
+    let path = format!("/ingest/{}", source_name(preset));
+    let Some(cli) = &setup.cli else {
+        let text = format!(
+            "Your URL is `https://<your host>{path}`. On your own machine, use the host of a \
+             [tunnel](../guides/develop-locally.md#get-a-public-url-with-a-tunnel)."
+        );
+        return (
+            "Enter the URL",
+            vec![paragraph(&text), paragraph(&setup.url)],
+        );
+    };
+
+    let command = cli.forward_command(&format!("http://localhost:8080{path}"));
+    let on_server = format!(
+        "On a server, your URL is `https://<your host>{path}`. {}",
+        setup.url
     );
-    (
-        "Enter the URL",
-        vec![paragraph(&text), paragraph(&setup.url)],
-    )
+    let blocks = vec![
+        paragraph(&cli.text),
+        example("sh", &command),
+        paragraph(&on_server),
+    ];
+    ("Point the events at hooks", blocks)
 }
 
 /// Whether the user gets the secret from the provider, and only after entering the URL.
@@ -187,9 +201,19 @@ fn secret_step(preset: &Preset, setup: &Setup) -> Option<Section> {
     }
 
     let secret = setup.secret.as_ref()?;
+    let origin = match &setup.cli {
+        Some(cli) => {
+            let (initial, rest) = secret.text.split_at(1);
+            format!(
+                "{} On a server, {}{rest}",
+                cli.secret,
+                initial.to_lowercase()
+            )
+        }
+        None => secret.text.clone(),
+    };
     let text = paragraph(&format!(
-        "{} Paste it on the source's page, or into this command:",
-        secret.text
+        "{origin} Paste it on the source's page, or into this command:"
     ));
     let command = format!(
         "hooksctl sources set-secret {} --secret-file -",
@@ -218,7 +242,7 @@ fn file_section(preset: &Preset, setup: &Setup) -> Vec<String> {
     if signs_url(preset.verifier) {
         blocks.push(example(
             "yaml",
-            "# hooks.yaml\npublic_url: https://hooks.example.com",
+            "# hooks.yaml\ningest_url: https://hooks.example.com",
         ));
     }
     blocks
@@ -265,7 +289,11 @@ fn test_step(preset: &Preset, setup: &Setup) -> Section {
         format!("# Trigger an event at {}, then:", preset.title)
     };
 
-    let commands = format!("hooksctl sources check {name}\n{event}\nhooksctl events list {name}");
+    let mut commands = vec![format!("hooksctl sources check {name}"), event];
+    commands.extend(setup.cli.as_ref().map(|cli| cli.trigger.clone()));
+    commands.push(format!("hooksctl events list {name}"));
+    let commands = commands.join("\n");
+
     let help = format!(
         "If ingest rejects a request, `hooksctl sources explain {name}` \
          [shows why](../reference/verifiers.md#why-a-request-is-rejected)."

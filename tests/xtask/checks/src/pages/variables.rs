@@ -193,6 +193,17 @@ const SERVICES: &[Variable] = &[
             `ingest.byte_budget` has the effect of that budget.",
         ..PLAIN
     },
+    Variable {
+        names: &[
+            "HOOKS_ALLOW_DESTINATIONS",
+            "HOOKS_HEARTBEAT_URL",
+            "HOOKS_RETENTION",
+        ],
+        read_by: "the all-in-one image",
+        meaning: "Three [settings of its built-in `hooks.yaml`](container.md#variables). Elsewhere, \
+            they have no effect unless your file refers to them.",
+        ..PLAIN
+    },
 ];
 
 const HOOKSCTL: &[Variable] = &[

@@ -12,7 +12,7 @@ use crate::client::export::{ExportPages, only_event};
 use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;
 use crate::output::{
-    Screen, counted, done, hooksctl, note, size, stdout_is_terminal, warn_of_redirection,
+    Screen, counted, done, hooksctl, note, role, size, stdout_is_terminal, warn_of_redirection,
 };
 use anyhow::Result;
 use hooks_core::Timestamp;
@@ -243,8 +243,16 @@ impl Export {
                 note(&hint);
             }
         }
-        if !selection.search.values().is_empty() {
-            note("A search finds whole values only. For all of a person's data, use --containing.");
+
+        let has_values = !selection.search.values().is_empty();
+        if has_values {
+            note("A search finds whole values only.");
+        }
+        if !role::may_be_admin() {
+            return;
+        }
+        if has_values {
+            note("For all of a person's data, use --containing.");
         } else if self.events == 0 && selection.text.is_some() {
             note("To find a text anywhere, even in JSON inside a string, use --containing.");
         }

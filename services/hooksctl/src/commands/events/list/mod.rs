@@ -12,7 +12,7 @@ use crate::args::state::one_of;
 use crate::args::when::Period;
 use crate::error::CommandError;
 use crate::output::fields::List;
-use crate::output::{Hint, hooksctl, note, printable, quoted, step, with_commands};
+use crate::output::{Hint, hooksctl, note, printable, quoted, role, step, with_commands};
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_inspector_api::Role;
@@ -188,7 +188,7 @@ pub(crate) async fn run(global: &Global, args: ListArgs) -> Result<()> {
     }
 
     // Without hints, the message about the empty list has named this command.
-    if !hints.is_empty() && selection.search.needs_body() {
+    if !hints.is_empty() && selection.search.needs_body() && role::may_be_admin() {
         let command = list_containing(&selection);
         note(&step("To find a text anywhere", &command));
     }

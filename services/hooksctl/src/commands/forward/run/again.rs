@@ -3,7 +3,7 @@
 
 use super::{EventOutcome, LOOKUP_TIMEOUT, Run};
 use crate::client::stream::{Message, Queue, StreamItem};
-use crate::commands::forward::keyboard::FOREGROUND_POLL_INTERVAL;
+use crate::commands::forward::keyboard::{FOREGROUND_POLL_INTERVAL, Input};
 use crate::commands::forward::unaccepted::UnacceptedEvent;
 use crate::error::{Exit, ExitExt as _, first_line, is_erased};
 use crate::forwarding::suggestion::FreshSignature;
@@ -15,22 +15,20 @@ use bytes::Bytes;
 use tokio::time::{Instant, timeout, timeout_at};
 
 impl Run {
-    /// Waits for the next item of the stream. Meanwhile, `r` sends the event that has failed last.
+    /// Waits for the next item of the stream, and meanwhile sends what the user asks for.
     pub(super) async fn next_item(&mut self, queue: &mut Queue) -> Result<Option<StreamItem>> {
         loop {
             // A long queue must not keep the user waiting.
-            tokio::select! {
+            let input = tokio::select! {
                 biased;
-                () = self.wait_for_r() => {}
+                input = self.next_input() => input,
                 item = queue.next() => return Ok(item),
-            }
-
-            let Some(sequence) = self.progress.unaccepted.newest() else {
-                self.report
-                    .message(Mark::Neutral, "there is no event to send again");
-                continue;
             };
-            if let Some(outcome) = self.send_again(sequence).await? {
+
+            let last_failure = self.progress.unaccepted.newest();
+            if let Some(sequence) = self.chosen_event(input, last_failure)
+                && let Some(outcome) = self.send_again(sequence).await?
+            {
                 self.record(sequence, outcome);
             }
         }
@@ -42,12 +40,49 @@ impl Run {
         message: &Message,
         end: Instant,
     ) -> Result<Option<EventOutcome>> {
-        while timeout_at(end, self.wait_for_r()).await.is_ok() {
-            if let Some(outcome) = self.send_again(message.sequence).await? {
-                return Ok(Some(outcome));
+        while let Ok(input) = timeout_at(end, self.next_input()).await {
+            if let Some(sequence) = self.chosen_event(input, Some(message.sequence))
+                && let Some(outcome) = self.send_again(sequence).await?
+            {
+                if sequence == message.sequence {
+                    return Ok(Some(outcome));
+                }
+                self.record(sequence, outcome);
             }
         }
         Ok(None)
+    }
+
+    /// The event that the input asks for. If there is none, says why.
+    fn chosen_event(&self, input: Input, last_failure: Option<i64>) -> Option<i64> {
+        let reason = match input {
+            Input::LastFailure if last_failure.is_some() => return last_failure,
+            Input::LastFailure => {
+                "there is no event to send again; to name one, type r and its number".to_owned()
+            }
+            Input::Event {
+                source: Some(other),
+                ..
+            } if other != self.source => {
+                format!("this command forwards only the events of {}", self.source)
+            }
+            Input::Event { sequence, .. } => {
+                if self.is_finished(sequence) || last_failure == Some(sequence) {
+                    return Some(sequence);
+                }
+                format!("{}/{sequence} has not been forwarded yet", self.source)
+            }
+            Input::Unknown => {
+                "type r to send the last failed event again, or r 3 for event number 3".to_owned()
+            }
+        };
+        self.report.message(Mark::Neutral, &reason);
+        None
+    }
+
+    /// Whether the position is past this event, so that the stream will not send it.
+    fn is_finished(&self, sequence: i64) -> bool {
+        self.progress.cursor.is_some_and(|last| sequence <= last)
     }
 
     /// Counts an event as given up, and offers `r` or else the `replay` command.
@@ -73,14 +108,14 @@ impl Run {
         }
     }
 
-    /// Waits for `r`, and keeps the status line current, because `fg` gives no notice.
-    async fn wait_for_r(&mut self) {
+    /// Waits for input, and keeps the status line current, because `fg` gives no notice.
+    async fn next_input(&mut self) -> Input {
         loop {
             self.draw_status();
 
-            let typed = self.keyboard.wait_for_r(&self.report.screen);
-            if timeout(FOREGROUND_POLL_INTERVAL, typed).await.is_ok() {
-                return;
+            let typed = self.keyboard.next_input(&self.report.screen);
+            if let Ok(input) = timeout(FOREGROUND_POLL_INTERVAL, typed).await {
+                return input;
             }
         }
     }
@@ -148,7 +183,7 @@ impl Run {
     /// Updates the advice, because the signature may have expired since the last attempt.
     fn failed_again(&mut self, message: &Message, attempt: &Attempt) {
         let sequence = message.sequence;
-        if self.progress.unaccepted.newest() == Some(sequence) {
+        if self.is_finished(sequence) {
             self.give_up(message, attempt);
         }
 

@@ -13,6 +13,10 @@ use uuid::Uuid;
 hooks_core::statements! {
     PAGE = include_str!("status_page.sql");
 
+    OPEN_REQUESTS =
+        "select count(*) as requests from hooks_relay.deliveries
+         where subscription_id = any($ids) and state = 'processing'";
+
     /// A delivery with its subscription's ordering key. Finds no replay from another source,
     /// because the caller may not be allowed to see that event.
     KEYED_DELIVERY =
@@ -77,6 +81,15 @@ pub async fn activity(
         activities.insert(id, Activity::try_from_row(&row)?);
     }
     Ok(activities)
+}
+
+/// Counts the deliveries of these subscriptions that are being sent.
+///
+/// # Errors
+/// If the statement fails.
+pub async fn open_requests(db: &Connection, ids: &[&SubscriptionId]) -> Result<i64, StoreError> {
+    let row = db.row(query!(OPEN_REQUESTS { ids })).await?;
+    Ok(row.map_or(0, |row| row.get("requests")))
 }
 
 /// A subscription as lists show it.

@@ -6,7 +6,7 @@ use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};
 use crate::push::ordering::preset_key;
 use hooks_core::timing::duration::{self, ExactDuration};
-use hooks_inspector_api::push::Subscription;
+use hooks_inspector_api::push::{Subscription, complete_url};
 use hooks_push_api::SigningScheme;
 use hooks_push_api::encrypted::EncryptedSetting;
 use hooks_push_api::settings::SubscriptionSettings;
@@ -142,6 +142,9 @@ impl<'a> Entered<'a> {
             // A checked box follows a hidden field with the value for an unchecked one.
             let text = form.all(name).last().unwrap_or_default().trim();
             *setting = read_setting(name, setting, text);
+        }
+        if let Some(Value::String(url)) = settings.get_mut("url") {
+            *url = complete_url(url).into_owned();
         }
         if let Some(key) = settings.get_mut("ordering_key") {
             *key = self.ordering_key();

@@ -75,7 +75,7 @@ impl FilterChoice {
     /// The value of the setting `where`, which is null for all events.
     ///
     /// # Errors
-    /// If no type is ticked, or the conditions can't be combined with types.
+    /// If no type is ticked, or the conditions are invalid.
     pub fn setting(&self) -> Result<Value, Error> {
         let Some(types) = &self.types else {
             if self.conditions.is_empty() {
@@ -87,11 +87,6 @@ impl FilterChoice {
         if types.is_empty() {
             let message = "tick at least one type, or choose “All events”";
             return Err(Error::invalid_field("events", message));
-        }
-        if self.conditions.starts_with('{') {
-            let message = "a filter in JSON can't be combined with ticked types, so name the types \
-                           in the JSON and choose all events above";
-            return Err(Error::invalid_field("where", message));
         }
         // Errors count characters, so check the text as it was typed.
         if !self.conditions.is_empty() {
@@ -107,7 +102,14 @@ impl FilterChoice {
         } else {
             format!("\"{}\"", list.replace('\\', "\\\\").replace('"', "\\\""))
         };
-        Ok(format!("type={list} {}", self.conditions).trim().into())
+        if !self.conditions.starts_with('{') {
+            return Ok(format!("type={list} {}", self.conditions).trim().into());
+        }
+
+        let types = Filter::read(&format!("type={list}"))
+            .map_err(|errors| Error::invalid_field("events", errors))?;
+        let both = format!(r#"{{"$and":[{types},{}]}}"#, self.conditions);
+        Ok(hooks_filter::setting(&both))
     }
 }
 

@@ -111,7 +111,7 @@ impl Form<'_> {
         let typed_url = destination::without_user(&entered.typed_or("url", String::new()));
         let url_field = |label| {
             Field::new("url", label)
-                .kind("url")
+                .input_mode("url")
                 .value(&typed_url)
                 .max_length(MAX_URL_LENGTH)
         };

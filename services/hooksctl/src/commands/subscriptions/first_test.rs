@@ -1,0 +1,87 @@
+//! Suggests how to try a new subscription.
+//!
+//! That takes a real event or a provider's sample. The body of `subscriptions test` has none of the
+//! provider's fields, so a correct handler can fail on it.
+
+use crate::client::Inspector;
+use crate::client::definition::{is_published, verifier};
+use crate::discovery::ingest_url;
+use crate::output::{Hint, hooksctl, note, printable, quoted, step};
+use hooks_inspector_api::Role;
+use hooks_inspector_api::push::{FilterPreview, Subscription};
+use hooks_inspector_api::sources::SourceStatus;
+use hooks_push_api::settings::StartPosition;
+use hooks_verify::can_sign;
+
+/// Prints the commands that get a first event to the receiver and show its response.
+///
+/// `preview` has the stored events that the subscription's filter matches.
+pub async fn suggest(
+    inspector: &Inspector,
+    subscription: &Subscription,
+    start: StartPosition,
+    preview: Option<&FilterPreview>,
+) {
+    let source = printable(&subscription.source);
+    let name = quoted(&printable(&subscription.settings.name));
+    let wait = hooksctl!("deliveries list -s {name} --wait");
+    note("");
+
+    // For a chat, a test is an ordinary message.
+    if subscription.alert_format().is_some() {
+        let test = hooksctl!("subscriptions test {name}").needs(Role::Operator);
+        return note(&step("Send a test message", &test));
+    }
+
+    if let Some(newest) = preview.and_then(|preview| preview.examples.first()) {
+        let is_on_its_way = matches!(start, StartPosition::After(last) if last < newest.sequence);
+        if is_on_its_way {
+            return note(&step("Check that they arrive", &wait));
+        }
+
+        let event = format!("{source}/{}", newest.sequence);
+        let replay = hooksctl!("replay {event} --subscription {name}").needs(Role::Operator);
+        note("You can test it with a stored event, but your handler will act on that event.");
+        return note(&step("If that is safe", &replay));
+    }
+
+    if let Some(send) = sample_command(inspector, subscription).await {
+        note(&step("Send a sample", &send));
+        return note(&step("Then check that it arrives", &wait));
+    }
+
+    if subscription.settings.r#where.is_some() {
+        note(&format!(
+            "To test it, send {source} a real event that matches the filter."
+        ));
+    } else {
+        note(&format!("To test it, send {source} a real event."));
+    }
+    let list = hooksctl!("deliveries list -s {name}");
+    note(&step("Then check that it arrives", &list));
+}
+
+/// The command that makes up an event for the subscription, if there is one.
+///
+/// Only development has one, because a sample goes to every subscription of its source.
+async fn sample_command(inspector: &Inspector, subscription: &Subscription) -> Option<Hint> {
+    let is_development = ingest_url().is_some();
+    let may_exclude_sample = subscription.settings.r#where.is_some();
+    if !is_development || may_exclude_sample {
+        return None;
+    }
+
+    let source = inspector.source(&subscription.source).await.ok()?;
+    let name = printable(&source.name);
+    if source.status != SourceStatus::Active {
+        return None;
+    }
+
+    if is_published(&source) {
+        Some(hooksctl!("publish {name} test '{{}}'"))
+    } else if can_sign(verifier(&source)?) {
+        Some(hooksctl!("send {name}"))
+    } else {
+        None
+    }
+}

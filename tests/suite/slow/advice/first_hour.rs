@@ -1,0 +1,168 @@
+//! Answers of the first hour that looked complete, or led nowhere.
+
+use crate::support::delivery_advice::expect_states;
+use crate::support::receiver_outage::arrivals;
+use crate::support::remedies::{code, follow, submit};
+use crate::support::{KEY, push_relay, store_event, whole_relay, with_sources};
+use hooks_testkit::gate::Gate;
+use hooks_testkit::receiver::Script;
+use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::sign;
+use serde_json::json;
+
+const SHOP: &str = "  shop: {verifier: generic_api_key, secret: KEY}";
+
+async fn store(relay: &Relay, bodies: &[&str]) {
+    let headers = [("Content-Type", "application/json")];
+    for body in bodies {
+        store_event(relay, "shop", &headers, body.as_bytes()).await;
+    }
+}
+
+#[tokio::test]
+async fn suggested_search_finds_a_surname_in_every_field() {
+    let relay = whole_relay(SHOP).await;
+    let bodies = [
+        r#"{"customer_name": "Ada Lovelace"}"#,
+        r#"{"billing": {"name": "A. LOVELACE"}}"#,
+        r#"{"customer_name": "Bob Babbage"}"#,
+    ];
+    store(&relay, &bodies).await;
+
+    let hint = relay.ctl(&["events", "list", "shop", "lovelace"]).await;
+    assert!(hint.stderr.contains("covers only those fields"), "{hint:?}");
+
+    let found = follow(&relay, &hint.stderr, "$or").await.stdout;
+    let is_listed = ["shop/1", "shop/2", "shop/3"].map(|event| found.contains(event));
+    assert_eq!(is_listed, [true, true, false], "{found}");
+}
+
+#[tokio::test]
+async fn only_administrators_are_told_of_the_scan() {
+    let relay = whole_relay(SHOP).await;
+    store(&relay, &[r#"{"name": "Ada Lovelace"}"#]).await;
+    let (_, member) = relay.user("mem", "member", &["shop"]).await;
+
+    for (token, is_told) in [(ADMIN, true), (&member, false)] {
+        for search in ["Lovelace", "%22Ada+Lovelace%22"] {
+            let page = relay.get(token, &format!("/events?q={search}")).await;
+            assert_eq!(page.status, 200);
+            assert_eq!(page.text().contains("--containing"), is_told, "{search}");
+        }
+
+        let list = ["events", "list", "shop", "Lovelace"];
+        let hint = relay.hooksctl(token).run(&list).await.stderr;
+        assert_eq!(hint.contains("a text anywhere"), is_told, "{hint}");
+    }
+}
+
+#[tokio::test]
+async fn events_without_a_negated_field_are_counted_apart_and_can_be_kept() {
+    let relay = push_relay(SHOP).await;
+    let bodies = [
+        r#"{"meta": {"app": "ours"}}"#,
+        r#"{"meta": {"app": "other"}}"#,
+        r#"{"meta": {}}"#,
+        "{}",
+    ];
+    store(&relay, &bodies).await;
+
+    let filter = ["--where", "meta.app!=other"];
+    let try_filter = [&["filters", "try", "shop"], &filter[..]].concat();
+    let preview = relay.ctl(&try_filter).await;
+    assert_eq!(preview.stdout.matches("field is missing").count(), 2);
+    assert!(
+        preview.stderr.contains("leaves out 2 events"),
+        "{preview:?}"
+    );
+
+    let lenient = ["--after", "0", "--where", code(&preview.stderr, "{")];
+    relay.add_subscription("shop", "app", &lenient).await;
+    expect_states(&relay, "delivered delivered delivered").await;
+
+    let show = relay
+        .try_ctl_with(&["deliveries", "show", "shop/2"], &[])
+        .await;
+    assert!(
+        show.stderr.contains("filter of app leaves it out"),
+        "{show:?}"
+    );
+    follow(&relay, &show.stderr, "deliver it anyway").await;
+    arrivals(&relay, "/app", 4).await;
+}
+
+#[tokio::test]
+async fn form_takes_a_filter_in_json_beside_ticked_types() {
+    let relay = push_relay("  hub: {verifier: github, secret: KEY}").await;
+    let url = relay.receiver.url("/app");
+    let filter = r#"{"$not":{"body":{"app":"other"}}}"#;
+    let form = format!("source=hub&url={url}&events=some&type=push&where={filter}");
+    let page = submit(&relay, "/subscriptions", &form).await;
+    assert!(page.contains("Subscription created"), "{page}");
+
+    let other = r#"{"app": "other"}"#;
+    for (id, kind, body) in [
+        ("1", "ping", "{}"),
+        ("2", "push", other),
+        ("3", "push", "[]"),
+    ] {
+        let headers = sign::github(KEY, id, kind, body.as_bytes());
+        relay.post_signed("hub", &headers, body.as_bytes()).await;
+    }
+
+    let delivered = "select string_agg(sequence || ' ' || state, ', ') from deliveries";
+    relay.db.wait_for(delivered, "3 delivered").await;
+}
+
+#[tokio::test]
+async fn retry_says_that_requests_are_still_open() {
+    let relay = push_relay(SHOP).await;
+    let gate = Gate::closed();
+    let response = Script::status(200).after(gate.clone());
+    relay.receiver.respond("/app", response);
+    relay.add_subscription("shop", "app", &[]).await;
+    store(&relay, &["1", "2"]).await;
+    expect_states(&relay, "processing processing").await;
+
+    let retry = ["deliveries", "retry", "--subscription", "app", "--yes"];
+    let refusal = relay.try_ctl_with(&retry, &[]).await.stderr;
+    let page = relay.get(ADMIN, "/deliveries/retry").await.text();
+
+    for text in [refusal, page] {
+        assert!(text.contains("2 requests are still open"), "{text}");
+    }
+    gate.open();
+}
+
+#[tokio::test]
+async fn form_takes_the_short_url_of_the_command_line() {
+    let relay = push_relay(SHOP).await;
+    let port = relay.receiver.address().port();
+
+    let form = format!("source=shop&url=127.0.0.1:{port}/short");
+    let page = submit(&relay, "/subscriptions", &form).await;
+    assert!(page.contains("Subscription created"), "{page}");
+
+    store(&relay, &["{}"]).await;
+    arrivals(&relay, "/short", 1).await;
+}
+
+#[tokio::test]
+async fn tunnel_is_the_address_of_sources_but_not_of_invitations() {
+    let yaml = format!("ingest_url: https://tunnel.example\n{}", with_sources(SHOP));
+    let relay = Relay::builder(&yaml)
+        .with_admin()
+        .start(&Program::ALL)
+        .await;
+
+    let source = relay.get(ADMIN, "/api/sources/shop").await.json();
+    assert_eq!(source["url"], "https://tunnel.example/ingest/shop");
+
+    let rights = json!({"role": "admin"});
+    let invite = relay.call(ADMIN, "POST", "/api/invites", rights).await;
+    let link = invite.json()["url"].to_string();
+    assert!(
+        link.contains("/signup") && !link.contains("tunnel"),
+        "{link}"
+    );
+}
