@@ -168,7 +168,7 @@ create or replace function hooks_relay.subscription_lag(
                             or extract(epoch from now() - cursor_row.window_full_at)
                                 < 5 + response_time.seconds
                             or cursor_row.failing_since is not null
-                                and (subscription.ordered or limits.capacity_for_new is not null)
+                                and (subscription.ordered or throttle.is_likely)
                             then case when subscription.ordered then 'order' else 'receiver' end
                         -- Deliveries wait behind their ordering keys, and workers claim all others
                         -- at once.
@@ -181,8 +181,7 @@ create or replace function hooks_relay.subscription_lag(
                                 from hooks_relay.deliveries delivery
                                 where delivery.subscription_id = cursor_row.subscription_id
                                     and delivery.state = 'pending'
-                                    -- Untried in its current retry cycle.
-                                    and delivery.cycle_attempts + delivery.unsent = 0
+                                    and hooks_relay.retry_budget_used(delivery) = 0
                                 order by delivery.next_attempt_at
                                 limit 1
                             )
@@ -242,7 +241,8 @@ create or replace function hooks_relay.subscription_lag(
                         limits.capacity,
                         backlog.due + case
                             when limits.ordered and backlog.open > 0 then 0
-                            else least(backlog.behind, limits.capacity_for_new)
+                            when throttle.is_likely then least(backlog.behind, 1)
+                            else backlog.behind
                         end
                     )
                     from hooks_relay.subscription_capacity limits
@@ -363,7 +363,7 @@ create or replace function hooks_relay.subscription_lag(
                     where delivery.subscription_id = cursor_row.subscription_id
                         and delivery.state = 'pending'
                         -- Untried in its current retry cycle.
-                        and delivery.cycle_attempts + delivery.unsent = 0
+                        and hooks_relay.retry_budget_used(delivery) = 0
                         and delivery.next_attempt_at is not null
                     order by delivery.next_attempt_at
                     limit 1
@@ -375,8 +375,7 @@ create or replace function hooks_relay.subscription_lag(
                             from hooks_relay.deliveries delivery
                             where delivery.subscription_id = cursor_row.subscription_id
                                 and delivery.state = 'pending'
-                                -- Untried in its current retry cycle.
-                                and delivery.cycle_attempts + delivery.unsent = 0
+                                and hooks_relay.retry_budget_used(delivery) = 0
                             order by delivery.next_attempt_at desc
                             limit 1
                         ) then hooks_relay.waiting_for_turn_since(cursor_row.subscription_id)
@@ -391,6 +390,10 @@ create or replace function hooks_relay.subscription_lag(
                 ) as should_send
         offset 0
     ) backlog
+    -- An estimate of the rule with which workers throttle a broken receiver (`claim/plan/`).
+    cross join lateral (
+        select cursor_row.failing_since < now() - interval '1 minute' and backlog.open >= 1000
+    ) throttle (is_likely)
     cross join lateral (
         -- Lagging begins at 15 minutes. Once it is reported, it lasts until the wait is below five.
         select

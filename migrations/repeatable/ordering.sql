@@ -35,7 +35,7 @@ create or replace function hooks_relay.replace_older(
     language plpgsql set enable_seqscan = off set enable_bitmapscan = off
     set plan_cache_mode = force_generic_plan as $$
 declare
-    older record;
+    older hooks_relay.deliveries;
 begin
     total := 0;
     failures := 0;
@@ -68,7 +68,8 @@ begin
         total := total + 1;
         due := least(due, coalesce(older.next_attempt_at, older.period_ends_at));
         retry_after := greatest(retry_after, older.retry_after_until);
-        failures := failures + coalesce(older.key_failures, 0) + older.cycle_attempts + older.unsent;
+        failures := failures + coalesce(older.key_failures, 0)
+            + hooks_relay.retry_budget_used(older);
         failing_since := least(failing_since, older.key_failing_since);
         if older.attempts + older.unsent_total > 0 then
             select least(failing_since, since)

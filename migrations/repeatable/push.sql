@@ -77,6 +77,13 @@ left join hooks_relay.source_secrets secrets on secrets.source = subscription.so
 where subscription.renew_signatures and subscription.signing = 'hooks'
     and subscription.deleted_at is null;
 
+-- How much of its retry schedule a delivery has used up in the current cycle. A failure that sends
+-- no request counts like an attempt, so that a broken script is not run forever.
+create or replace function hooks_relay.retry_budget_used(delivery hooks_relay.deliveries)
+    returns int
+    language sql immutable
+    return (delivery).cycle_attempts + (delivery).unsent;
+
 -- Whether a pending delivery with these times waits only for the end of its period. Such a
 -- wait does not count as a retry.
 create or replace function hooks_relay.waits_for_period(
@@ -107,7 +114,7 @@ select
         )
     end as cause,
     delivery.period_ends_at, delivery.key_hash,
-    delivery.cycle_attempts + delivery.unsent > 0 as is_tried_in_cycle,
+    hooks_relay.retry_budget_used(delivery) > 0 as is_tried_in_cycle,
     case
         when not failing.has_cause then null
         when delivery.failure in ('expired', 'lost_claims') then null
@@ -125,7 +132,7 @@ cross join lateral (
         and (
             delivery.state = 'failed'
             or delivery.state in ('pending', 'processing')
-                and delivery.cycle_attempts + delivery.unsent > 0
+                and hooks_relay.retry_budget_used(delivery) > 0
         )
 ) failing (has_cause);
 
@@ -183,77 +190,22 @@ create or replace function hooks_relay.oldest_open_delivery(subscription text)
     limit 1
 $$;
 
--- How many requests a rate allows now, if it allowed `rate_left` at `rate_at`. Null without a rate.
--- A step back of the clock counts as elapsed time, because otherwise nothing would be sent until
--- the clock has caught up. The upper limit keeps an invalid rate from failing the claims of other
--- subscriptions.
-create or replace function hooks_relay.rate_allowance(
-    rate real, rate_left real, rate_at timestamptz
-) returns float8
-    language sql volatile
-    return case
-        when rate is not null then least(
-            greatest(rate, 1),
-            100000,
-            rate_left + abs(extract(epoch from clock_timestamp() - rate_at))::float8 * rate
-        )
-    end;
-
--- How many deliveries of a subscription may start now. Claims read this under the lock of the
--- cursor row, in a later statement, so that the snapshot is newer than the lock. `in_flight` counts
--- claims whose lease holds. Columns that a statement does not use cost nothing. `order by` selects
--- the right index, also in a plan for an empty table.
+-- For reports: roughly how many deliveries of a subscription may start now. Claims don't use this.
+-- Their exact rules are in the worker's `claim/plan/`.
 create or replace view hooks_relay.subscription_capacity as
 select
-    cursor_row.subscription_id, cursor_row.source, cursor_row.cursor, subscription.ordered,
-    claims.in_flight,
-    greatest(
-        0,
-        least(
-            case
-                when cursor_row.backoff_until > statement_timestamp() then 0
-                when cursor_row.held_until > statement_timestamp() then 0
-                else send_window.size - claims.in_flight
-            end,
-            floor(hooks_relay.rate_allowance(
-                subscription.rate, cursor_row.rate_left, cursor_row.rate_at
-            ))::int
-        )
-    )::int as capacity,
-    send_window.size as window_size,
-    claims.retrying,
-    -- If 1,000 deliveries wait and nothing has succeeded in the last minute, one new delivery may
-    -- start every 100 ms. Otherwise null.
+    cursor_row.subscription_id, cursor_row.source, subscription.ordered,
+    claims.in_flight, send_window.size as window_size,
     case
-        when cursor_row.failing_since is not null
-            and (
-                cursor_row.recovered_at is null
-                or cursor_row.failing_since < statement_timestamp() - interval '1 minute'
-            ) then (
-                -- A clock that was set back delays this by at most a minute.
-                select (
-                    extract(epoch from statement_timestamp() - cursor_row.last_new_at)
-                        not between -60 and 0.1
-                )::int
-                from (
-                    select delivery.cycle_attempts + delivery.unsent as tries
-                    from hooks_relay.deliveries delivery
-                    where delivery.subscription_id = cursor_row.subscription_id
-                        and delivery.state in ('pending', 'processing')
-                        and coalesce(delivery.claim_expires_at, delivery.next_attempt_at)
-                            is not null
-                    order by coalesce(delivery.claim_expires_at, delivery.next_attempt_at) desc
-                    limit 3000
-                ) latest
-                where tries > 0
-                offset 999
-                limit 1
-            )
-    end as capacity_for_new,
-    -- Whether a retry is next in a window of 1, where retries and new events alternate. Not between
-    -- pauses: a retry that crashes the receiver would cause another (ADR 21).
-    cursor_row.last_new_at >= cursor_row.last_claimed_at and cursor_row.backoff_seconds = 0
-        as is_retry_next
+        when greatest(cursor_row.backoff_until, cursor_row.held_until) > statement_timestamp()
+            then 0
+        else greatest(0, floor(least(
+            send_window.size - claims.in_flight,
+            case when subscription.rate is not null then greatest(subscription.rate, 1) end,
+            cursor_row.rate_left
+                + subscription.rate * abs(extract(epoch from now() - cursor_row.rate_at))
+        )))::int
+    end as capacity
 from hooks_relay.subscription_cursors cursor_row
 join hooks_relay.subscriptions subscription on subscription.id = cursor_row.subscription_id
 cross join lateral (
@@ -264,13 +216,13 @@ cross join lateral (
         end as size
 ) send_window
 cross join lateral (
-    select count(*)::int as in_flight, (count(*) filter (where tries > 0))::int as retrying
+    select count(*)::int as in_flight
     from (
-        select delivery.cycle_attempts + delivery.unsent as tries
-        from hooks_relay.deliveries delivery
+        select from hooks_relay.deliveries delivery
         where delivery.subscription_id = cursor_row.subscription_id
             and delivery.state = 'processing'
             and delivery.claim_expires_at > statement_timestamp()
+        -- This selects the index, even in a plan for an empty table.
         order by delivery.claim_expires_at
     ) leased
 ) claims;

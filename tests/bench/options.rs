@@ -36,7 +36,6 @@ impl Scenario {
         !matches!(
             self,
             Self::Forward
-                | Self::Ordering
                 | Self::EventState
                 | Self::Search
                 | Self::SearchIndex

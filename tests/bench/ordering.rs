@@ -14,8 +14,8 @@ const HANDLER_TIME: Duration = Duration::from_millis(100);
 const WARM_UP: Duration = Duration::from_secs(4);
 /// Events per second of the run. `max_in_flight` allows 2,000, so the backlog lasts to the end.
 const BACKLOG: f64 = 2_500.0;
-/// The options of `subscriptions add`. The ratio compares keys with a filter, which creates
-/// deliveries in the same way.
+/// The options of `subscriptions add`. Without `--against`, the ratio compares keys with a filter,
+/// which creates deliveries in the same way.
 const SIDES: [(&str, &[&str]); 5] = [
     ("1,000 keys", &["--ordering-key", "customer"]),
     ("1 key", &["--ordering-key", "data.id"]),
@@ -26,17 +26,22 @@ const SIDES: [(&str, &[&str]); 5] = [
 
 pub async fn run(options: &Options) {
     let mut report = ScenarioResults::new(options);
-    let sides = SIDES.map(|(name, settings)| (name.to_owned(), settings));
-    report
-        .compare("receiver of 100 ms", &sides, async |settings| {
-            measure(settings, options).await
-        })
-        .await;
+
+    if options.against.is_some() {
+        for (name, settings) in SIDES {
+            let measure = async |build: &String| measure(build, settings, options).await;
+            report.compare(name, &options.builds(), measure).await;
+        }
+    } else {
+        let sides = SIDES.map(|(name, settings)| (name.to_owned(), settings));
+        let measure = async |settings: &&[&str]| measure("", settings, options).await;
+        report.compare("receiver of 100 ms", &sides, measure).await;
+    }
     report.finish();
 }
 
-async fn measure(settings: &[&str], options: &Options) -> Values {
-    let relay = Testbed::new().await;
+async fn measure(build: &str, settings: &[&str], options: &Options) -> Values {
+    let relay = Testbed::from_build(build).await;
     let (address, received) = receiver::counting(HANDLER_TIME).await;
     relay.subscribe("sink", "s0", address, settings).await;
 

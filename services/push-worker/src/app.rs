@@ -1,4 +1,12 @@
 //! Assembles, starts and stops the service.
+//!
+//! # Invariant: stopping loses nothing
+//!
+//! After SIGTERM a worker makes no new claims. Open requests end and are recorded, or are cut off
+//! at the drain deadline. Unsent claims are released at once.
+//!
+//! The exit code is 0. If an essential task ends, the worker stops in the same way, but its exit
+//! code is 1. Killing a worker at any moment loses nothing.
 
 use crate::APPLICATION;
 use crate::attempt::config::{LiveConfig, WorkerConfig};

@@ -26,6 +26,7 @@ pub const DEFINITIONS: &[RepeatableFile] = files![
     "sources",
     "accounts",
     "push",
+    "claim",
     "ordering",
     "lag",
     "erasure",

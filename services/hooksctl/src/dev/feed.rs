@@ -244,7 +244,7 @@ fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now:
         Progress::Failed => {
             let name = quoted(&name);
             let command = hooksctl!("deliveries retry {event} --subscription {name}").to_string();
-            let attempts = counted(delivery.tries, "attempt");
+            let attempts = counted(delivery.history_length(), "attempt");
             let result = format!("{target}: {problem}, after {attempts}");
             lines::print(console, &event, Outcome::GivenUp, &result, Some(&command));
             if let Some(warning) = delivery.resend_warning() {

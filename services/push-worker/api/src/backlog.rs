@@ -9,18 +9,19 @@ use tokio_postgres::{Error, Row};
 /// How many deliveries one transaction changes. Claims for the subscription wait meanwhile.
 const BATCH_SIZE: usize = 2_000;
 
-/// The end of an outage leaves a delivery alone once it has had this many tries besides those of
+/// The end of an outage leaves a delivery alone once it has had this many attempts besides those of
 /// its current cycle, which is twice the default schedule. Otherwise an event that can never
 /// succeed would never fail for good while its receiver comes and goes.
-pub const MAX_EXTRA_TRIES: i32 = 20;
+pub const MAX_EXTRA_ATTEMPTS: i32 = 20;
 
 hooks_core::statements! {
     /// Lists the pending deliveries that have been tried or wait for `Retry-After`, oldest first.
     WAITING =
         "select id from hooks_relay.deliveries
          where subscription_id = $subscription and state = 'pending'
-             and (cycle_attempts + unsent > 0 or retry_after_until > now())
-             and attempts + unsent_total - cycle_attempts - unsent < $max_extra_tries
+             and (hooks_relay.retry_budget_used(deliveries) > 0 or retry_after_until > now())
+             and attempts + unsent_total - hooks_relay.retry_budget_used(deliveries)
+                 < $max_extra_attempts
          order by sequence";
     FAILED_IN_OUTAGE = include_str!("failed_in_outage.sql");
     LOCK_CURSOR =
@@ -68,7 +69,7 @@ enum Change {
 pub async fn restart(connection: &Connection, subscription: &str) -> Result<u64, Error> {
     let query = query!(WAITING {
         subscription,
-        max_extra_tries: i32::MAX
+        max_extra_attempts: i32::MAX
     });
     let rows = connection.rows(query).await?;
     make_due(connection, subscription, &rows, Change::NewCycle).await
@@ -78,7 +79,7 @@ pub async fn restart(connection: &Connection, subscription: &str) -> Result<u64,
 /// transaction.
 ///
 /// A long outage ends like a [`restart`]. After a short one, the deliveries that failed in it get
-/// one extra try, and keep their place in the retry schedule. [`MAX_EXTRA_TRIES`] limits both.
+/// one extra attempt, and keep their place in the retry schedule. [`MAX_EXTRA_ATTEMPTS`] limits both.
 ///
 /// # Errors
 /// If a statement fails. The remaining deliveries then follow their schedule.
@@ -87,13 +88,13 @@ pub async fn end_outage(
     subscription: &str,
     outage: Outage,
 ) -> Result<u64, Error> {
-    let max_extra_tries = MAX_EXTRA_TRIES;
+    let max_extra_attempts = MAX_EXTRA_ATTEMPTS;
     match outage {
         Outage::Short(since) => {
             let query = query!(FAILED_IN_OUTAGE {
                 subscription,
                 since,
-                max_extra_tries
+                max_extra_attempts
             });
             let rows = connection.rows(query).await?;
             make_due(connection, subscription, &rows, Change::ExtraTry).await
@@ -101,7 +102,7 @@ pub async fn end_outage(
         Outage::Long => {
             let query = query!(WAITING {
                 subscription,
-                max_extra_tries
+                max_extra_attempts
             });
             let rows = connection.rows(query).await?;
             make_due(connection, subscription, &rows, Change::NewCycle).await

@@ -4,9 +4,9 @@ select delivery.id
 from hooks_relay.deliveries delivery
 where delivery.subscription_id = $subscription
     and delivery.state = 'pending'
-    and delivery.cycle_attempts + delivery.unsent > 0
-    and delivery.attempts + delivery.unsent_total - delivery.cycle_attempts - delivery.unsent
-        < $max_extra_tries
+    and hooks_relay.retry_budget_used(delivery) > 0
+    and delivery.attempts + delivery.unsent_total - hooks_relay.retry_budget_used(delivery)
+        < $max_extra_attempts
     -- The outage's first failure was recorded a moment before $since.
     and $since::timestamptz - interval '5 seconds' <= case
         when delivery.unsent_reason is not null

@@ -14,7 +14,7 @@ from (
     from unnest($delivery_ids::text[]) with ordinality as requested (id, place)
     join hooks_relay.deliveries using (id)
     where state = 'pending'
-        and cycle_attempts + unsent > 0
+        and hooks_relay.retry_budget_used(deliveries) > 0
         and due_reason <> 'retry_after'
         -- This also leaves out those that wait for their turn, which have no due time.
         and next_attempt_at > greatest(statement_timestamp(), retry_after_until)

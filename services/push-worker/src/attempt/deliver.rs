@@ -1,5 +1,20 @@
-//! Runs one attempt of a claimed delivery, and reports its result. No transaction is open meanwhile
-//! (invariant "no locks during requests").
+//! Runs one attempt of a claimed delivery, and reports its result.
+//!
+//! # Invariant: send only under a valid claim
+//!
+//! The lease is longer than a whole attempt plus the margin for recording. The attempt's time limit
+//! covers everything: name resolution, connection, TLS, request and response. A response that
+//! arrived within the limit counts, even if the worker was frozen and reads it later. A worker does
+//! not start with a configuration that breaks this invariant.
+//!
+//! A worker claims no more than it can start now. Before it sends, it checks that the lease still
+//! has time for the attempt and the margin (on a monotonic clock started before the claim) and that
+//! the subscription is active; otherwise it releases the claim. The worker generates the tokens, so
+//! it can find and release a claim whose commit was interrupted.
+//!
+//! # Invariant: no locks during requests
+//!
+//! No transaction and no lock is open during a request.
 
 use crate::attempt::job::{FinishedAttempt, Halt, Job, JobReport, SkipReason};
 use crate::attempt::network::Network;
@@ -68,7 +83,7 @@ fn finish(
     mut result: AttemptResult,
     began: Instant,
 ) -> FinishedAttempt {
-    let tries = job.claim.cycle_tries.max(0) as u32 + 1;
+    let tries = job.claim.retry_budget_used.max(0) as u32 + 1;
     let schedule = &job.subscription.schedule;
     let verdict = outcome::judge(result.outcome, schedule, tries, result.retry_after);
 

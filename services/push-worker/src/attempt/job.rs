@@ -127,7 +127,7 @@ impl FinishedAttempt {
             status,
             response_time: result.response_time,
             retry_after: result.retry_after,
-            is_retry: self.claim.cycle_tries > 0,
+            is_retry: self.claim.retry_budget_used > 0,
             has_timed_out: result.outcome == Outcome::Timeout,
         });
     }

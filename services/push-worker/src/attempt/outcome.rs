@@ -1,4 +1,12 @@
 //! Decides the next step of a delivery from the outcome of its attempt (README.md, "Outcomes").
+//!
+//! # Invariant: failures are isolated
+//!
+//! A delivery that cannot be sent (invalid URL, header that cannot be encoded, blocked address,
+//! failing script, panic) fails alone and affects no other delivery. It counts as an attempt only
+//! if a request may have been sent, as with a panic. Failed name resolution and refused connections
+//! are attempts, because the relay tried the receiver. If the database rejects a result's error
+//! message, response or URL, the result is stored without them.
 
 use crate::attempt::backoff;
 use crate::work::verdict::Verdict;

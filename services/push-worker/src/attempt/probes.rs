@@ -1,5 +1,10 @@
-//! Probes receivers that are down, so that a repair is noticed before the next retry (invariant
-//! "probes are not attempts").
+//! Probes receivers that are down, so that a repair is noticed before the next retry.
+//!
+//! # Invariant: probes are not attempts
+//!
+//! A probe asks whether a receiver is up again. It contains no event, doesn't count as an attempt,
+//! and changes neither health nor window. One worker sends it, under a lease in `probe_at`. It
+//! makes the oldest pending delivery due only if it succeeds and the previous probe failed.
 
 use crate::attempt::config::LiveConfig;
 use crate::attempt::network::Network;

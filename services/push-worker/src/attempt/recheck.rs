@@ -1,10 +1,18 @@
 //! Checks again, for a request that starts late, that its subscription is active (invariant
-//! "send only under a valid claim") and its event is not erased (invariant
-//! "erased events stay erased"). A slow claim, a script, name resolution, a token request and the
-//! connection can each make it late.
+//! "send only under a valid claim") and its event is not erased. A slow claim, a script, name
+//! resolution, a token request and the connection can each make it late.
 //!
 //! The deliveries of a claim are often late together, so they share their reads. A read for each
 //! would occupy the whole pool just when the database is slow.
+//!
+//! # Invariant: erased events stay erased
+//!
+//! An erased event gets no delivery, counts in no backlog, and never disables a subscription. The
+//! erasure cancels its unfinished and failed deliveries; a worker cancels one that is created
+//! later. A worker sends a request only if it has checked in the last four seconds that the event
+//! is not erased. A request that is under way during the erasure is recorded as a late attempt,
+//! without its response or error. A script's error message can quote the event, so it is stored
+//! only with its delivery, never in a log, an alert or the subscription's health.
 
 use crate::store::{self, ClaimedDelivery, EventKey};
 use hooks_core::db::Pool;

@@ -1,4 +1,11 @@
-//! Runs the script of a subscription on an event (invariant "script output or nothing").
+//! Runs the script of a subscription on an event.
+//!
+//! # Invariant: script output or nothing
+//!
+//! A subscription with a script sends the script's output or nothing. Every attempt runs the
+//! current script on the stored event. Only the owner can record that a script cancelled a
+//! delivery. The source's secret signs only the stored event: if a script changes what the provider
+//! has signed, that signature is removed and not renewed.
 
 use crate::attempt::job::{Halt, SkipReason};
 use crate::attempt::subscription::PreparedSubscription;

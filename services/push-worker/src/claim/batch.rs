@@ -1,13 +1,25 @@
-//! Claims deliveries. A claim is a transaction that locks cursor rows, claims what can start now,
-//! and commits. That takes two round trips. A worker claims no more than it can start at once
-//! (invariant "send only under a valid claim"), and divides that evenly between subscriptions.
+//! Claims deliveries, in one transaction with four steps and two round trips: it locks the cursors
+//! of subscriptions, measures them, plans how much each may start, and takes that.
+//!
+//! A worker claims no more than it can start at once (invariant "send only under a valid claim"),
+//! and divides that evenly between subscriptions.
+//!
+//! # Invariant: lost claims are bounded
+//!
+//! Claims that were lost once are taken over together with due retries, under the same limits. A
+//! delivery that loses its claim again is taken over alone: a worker holds only one such delivery
+//! at a time. `lost_claims` counts consecutive losses; a recorded attempt or a released claim
+//! resets it to zero. Once the delivery has lost `max_lost_claims` of these single claims, it is
+//! given up. An event that kills workers therefore neither loops forever nor takes other deliveries
+//! with it.
 
 use crate::claim::isolation::group_by_place;
+use crate::claim::plan::{self, MAX_PER_SUBSCRIPTION, Quota, Revisit, SEARCH_LIMITS, Taken};
 use crate::limits::script_queue::ScriptQueue;
 use crate::limits::slots::Capacity;
 use crate::limits::window::Windows;
 use crate::store::{
-    self, ClaimedDelivery, EventKey, FetchedEvent, Lease, LockedSubscription, PickRequest, Quota,
+    self, ClaimedDelivery, EventKey, FetchedEvent, Lease, LockRequest, LockedSubscription, Plan,
     ReclaimOutcome, Replacements, Selection, StoredSubscription, TakeRequest, TurnPass,
 };
 use hooks_core::db::{self, Connection, Transaction};
@@ -18,9 +30,6 @@ use uuid::Uuid;
 
 /// The maximum number of subscriptions in one claim.
 pub const MAX_SUBSCRIPTIONS: usize = 128;
-/// The maximum number of deliveries per subscription in one claim. The worker sends these while the
-/// database claims more. With one large claim, each would wait for the other.
-const MAX_PER_SUBSCRIPTION: usize = 100;
 /// A worker is under load if a claim has this many deliveries beyond one per subscription. It then
 /// pauses between claims. With a smaller number, the events that arrive during one pause would
 /// always cause the next.
@@ -32,13 +41,6 @@ const SHARED_LOSSES: u32 = 2;
 
 /// When to look again at a subscription whose cursor row was locked.
 const LOCK_RETRY_DELAY: Duration = Duration::from_millis(3);
-/// How often a failing subscription may start a new delivery while it is throttled. The value comes
-/// from `subscription_capacity.capacity_for_new`.
-const THROTTLE_INTERVAL: Duration = Duration::from_millis(100);
-/// The shortest wait for a rate limit. With a higher rate, each claim takes several deliveries.
-const MIN_RATE_DELAY: Duration = Duration::from_millis(10);
-/// The longest wait for a rate limit, before the worker looks again.
-const MAX_RATE_DELAY: Duration = Duration::from_secs(1);
 
 /// What a worker wants to claim.
 #[derive(Debug, Clone)]
@@ -68,7 +70,8 @@ pub struct Batch {
     /// A time before the claim. No lease ends before this time plus its length.
     pub started_at: Instant,
     pub claims: Vec<ClaimedDelivery>,
-    pub subscriptions: HashMap<SubscriptionId, LockedSubscription>,
+    /// The subscriptions as they were measured, and what the claim has then taken of each.
+    pub subscriptions: HashMap<SubscriptionId, (LockedSubscription, Taken)>,
     /// The subscriptions whose current settings the worker did not have.
     pub loaded_subscriptions: Vec<StoredSubscription>,
     /// The events of the claims. One is missing only if it no longer exists.
@@ -82,15 +85,6 @@ pub struct Batch {
     pub failed: Option<ClaimedDelivery>,
     /// The deliveries that newer events replaced during this claim, counted by subscription.
     pub replacements: Vec<Replacements>,
-}
-
-/// When to look at a subscription again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Revisit {
-    /// When this time has passed.
-    After(Duration),
-    /// When one of its requests has ended.
-    AfterResult,
 }
 
 /// A failed claim.
@@ -132,9 +126,9 @@ pub async fn claim(
 ) -> Result<Batch, ClaimError> {
     let mut batch = Batch::empty();
 
-    // The first round trip begins the transaction and locks subscriptions.
+    // The first round trip begins the transaction, locks subscriptions and measures them.
     let limit = request.capacity.budget.min(MAX_SUBSCRIPTIONS);
-    let pick = PickRequest {
+    let lock = LockRequest {
         protocol: request.lease.protocol,
         sources: &request.sources,
         subscriptions: &request.subscriptions,
@@ -142,9 +136,10 @@ pub async fn claim(
         paused_sources: &request.paused_sources,
         limit: limit as i64,
         only_proven: request.capacity.only_proven,
+        search: SEARCH_LIMITS,
     };
     let (transaction, selection) =
-        tokio::join!(biased; Transaction::begin(connection), store::pick(connection, &pick));
+        tokio::join!(biased; Transaction::begin(connection), store::lock(connection, &lock));
     let transaction = transaction?;
     let Selection { locked, skipped } = selection?;
 
@@ -165,11 +160,12 @@ pub async fn claim(
         db::shorten_lock_timeout(connection).await?;
     }
 
-    // The second one claims their deliveries and commits.
+    // The second one takes what the plans allow, and commits.
     let mut open_claim = OpenClaim {
         connection,
         request,
-        quotas: quotas_for(request, locked),
+        quotas: quotas_for(request, &locked),
+        locked,
         used_tokens: Vec::new(),
         batch,
     };
@@ -183,6 +179,8 @@ pub async fn claim(
 struct OpenClaim<'a> {
     connection: &'a Connection,
     request: &'a ClaimRequest,
+    locked: Vec<LockedSubscription>,
+    /// One for each of `locked`.
     quotas: Vec<Quota>,
     /// Every token that may have reached the database.
     used_tokens: Vec<Uuid>,
@@ -199,7 +197,7 @@ impl OpenClaim<'_> {
     ) -> Result<(), tokio_postgres::Error> {
         let connection = self.connection;
         let protocol = self.request.lease.protocol;
-        let turn_pass = TurnPass::prepare(connection, &self.quotas).await?;
+        let turn_pass = TurnPass::prepare(connection, &self.locked).await?;
 
         let pass_turns = async {
             match &turn_pass {
@@ -226,10 +224,13 @@ impl OpenClaim<'_> {
     /// Takes over at most one delivery that has lost several claims (invariant
     /// "lost claims are bounded").
     async fn reclaim(&mut self) -> Result<(), tokio_postgres::Error> {
-        let ids = subscription_ids(&self.quotas, |quota| {
-            quota.subscription.needs_reclaim && quota.limit > 0
-        });
-        if ids.is_empty() || !self.request.capacity.may_reclaim {
+        let mut plans = Vec::new();
+        for (subscription, quota) in self.locked.iter().zip(&self.quotas) {
+            if subscription.needs_reclaim && plan::room(subscription, *quota) > 0 {
+                plans.push(plan::plan(subscription, *quota));
+            }
+        }
+        if plans.is_empty() || !self.request.capacity.may_reclaim {
             return Ok(());
         }
 
@@ -237,7 +238,7 @@ impl OpenClaim<'_> {
         let outcome = store::reclaim(
             self.connection,
             &self.request.lease,
-            &ids,
+            &plans,
             max_losses,
             &mut self.used_tokens,
         )
@@ -245,16 +246,15 @@ impl OpenClaim<'_> {
 
         match outcome {
             Some(ReclaimOutcome::TakenOver(delivery)) => {
-                if let Some(quota) = self.quota_mut(&delivery.subscription) {
-                    quota.limit -= 1;
-                }
+                let index = self.index_of(&delivery);
+                self.quotas[index].slots -= 1;
                 self.batch.claims.push(delivery);
+                self.measure_again(index).await?;
             }
             Some(ReclaimOutcome::Failed(delivery)) => {
                 // The failure may have disabled the subscription.
-                if let Some(quota) = self.quota_mut(&delivery.subscription) {
-                    quota.limit = 0;
-                }
+                let index = self.index_of(&delivery);
+                self.quotas[index].slots = 0;
                 self.batch.failed = Some(delivery);
             }
             None => {}
@@ -262,38 +262,61 @@ impl OpenClaim<'_> {
         Ok(())
     }
 
-    fn quota_mut(&mut self, id: &SubscriptionId) -> Option<&mut Quota> {
-        self.quotas
-            .iter_mut()
-            .find(|quota| quota.subscription.id == *id)
+    fn index_of(&self, delivery: &ClaimedDelivery) -> usize {
+        self.locked
+            .iter()
+            .position(|subscription| subscription.id == delivery.subscription)
+            .expect("statements take only deliveries of locked subscriptions")
     }
 
     /// Moves the newest event to the front where the oldest ones may crash the receiver's handler.
     async fn put_newest_first(&mut self) -> Result<(), tokio_postgres::Error> {
-        for quota in &mut self.quotas {
-            let subscription = &mut quota.subscription;
-            if quota.limit > 0 && subscription.should_try_newest() {
-                let is_due = store::put_newest_first(self.connection, subscription).await?;
-                subscription.has_due |= is_due;
+        for index in 0..self.locked.len() {
+            let subscription = &self.locked[index];
+            if plan::should_try_newest(subscription, self.quotas[index])
+                && store::put_newest_first(self.connection, subscription, plan::NEWEST_SEARCH_STEPS)
+                    .await?
+            {
+                self.measure_again(index).await?;
             }
         }
         Ok(())
     }
 
-    /// Claims due deliveries and new events, and commits.
+    /// Replaces the facts of a subscription whose deliveries this claim has changed.
+    async fn measure_again(&mut self, index: usize) -> Result<(), tokio_postgres::Error> {
+        let subscription = &mut self.locked[index];
+        let measured = store::measure(self.connection, &subscription.id, SEARCH_LIMITS).await?;
+
+        // A statement takes one `measured_at` for the rate limits of all its subscriptions.
+        *subscription = LockedSubscription {
+            measured_at: subscription.measured_at,
+            ..measured
+        };
+        Ok(())
+    }
+
+    /// Plans, takes due deliveries and new events, and commits.
     async fn take_and_commit(
         &mut self,
         transaction: Transaction<'_>,
         is_cached: impl Fn(&LockedSubscription) -> bool,
     ) -> Result<(), tokio_postgres::Error> {
-        let uncached_ids = subscription_ids(&self.quotas, |quota| !is_cached(&quota.subscription));
+        let mut plans: Vec<Plan<'_>> = Vec::new();
+        let mut uncached_ids = Vec::new();
+        for (subscription, quota) in self.locked.iter().zip(&self.quotas) {
+            plans.push(plan::plan(subscription, *quota));
+            if !is_cached(subscription) {
+                uncached_ids.push(&subscription.id);
+            }
+        }
+
         let take = TakeRequest {
             lease: &self.request.lease,
-            quotas: &self.quotas,
+            plans: &plans,
             to_load: &uncached_ids,
             max_body_bytes: self.request.max_body_bytes,
         };
-
         self.batch.confirmed_at = Instant::now();
         let committed =
             store::take(self.connection, transaction, &take, &mut self.used_tokens).await?;
@@ -328,27 +351,41 @@ impl OpenClaim<'_> {
         Ok(())
     }
 
+    /// Notes what was taken of each subscription, and when to look at it again.
     fn into_batch(self) -> Batch {
         let mut batch = self.batch;
-        batch.schedule_revisits(&self.quotas);
 
-        for Quota { subscription, .. } in self.quotas {
-            batch
-                .subscriptions
-                .insert(subscription.id.clone(), subscription);
+        // A long backlog of a key is replaced over several claims.
+        let replaced = batch.replacements.iter();
+        let replaced_ids = replaced.map(|one| one.subscription_id.clone()).collect();
+        batch.revisit_after(Duration::ZERO, replaced_ids);
+
+        let taken_by_id = count_taken(&batch.claims);
+        for (subscription, quota) in self.locked.into_iter().zip(self.quotas) {
+            let id = subscription.id.clone();
+            let mut taken = taken_by_id.get(&id).copied().unwrap_or_default();
+            if let Some(new_cursor) = batch.active.get(&id)
+                && subscription.new_events > 0
+            {
+                taken.cursor_steps = new_cursor - subscription.cursor;
+            }
+
+            for revisit in plan::revisits(&subscription, quota, taken) {
+                batch.unfinished.push((id.clone(), revisit));
+            }
+            batch.subscriptions.insert(id, (subscription, taken));
         }
         batch
     }
 
     fn into_error(self, error: tokio_postgres::Error) -> ClaimError {
-        let suspects = group_by_place(self.quotas.iter().map(|quota| {
-            let subscription = &quota.subscription;
+        let suspects = group_by_place(self.locked.iter().map(|subscription| {
             // The events of due deliveries can be from any day.
-            let place = (!subscription.has_due, subscription.day);
+            let place = (!plan::may_have_due(subscription), subscription.day);
             (place, subscription.id.clone())
         }));
 
-        let ids = self.quotas.into_iter().map(|quota| quota.subscription.id);
+        let ids = self.locked.into_iter().map(|subscription| subscription.id);
         ClaimError {
             error,
             suspects,
@@ -360,17 +397,20 @@ impl OpenClaim<'_> {
     }
 }
 
-/// Returns the ids of the subscriptions whose quota meets a condition.
-fn subscription_ids(quotas: &[Quota], condition: impl Fn(&Quota) -> bool) -> Vec<&SubscriptionId> {
-    quotas
-        .iter()
-        .filter(|quota| condition(quota))
-        .map(|quota| &quota.subscription.id)
-        .collect()
+/// Counts the claims of each subscription. One that was made alone is left out, because its
+/// subscription was measured again after it.
+fn count_taken(claims: &[ClaimedDelivery]) -> HashMap<&SubscriptionId, Taken> {
+    let mut by_id: HashMap<&SubscriptionId, Taken> = HashMap::new();
+    for claim in claims.iter().filter(|claim| !claim.is_alone()) {
+        let taken = by_id.entry(&claim.subscription).or_default();
+        taken.deliveries += 1;
+        taken.has_retry |= claim.retry_budget_used > 0 || claim.lost_claims > 0;
+    }
+    by_id
 }
 
-/// Divides the worker's capacity between the subscriptions.
-fn quotas_for(request: &ClaimRequest, subscriptions: Vec<LockedSubscription>) -> Vec<Quota> {
+/// Divides the worker's free slots between the subscriptions.
+fn quotas_for(request: &ClaimRequest, subscriptions: &[LockedSubscription]) -> Vec<Quota> {
     let ClaimRequest {
         capacity,
         windows,
@@ -386,32 +426,31 @@ fn quotas_for(request: &ClaimRequest, subscriptions: Vec<LockedSubscription>) ->
     let mut quotas = Vec::with_capacity(count);
     let mut promised_to_scripts = 0;
     for subscription in subscriptions {
-        let window = window_size(windows, &subscription);
+        let window = local_window(windows, subscription);
         let share = if subscription.last_attempt_succeeded {
             capacity.share(&subscription.id, count)
         } else {
             capacity.unproven_share(&subscription.id, count, unproven_count)
         };
-        let limit_without_script = share.min(window).min(MAX_PER_SUBSCRIPTION);
+        let slots_without_script = share.min(window).min(MAX_PER_SUBSCRIPTION);
 
-        let mut limit = limit_without_script;
+        let mut slots = slots_without_script;
         if subscription.has_script {
-            limit = script_queue.admit(&subscription.id, limit, promised_to_scripts);
-            promised_to_scripts += limit;
+            slots = script_queue.admit(&subscription.id, slots, promised_to_scripts);
+            promised_to_scripts += slots;
         }
 
         quotas.push(Quota {
-            subscription,
-            limit,
+            slots,
             window,
-            is_limited_by_script: limit < limit_without_script,
+            is_limited_by_script: slots < slots_without_script,
         });
     }
     quotas
 }
 
-/// Returns how many requests of a subscription may be open, in all workers.
-fn window_size(windows: &Windows, subscription: &LockedSubscription) -> usize {
+/// Returns the window of a subscription, with the changes that this worker has not stored yet.
+fn local_window(windows: &Windows, subscription: &LockedSubscription) -> usize {
     if subscription.ordered {
         return 1;
     }
@@ -462,95 +501,4 @@ impl Batch {
             self.unfinished.push((id, Revisit::After(delay)));
         }
     }
-
-    /// Notes which subscriptions may have more to send, and when to look at them again.
-    fn schedule_revisits(&mut self, quotas: &[Quota]) {
-        // A long backlog of a key is replaced over several claims.
-        for replaced in &self.replacements {
-            let id = replaced.subscription_id.clone();
-            self.unfinished.push((id, Revisit::After(Duration::ZERO)));
-        }
-
-        let usages = usage_by_subscription(&self.claims);
-
-        for quota in quotas {
-            let subscription = &quota.subscription;
-            let id = &subscription.id;
-            let usage = usages.get(id).copied().unwrap_or_default();
-            let new_cursor = self.active.get(id).copied().unwrap_or(subscription.cursor);
-
-            let may_have_more = subscription.has_due || subscription.has_events_after(new_cursor);
-            // The queue of scripts puts such a subscription on the work list when it has room.
-            let waits_for_script = quota.is_limited_by_script && usage.claims >= quota.limit;
-            if !may_have_more || waits_for_script {
-                continue;
-            }
-
-            if let Some(delay) = revisit_delay(quota, usage, new_cursor) {
-                self.unfinished.push((id.clone(), Revisit::After(delay)));
-            }
-            self.unfinished.push((id.clone(), Revisit::AfterResult));
-        }
-    }
-}
-
-/// How much of its quota a subscription has used.
-#[derive(Clone, Copy, Default)]
-struct QuotaUsage {
-    /// The number of its deliveries in this claim.
-    claims: usize,
-    /// The number of its open requests after this claim, in all workers.
-    in_flight: usize,
-    /// Whether one of its deliveries in this claim was tried or claimed before.
-    has_retry: bool,
-}
-
-fn usage_by_subscription(claims: &[ClaimedDelivery]) -> HashMap<&SubscriptionId, QuotaUsage> {
-    let mut usages: HashMap<&SubscriptionId, QuotaUsage> = HashMap::new();
-    for claim in claims {
-        let usage = usages.entry(&claim.subscription).or_default();
-        usage.claims += 1;
-        usage.has_retry |= claim.cycle_tries > 0 || claim.lost_claims > 0;
-        usage.in_flight = usage.in_flight.max(claim.in_flight as usize);
-    }
-    usages
-}
-
-/// Returns how soon a subscription can claim more, or None if one of its requests must end first.
-fn revisit_delay(quota: &Quota, usage: QuotaUsage, new_cursor: i64) -> Option<Duration> {
-    let subscription = &quota.subscription;
-    let has_claimed = usage.claims > 0;
-
-    // The cursor has only passed events that had a delivery already, so no result will follow.
-    if !has_claimed && new_cursor > subscription.cursor {
-        return Some(Duration::ZERO);
-    }
-
-    let is_window_full = has_claimed && usage.in_flight >= quota.window;
-    if is_window_full {
-        return None;
-    }
-
-    let rate_interval = subscription
-        .rate
-        .and_then(|rate| Duration::try_from_secs_f32(rate.recip()).ok());
-    let is_within_rate = rate_interval.is_none() || usage.claims == MAX_PER_SUBSCRIPTION;
-
-    // A claim that stays below its quota has taken all due deliveries. Retries are the exception:
-    // they leave room for untried deliveries, so more of them may be due.
-    let may_have_more =
-        usage.claims >= quota.limit || usage.has_retry || subscription.has_events_after(new_cursor);
-
-    // Neither the window nor a rate limit has stopped this claim, so the next can follow at once.
-    if has_claimed && is_within_rate && may_have_more {
-        return Some(Duration::ZERO);
-    }
-
-    if let Some(interval) = rate_interval {
-        return Some(interval.clamp(MIN_RATE_DELAY, MAX_RATE_DELAY));
-    }
-    if subscription.failing && !subscription.ordered {
-        return Some(THROTTLE_INTERVAL);
-    }
-    None
 }

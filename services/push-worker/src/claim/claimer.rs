@@ -2,10 +2,11 @@
 //! it.
 
 use crate::claim::batch::{
-    Batch, ClaimError, ClaimRequest, InterruptedCommit, MAX_SUBSCRIPTIONS, Revisit, claim,
+    Batch, ClaimError, ClaimRequest, InterruptedCommit, MAX_SUBSCRIPTIONS, claim,
 };
 use crate::claim::cache::SubscriptionCache;
 use crate::claim::isolation::{Isolation, Trial, can_isolate};
+use crate::claim::plan::Revisit;
 use crate::claim::start::Starter;
 use crate::limits::{Limits, bodies};
 use crate::store::{self, Lease, LockedSubscription};

@@ -1,9 +1,17 @@
-//! Keeps a subscription whose statements fail from stopping the others (invariant
-//! "subscriptions are isolated").
+//! Keeps a subscription whose statements fail from stopping the others.
 //!
 //! The subscriptions of a failed batch are left out of the regular batches. Between those, a *trial*
 //! runs a group of them. A group that succeeds is released, and one that fails is split. A
 //! subscription that fails its trial alone is *set aside*: it is reported, and its trials back off.
+//!
+//! # Invariant: subscriptions are isolated
+//!
+//! If a statement fails for a batch of subscriptions, the claim and the filter task leave them out
+//! of the regular batches, and try them separately in ever smaller groups. A subscription that
+//! fails alone is **set aside**: it is listed as a problem, spends no attempt, and is tried again
+//! with backoff. A database outage resets all this, so that no backoff delays the recovery. A
+//! failed claim also fails `/readyz`, unless a lock caused it. The worker is ready again once it
+//! claims a delivery or those failures have ended.
 
 use crate::store;
 use hooks_core::db::{self, Connection, FailureKind};

@@ -6,6 +6,7 @@ pub mod cache;
 pub mod claimer;
 pub mod filtering;
 pub mod isolation;
+pub mod plan;
 pub mod scan;
 pub mod start;
 pub mod status;

@@ -88,13 +88,13 @@ fn build_job(
 
     // A claim that is not sent needs a slot too, until its report is recorded.
     let kind = SlotKind {
-        is_proven: state.is_some_and(|state| state.last_attempt_succeeded),
+        is_proven: state.is_some_and(|(state, _)| state.last_attempt_succeeded),
         is_alone: claim.is_alone(),
     };
     let slot = limits.slots.take(id, kind);
     let skip = |reason, claim, slot| Box::new(JobReport::Skipped(reason, claim, slot));
 
-    let Some(state) = state else {
+    let Some((state, taken)) = state else {
         return Err(skip(SkipReason::GiveBack, claim, slot));
     };
     let subscription = match subscriptions.get(id) {
@@ -109,9 +109,8 @@ fn build_job(
     let ticket = if state.ordered {
         None
     } else {
-        limits
-            .windows
-            .start(id, claim.in_flight as usize, subscription.timeout)
+        let in_flight = state.in_flight as usize + taken.deliveries;
+        limits.windows.start(id, in_flight, subscription.timeout)
     };
     let reservation = if state.has_script {
         Some(limits.script_queue.enter(id))

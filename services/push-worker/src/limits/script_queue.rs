@@ -1,5 +1,12 @@
-//! Limits how many claimed deliveries wait for their script (invariant "bounded wait for scripts").
+//! Limits how many claimed deliveries wait for their script.
 //! The others stay in the database, where they take neither a lease nor a slot.
+//!
+//! # Invariant: bounded wait for scripts
+//!
+//! A worker claims no more deliveries for a script than can start soon. A delivery waits for its
+//! turn only while its lease still covers a whole attempt (invariant "send only under a valid
+//! claim"). If its turn doesn't come in time, the claim is released and no attempt is spent.
+//! Subscriptions without a script never wait for scripts.
 
 use super::counts;
 use crate::work::list::WorkList;

@@ -134,7 +134,7 @@ fn is_caused_by_event(attempt: &FinishedAttempt) -> bool {
     let claim = &attempt.claim;
     let result = &attempt.record.result;
 
-    let was_restarted_by_recovery = claim.attempts > claim.cycle_tries && !claim.replayed;
+    let was_restarted_by_recovery = claim.attempts > claim.retry_budget_used && !claim.replayed;
     // With a known kind of network error, the event has not reached the handler.
     let has_reached_handler = result.error_kind.is_none_or(ErrorKind::follows_request);
     let has_failed_in_handler = result.sent && !result.is_success() && has_reached_handler;

@@ -1,6 +1,12 @@
 //! The recorder. A single task stores all results that are ready in one transaction, and repeats.
 //! Results that arrive during a commit form the next batch. Each attempt is recorded as soon as it
-//! ends (invariant "prompt recording"). Only the results of a busy script wait a moment for more.
+//! ends. Only the results of a busy script wait a moment for more.
+//!
+//! # Invariant: prompt recording
+//!
+//! An attempt is recorded when it ends, not when its batch ends, and with its own times. Only while
+//! other deliveries are queued for the same script can a result wait, for up to 20 ms, to be stored
+//! together with theirs.
 
 use crate::attempt::job::{FinishedAttempt, JobReport, SkipReason};
 use crate::limits::script_queue::ScriptQueue;

@@ -1,4 +1,9 @@
 //! The row that a claim returns, and that every later step refers to.
+//!
+//! # Invariant: consistent states
+//!
+//! A row is `processing` if and only if `claim_token` and `claim_expires_at` are set. It is in a
+//! final state if and only if `completed_at` is set.
 
 use hooks_core::db::FromRow;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
@@ -23,16 +28,13 @@ pub struct ClaimedDelivery {
     pub received_at: OffsetDateTime,
     /// The number of earlier attempts, in all cycles.
     pub attempts: i32,
-    /// How much of the retry schedule the current cycle has used up, including tries without a
-    /// request.
-    #[from_row(rename = "spent")]
-    pub cycle_tries: i32,
+    /// How much of its retry schedule it has used up: the attempts of the current cycle, and the
+    /// failures that sent no request.
+    pub retry_budget_used: i32,
     /// Proves that this worker owns the delivery (invariant "the token decides ownership").
     #[from_row(rename = "claim_token")]
     pub token: Uuid,
     pub replayed: bool,
-    /// The open requests of its subscription after this claim, in all workers.
-    pub in_flight: i32,
     /// The number of consecutive lost claims before this one.
     pub lost_claims: i32,
 }

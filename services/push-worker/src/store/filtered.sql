@@ -9,7 +9,7 @@ select cursor_row.subscription_id, cursor_row.source, cursor_row.cursor, cursor_
         select from hooks_relay.deliveries untried
         where untried.subscription_id = cursor_row.subscription_id
             and untried.state = 'pending'
-            and untried.cycle_attempts + untried.unsent = 0
+            and hooks_relay.retry_budget_used(untried) = 0
             and untried.next_attempt_at <= statement_timestamp()
         order by untried.next_attempt_at
         offset 500

@@ -2,8 +2,8 @@
 //!
 //! The statements share these terms:
 //!
-//! - A *try* is an attempt, or a failure before any request was sent. A delivery is *untried* if
-//!   its current retry cycle has neither: `cycle_attempts + unsent = 0`.
+//! - A delivery is *untried* if it has used none of its retry budget, so that its next request is a
+//!   *first attempt*. Otherwise that request is a *retry*.
 //! - Of the open deliveries with the same ordering key, only one may be sent. It has the key's
 //!   *turn*. The others have no due time: `next_attempt_at` is null (invariant
 //!   "one request per key").
@@ -11,22 +11,20 @@
 //!   may now be first.
 
 mod claimed;
-mod claims;
 mod events;
 mod filters;
 mod health;
+mod lock;
 mod probes;
 mod results;
 mod subscriptions;
+mod take;
 mod test_requests;
 mod totals;
+mod turns;
 mod unsent;
 
 pub use claimed::{ClaimedDelivery, EventKey};
-pub use claims::{
-    CommittedClaim, Lease, Quota, ReclaimOutcome, Replacements, TakeRequest, TurnPass,
-    put_newest_first, reclaim, take,
-};
 pub use events::{FetchedEvent, fetch_events, find_erased};
 pub use filters::{
     Candidate, CursorMove, FilteredSubscription, MatchingEvent, MovedCursor, Page, PageLimit,
@@ -36,14 +34,19 @@ pub use health::{
     FailingSubscription, Health, LastFailure, list_longest_failing, report_stopped_evaluation,
     save_windows, update_health,
 };
+pub use lock::{LockRequest, LockedSubscription, SearchLimits, Selection, lock, measure};
 pub use probes::{Probe, finish_probe, start_probes};
 pub use results::{AttemptRecord, Receipt, record};
 pub use subscriptions::{
-    LockedSubscription, PickRequest, Selection, StoredSubscription, confirm, disable_unusable,
-    pick, report_set_aside, with_work,
+    StoredSubscription, confirm, disable_unusable, report_set_aside, with_work,
+};
+pub use take::{
+    Ceilings, CommittedClaim, Lease, Plan, ReclaimOutcome, TakeRequest, put_newest_first, reclaim,
+    take,
 };
 pub use test_requests::{Test, finish_test, postpone_test, start_tests};
 pub use totals::{Tally, TallyKey, add_totals};
+pub use turns::{Replacements, TurnPass};
 pub use unsent::{cancel, cancel_erased, fail_unsent, give_back, give_back_unknown};
 
 use hooks_core::db::{Connection, DaySql, FromRow, transaction};
@@ -52,9 +55,12 @@ use hooks_core::event::ids;
 use hooks_core::query;
 use hooks_push_api::LagCause;
 use std::time::Duration;
+use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
 type Error = tokio_postgres::Error;
+/// The response to one statement.
+type QueryResult = Result<Vec<Row>, Error>;
 
 const FAN_OUT: DaySql = DaySql {
     name: "store::FAN_OUT",
@@ -77,12 +83,16 @@ const PUT_FIRST: DaySql = DaySql {
 pub const DAY_STATEMENTS: &[DaySql] = &[FAN_OUT, FETCH_EVENTS, FETCH_CLAIMED, PUT_FIRST];
 
 hooks_core::statements! {
-    PICK = include_str!("pick.sql");
+    LOCK = include_str!("lock.sql");
+    MEASURE =
+        "select * from hooks_relay.measure_subscriptions(
+             array[$subscription_id::text], $max_due, $max_waiting_retries, $max_waiting)";
     WITH_WORK = include_str!("with_work.sql");
     REPORT_SET_ASIDE = include_str!("report_set_aside.sql");
     LOAD_SUBSCRIPTIONS = include_str!("load_subscriptions.sql");
     PASS_TURNS = include_str!("pass_turns.sql");
     CLAIM_DUE = include_str!("claim_due.sql");
+    CLAIM_OLDEST = include_str!("claim_oldest.sql");
     NEWEST_UNTRIED = include_str!("newest_untried.sql");
     RECLAIM = include_str!("reclaim.sql");
     /// Selects those of the subscriptions that are active. Runs after a claim was committed, right
@@ -192,6 +202,14 @@ hooks_core::statements! {
 /// Collects one value of each item. Statements take a batch as one such array for each column.
 fn column<'a, T, V>(items: &'a [T], value: impl Fn(&'a T) -> V) -> Vec<V> {
     items.iter().map(value).collect()
+}
+
+/// Reads the rows of several responses, or returns the error of the first statement that failed.
+fn read_rows<T: FromRow>(
+    responses: impl IntoIterator<Item = QueryResult>,
+) -> Result<Vec<T>, Error> {
+    let rows: Vec<Vec<Row>> = responses.into_iter().collect::<Result<_, _>>()?;
+    rows.iter().flatten().map(T::try_from_row).collect()
 }
 
 /// Converts a duration for a column `duration_ms`.

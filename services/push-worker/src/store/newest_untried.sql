@@ -1,28 +1,20 @@
 -- Finds the newest event that a subscription has not tried in this cycle, and its day. Returns no
--- row if there is none, or if no new delivery may start now. Requires the lock on the cursor row.
+-- row if there is none. Requires the lock on the cursor row.
 --
 -- Deliveries that wait for their turn do not qualify (invariant "one request per key"). Each search
--- ends at its first match, or after 1,000 steps.
+-- ends at its first match, or after `$max_steps`.
 select subscription.source, newest.sequence, its_day.day
-from (
-    select cursor_row.source, cursor_row.cursor, cursor_row.filter_id
-    from hooks_relay.subscription_cursors cursor_row
-    where cursor_row.subscription_id = $subscription_id
-        and (
-            select capacity > 0 and capacity_for_new is distinct from 0
-            from hooks_relay.subscription_capacity
-            where subscription_id = $subscription_id)
-    offset 0
-) subscription
+from hooks_relay.subscription_cursors subscription
 cross join lateral (
     select coalesce(
         -- First choice, only without a filter: an event after the cursor that has no delivery yet.
         (select candidate
          from generate_series(
-             $newest_sequence::bigint, greatest(subscription.cursor + 1, $newest_sequence - 999), -1
+             subscription.cursor + $new_events::bigint,
+             subscription.cursor + greatest(0, $new_events - $max_steps::bigint) + 1,
+             -1
          ) candidate
-         where subscription.filter_id is null
-             and not exists (
+         where not exists (
                  select from hooks_relay.deliveries delivery
                  where delivery.subscription_id = $subscription_id
                      and delivery.source = subscription.source
@@ -38,13 +30,13 @@ cross join lateral (
         (select latest.sequence
          from (
              select delivery.source, delivery.sequence,
-                 delivery.cycle_attempts + delivery.unsent as tries, delivery.next_attempt_at
+                 hooks_relay.retry_budget_used(delivery), delivery.next_attempt_at
              from hooks_relay.deliveries delivery
              where delivery.subscription_id = $subscription_id and delivery.state = 'pending'
              order by delivery.received_at desc, delivery.sequence desc
-             limit 1000
+             limit $max_steps
          ) latest
-         where latest.tries = 0
+         where latest.retry_budget_used = 0
              and latest.next_attempt_at is not null
              and latest.source = subscription.source
              -- This condition saves the search if all deliveries wait for a retry.
@@ -52,7 +44,7 @@ cross join lateral (
                  select true from hooks_relay.deliveries untried
                  where untried.subscription_id = $subscription_id
                      and untried.state = 'pending'
-                     and untried.cycle_attempts + untried.unsent = 0
+                     and hooks_relay.retry_budget_used(untried) = 0
                  order by untried.next_attempt_at
                  limit 1)
          limit 1),
@@ -62,7 +54,7 @@ cross join lateral (
          from hooks_relay.deliveries untried
          where untried.subscription_id = $subscription_id
              and untried.state = 'pending'
-             and untried.cycle_attempts + untried.unsent = 0
+             and hooks_relay.retry_budget_used(untried) = 0
              and untried.next_attempt_at is not null
          order by untried.next_attempt_at desc
          limit 1)
@@ -76,3 +68,4 @@ cross join lateral (
     order by event_day.first_sequence desc
     limit 1
 ) its_day
+where subscription.subscription_id = $subscription_id

@@ -52,7 +52,7 @@ allowance as materialized (
                 where delivery.subscription_id = subscription.subscription_id
                     and delivery.state = 'pending'
                     -- Untried in its current retry cycle.
-                    and delivery.cycle_attempts + delivery.unsent = 0
+                    and hooks_relay.retry_budget_used(delivery) = 0
                     -- Not those that wait for their turn or for their period.
                     and delivery.next_attempt_at <= statement_timestamp()
                 order by delivery.next_attempt_at

@@ -11,7 +11,7 @@ select $delivery_id::text, $subscription_id::text, event.source, event.sequence,
         from hooks_relay.deliveries untried
         where untried.subscription_id = $subscription_id
             and untried.state = 'pending'
-            and untried.cycle_attempts + untried.unsent = 0
+            and hooks_relay.retry_budget_used(untried) = 0
         order by untried.next_attempt_at
         limit 1))
 from {events} event

@@ -2,30 +2,24 @@
 -- "lost claims are bounded"). This transaction must have locked the cursor rows of the
 -- subscriptions.
 with
--- Locks the delivery whose lease ended first, among the subscriptions that may start a request.
+-- Locks the delivery whose lease ended first. Of an ordered subscription, only the oldest counts.
 lost as materialized (
-    select candidate.id, candidate.losses, candidate.due
-    from unnest($subscription_ids::text[]) as requested (subscription_id)
-    join hooks_relay.subscription_capacity limits
-        on limits.subscription_id = requested.subscription_id
-        and limits.subscription_id = any($subscription_ids::text[])
+    select candidate.id, candidate.losses, plan.rate_left
+    from unnest($subscription_ids::text[], $ordered::bool[], $rates_left::real[])
+        as plan (subscription_id, ordered, rate_left)
     cross join lateral (
-        select delivery.id, delivery.lost_claims + 1 as losses, delivery.claim_expires_at as due
-        from hooks_relay.deliveries delivery
-        where delivery.subscription_id = requested.subscription_id
-            and delivery.state = 'processing'
-            and delivery.lost_claims > 0
-            and delivery.claim_expires_at <= statement_timestamp()
-            and (not limits.ordered or delivery.id = (
-                select id from hooks_relay.oldest_open_delivery(requested.subscription_id)))
-        order by delivery.claim_expires_at
+        select id, lost_claims + 1 as losses, claim_expires_at
+        from hooks_relay.deliveries
+        where subscription_id = plan.subscription_id and state = 'processing' and lost_claims > 0
+            and claim_expires_at <= statement_timestamp()
+            and (not plan.ordered
+                or id = (select id from hooks_relay.oldest_open_delivery(plan.subscription_id)))
+        order by claim_expires_at
         limit 1
         for update skip locked
     ) candidate
-    where limits.capacity > 0
-        -- A worker that is too old for the database must do nothing.
-        and exists (select from hooks_relay.claim_protocol where version <= $protocol)
-    order by due
+    where exists (select from hooks_relay.claim_protocol where version <= $protocol)
+    order by candidate.claim_expires_at
     limit 1
 ),
 
@@ -44,26 +38,18 @@ reclaimed as (
         claimed_by = $worker
     from lost
     where delivery.id = lost.id
-    returning delivery.id, delivery.subscription_id, delivery.source, delivery.sequence,
-        delivery.received_at, delivery.attempts, delivery.cycle_attempts + delivery.unsent as spent,
-        delivery.claim_token, delivery.replayed, delivery.lost_claims,
-        delivery.state = 'failed' as failed
+    returning delivery.id, subscription_id, source, sequence, received_at, attempts, replayed,
+        lost_claims, hooks_relay.retry_budget_used(delivery), state = 'failed' as failed
 ),
 
 -- Notes that its subscription was served, and charges the rate limit.
-served_subscription as (
+charged as (
     update hooks_relay.subscription_cursors cursor_row
     set last_claimed_at = clock_timestamp(),
-        rate_at = clock_timestamp(),
-        rate_left = coalesce(
-            hooks_relay.rate_allowance(subscription.rate, cursor_row.rate_left, cursor_row.rate_at)
-                - 1,
-            cursor_row.rate_left)
-    from reclaimed
-    join hooks_relay.subscriptions subscription on subscription.id = reclaimed.subscription_id
+        rate_left = coalesce(lost.rate_left - 1, cursor_row.rate_left),
+        rate_at = $measured_at
+    from lost, reclaimed
     where cursor_row.subscription_id = reclaimed.subscription_id and not reclaimed.failed
 )
 
-select id, subscription_id, source, sequence, received_at, attempts, spent,
-    coalesce(claim_token, $token) as claim_token, replayed, lost_claims, 0 as in_flight, failed
-from reclaimed
+select *, $token as claim_token from reclaimed

@@ -1,5 +1,5 @@
 -- Records the results that record_owned.sql has left out (invariants "atomic attempts" and
--- "only the owner changes state"). Their claims have ended, so each attempt is late: it raises
+-- "the token decides ownership"). Their claims have ended, so each attempt is late: it raises
 -- `attempts` and changes nothing else. Returns one row for each result, except for deliveries that
 -- no longer exist.
 --

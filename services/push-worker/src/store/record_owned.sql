@@ -1,5 +1,5 @@
 -- Records the results of claims that this worker still owns, and updates their deliveries
--- (invariants "atomic attempts" and "only the owner changes state"). Needs no earlier lock on the
+-- (invariants "atomic attempts" and "the token decides ownership"). Needs no earlier lock on the
 -- deliveries. Returns the results that it has recorded.
 --
 -- Leaves out a claim that was superseded, or whose result an interrupted commit has recorded.

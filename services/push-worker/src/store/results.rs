@@ -2,6 +2,12 @@
 //!
 //! A claim's token is a fencing token: a result changes the state of its delivery only if the row
 //! still has that token.
+//!
+//! # Invariant: atomic attempts
+//!
+//! An attempt and its state change are one transaction: lock the delivery, number the attempt
+//! `attempts + 1`, and write the attempt and the new state. Attempt numbers are unique and have no
+//! gaps.
 
 use super::{
     Error, LOCK_DELIVERIES, RECORD_LATE, RECORD_OWNED, column, under_cursor_locks, whole_millis,

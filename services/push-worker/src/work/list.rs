@@ -2,8 +2,11 @@
 //! work.
 //!
 //! Notifications name sources with new events. Claims, results and filters name subscriptions. All
-//! of these are hints: `claim/scan.rs` finds the same work later (invariant
-//! "notifications are hints").
+//! of these are hints: `claim/scan.rs` finds the same work later.
+//!
+//! # Invariant: notifications are hints
+//!
+//! NOTIFY is a hint. Polling alone gives the same result, later.
 
 use hooks_core::event::delivery::SubscriptionId;
 use parking_lot::{Mutex, MutexGuard};

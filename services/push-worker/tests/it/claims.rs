@@ -9,7 +9,7 @@ use hooks_core::config::{Service, parse};
 use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_push_api::settings::NewSubscription;
-use hooks_push_worker::claim::batch::Revisit;
+use hooks_push_worker::claim::plan::Revisit;
 use hooks_push_worker::store::STATEMENTS;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};

@@ -375,7 +375,7 @@ async fn blocked_destination_uses_up_the_schedule_but_is_not_an_attempt() {
     rig.advance(61.0).await;
     let second = claim_one(&connection).await;
     assert_eq!(second.attempts, 0);
-    assert_eq!(second.cycle_tries, 1);
+    assert_eq!(second.retry_budget_used, 1);
 
     record(&connection, retryable(&second)).await;
     assert!(
@@ -395,7 +395,7 @@ async fn blocked_destination_uses_up_the_schedule_but_is_not_an_attempt() {
 
     rig.advance(61.0).await;
     let third = claim_one(&connection).await;
-    assert_eq!(third.cycle_tries, 2);
+    assert_eq!(third.retry_budget_used, 2);
 
     record(
         &connection,

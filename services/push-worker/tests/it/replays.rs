@@ -36,7 +36,7 @@ async fn exhaust(rig: &Rig, connection: &Connection, attempts: u32) -> ClaimedDe
         let verdict = judge(
             Outcome::HttpError,
             &schedule,
-            claimed.cycle_tries as u32 + 1,
+            claimed.retry_budget_used as u32 + 1,
             None,
         );
         let is_last = verdict.is_failure();
@@ -104,7 +104,7 @@ async fn replayed_delivery_can_be_claimed_at_once() {
     again::retry(&rig.operator().await, &id).await;
 
     let claimed = claim_one(&connection).await;
-    assert!(claimed.id == id && claimed.replayed && claimed.cycle_tries == 0);
+    assert!(claimed.id == id && claimed.replayed && claimed.retry_budget_used == 0);
 }
 
 #[tokio::test]
@@ -129,7 +129,7 @@ async fn pending_delivery_is_sent_now_and_starts_a_new_cycle() {
     assert_eq!(rig.delivery(&claimed.id).await.counts(), ("pending", 1, 0));
 
     let again = claim_one(&connection).await;
-    assert!(again.id == claimed.id && !again.replayed && again.cycle_tries == 0);
+    assert!(again.id == claimed.id && !again.replayed && again.retry_budget_used == 0);
 
     record(&connection, success(&again)).await;
     assert!(!is_retried(&claimed.id).await, "it is delivered");

@@ -80,7 +80,10 @@ async fn retries_get_half_of_the_window_while_new_events_wait() {
         rig.many_events(new).await;
 
         let claims = claim_up_to(&rig.claiming_session().await, 100).await;
-        let retries = claims.iter().filter(|claim| claim.cycle_tries > 0).count();
+        let retries = claims
+            .iter()
+            .filter(|claim| claim.retry_budget_used > 0)
+            .count();
         assert_eq!(
             (retries, claims.len() - retries),
             expected,

@@ -22,6 +22,34 @@ async fn concurrent_claims_get_as_many_as_they_request() {
     );
 }
 
+/// A worker's statement can begin before another worker commits, and get the cursor's lock after.
+#[tokio::test]
+async fn measuring_sees_a_claim_that_is_newer_than_its_statement() {
+    let rig = Rig::new().await;
+    let id = rig.subscribe("one", "http://127.0.0.1:9/").await;
+    rig.events(1).await;
+    let holder = rig.db.client().await;
+    let hold = "begin; select pg_advisory_xact_lock(1)";
+    holder.batch_execute(hold).await.expect("a lock");
+
+    let measure = "select in_flight
+        from measure_subscriptions((select array[$1::text] from pg_advisory_xact_lock(1)), 1, 1, 1)";
+    let claim_meanwhile = async {
+        let waiting = "select count(*) from pg_stat_activity
+            where wait_event = 'advisory' and datname = current_database()";
+        rig.db.wait_for(waiting, "1").await;
+        claim_up_to(&rig.connection().await, 1).await;
+        holder.batch_execute("commit").await.expect("commit");
+    };
+    let measuring = rig.db.client().await;
+    let (row, ()) = tokio::join!(
+        async { measuring.query_one(measure, &[&id]).await },
+        claim_meanwhile
+    );
+
+    assert_eq!(row.expect("the facts").get::<_, i32>(0), 1);
+}
+
 /// After a second loss, one of the deliveries may be the reason why the workers die.
 #[tokio::test]
 async fn lost_claims_are_taken_over_together_once_and_then_one_at_a_time() {

@@ -4,10 +4,11 @@
 use crate::support::rig::{
     Rig, SOURCE, backlog_size, claim_request, claim_up_to, count_claims_of, give_back,
 };
-use hooks_core::db::{ConnectionOptions, Sql, Target, connect};
+use hooks_core::db::{Connection, ConnectionOptions, PROTOCOL_VERSION, Sql, Target, connect};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_push_worker::claim::batch::ClaimRequest;
-use hooks_push_worker::store::{self, PickRequest, STATEMENTS};
+use hooks_push_worker::claim::plan::SEARCH_LIMITS;
+use hooks_push_worker::store::{self, LockRequest, STATEMENTS};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::gate::Gate;
@@ -75,8 +76,8 @@ async fn statements_use_only_one_of_400_partitions() {
         (
             "store::FAN_OUT",
             format!(
-                "'{{a}}', '{{1}}', '{{1}}', '{{f}}', 60, {lower}, {upper}, 1, '{{d}}', \
-                 array[{token}]::uuid[], 'w', {day}"
+                "'{{a}}', '{{a}}', '{{0}}', '{{1}}', '{{f}}', '{{1}}', '{{1}}', {lower}, {upper}, 1, \
+                 {day}, now(), '{{d}}', array[{token}]::uuid[], 60, 'w'"
             ),
         ),
         (
@@ -148,45 +149,45 @@ async fn backlog_of_one_subscription_does_not_slow_down_others_at_any_size() {
     assert_eq!(count_claims_of(&claims, &heavy), 5, "an even share");
     assert_eq!(count_claims_of(&claims, &light), 5, "an even share");
 
-    let (picked, read) = rows_read_by_pick(&rig, &[], &[heavy, light]).await;
+    let (locked, read) =
+        rows_read_by_lock(&rig.claiming_session().await, &[], &[heavy, light]).await;
     assert!(
-        picked == 2 && read < 100,
-        "{read} rows read to select {picked} subscriptions"
+        locked == 2 && read < 100,
+        "{read} rows read to select {locked} subscriptions"
     );
 }
 
-/// How many subscriptions a pick selects, and how many cursors and deliveries it reads. Its
+/// How many subscriptions a claim locks, and how many cursors and deliveries it reads. Its
 /// duration would vary.
-async fn rows_read_by_pick(
-    rig: &Rig,
+async fn rows_read_by_lock(
+    connection: &Connection,
     sources: &[String],
     subscriptions: &[SubscriptionId],
 ) -> (usize, i64) {
-    let connection = rig.claiming_session().await;
     let count = "select sum(idx_tup_fetch + seq_tup_read)::bigint from pg_stat_xact_user_tables
         where relname in ('deliveries', 'subscription_cursors', 'subscriptions')";
+    let rows_read = async || -> i64 {
+        connection
+            .query_one(count, &[])
+            .await
+            .expect("stats")
+            .get(0)
+    };
+
     connection.batch_execute("begin").await.expect("begin");
-    let pick = PickRequest {
+    let before = rows_read().await;
+    let lock = LockRequest {
         excluded: &[],
-        protocol: 1,
+        protocol: PROTOCOL_VERSION,
         sources,
         subscriptions,
         paused_sources: &[],
         limit: 10,
         only_proven: false,
+        search: SEARCH_LIMITS,
     };
-    let picked = store::pick(&connection, &pick)
-        .await
-        .expect("picked")
-        .locked;
-    (
-        picked.len(),
-        connection
-            .query_one(count, &[])
-            .await
-            .expect("stats")
-            .get(0),
-    )
+    let selection = store::lock(connection, &lock).await.expect("locked");
+    (selection.locked.len(), rows_read().await - before)
 }
 
 #[tokio::test]
@@ -212,10 +213,11 @@ async fn claim_reads_nothing_of_subscriptions_that_are_idle_or_wait_for_a_retry(
         .expect("stored");
     rig.events(1).await;
 
-    let (picked, read) = rows_read_by_pick(&rig, &[SOURCE.to_owned()], &[]).await;
+    let (locked, read) =
+        rows_read_by_lock(&rig.claiming_session().await, &[SOURCE.to_owned()], &[]).await;
     assert!(
-        picked == 1 && read < 20,
-        "{read} rows read to select {picked} subscriptions"
+        locked == 1 && read < 20,
+        "{read} rows read to select {locked} subscriptions"
     );
 }
 
@@ -243,7 +245,7 @@ async fn slow_claims_are_planned_again_but_not_each_time() {
     until(TIMEOUT, "new plans", async || slow().await > before).await;
 }
 
-/// The pick is one round trip. The fan-out cannot end here, so whatever is sent after it has not
+/// Locking and measuring is one round trip. The fan-out cannot end here, so whatever is sent after it has not
 /// waited for a response.
 #[tokio::test]
 async fn new_event_needs_two_round_trips() {
@@ -272,7 +274,7 @@ async fn new_event_needs_two_round_trips() {
         .expect("a lock");
     let statements = proxy.count(At::sql(|_| true).always());
     let release = async {
-        // begin and pick; fan-out, commit, definition, event and confirmation.
+        // begin and lock; fan-out, commit, definition, event and confirmation.
         until(TIMEOUT, "seven statements", async || {
             statements.fired() == 7
         })
@@ -293,28 +295,23 @@ async fn plan_for_an_empty_table_does_not_read_finished_deliveries() {
     let rig = Rig::new().await;
     rig.db.execute("vacuum analyze deliveries", &[]).await;
 
-    let sql = "set enable_seqscan = off; set enable_bitmapscan = off;
-        explain select * from hooks_relay.subscription_capacity";
-    let plan = rig
-        .connection()
-        .await
-        .with_client(async |client| client.simple_query(sql).await)
-        .await
-        .expect("a plan");
+    let id = rig.subscribe("one", "http://127.0.0.1:9/").await;
+    rig.many_events(1).await;
+    rig.run("update subscription_cursors set failing_since = now()")
+        .await;
 
-    let lines = plan.iter().filter_map(|message| match message {
-        tokio_postgres::SimpleQueryMessage::Row(row) => row.get(0),
-        _ => None,
-    });
-    let scans: Vec<&str> = lines
-        .filter(|line| line.contains(" on deliveries"))
-        .collect();
-    assert!(
-        scans.len() == 2
-            && scans[0].contains("deliveries_processing")
-            && scans[1].contains("deliveries_due"),
-        "{scans:?}"
-    );
+    // The session keeps the plans of its first claim.
+    let connection = rig.claiming_session().await;
+    give_back(&connection, &claim_up_to(&connection, 1).await).await;
+    rig.run(
+        "insert into deliveries (id, subscription_id, source, sequence, received_at, state, completed_at)
+         select 'dlv_' || n, subscription_id, source, -n, now(), 'delivered', now()
+         from subscription_cursors, generate_series(1, 1000) n",
+    )
+    .await;
+
+    let (locked, read) = rows_read_by_lock(&connection, &[], &[id]).await;
+    assert!(locked == 1 && read < 20, "{read} rows read");
 }
 
 #[tokio::test]

@@ -3,8 +3,8 @@
 use crate::support::again;
 use crate::support::keyed::{KeyedSubscription, WorkerProcesses, sequence_and_attempt};
 use crate::support::rig::{
-    SOURCE, claim_request, claim_up_to, final_failure, give_back, only_claim, record, retryable,
-    success, tester,
+    SOURCE, claim_one, claim_request, claim_up_to, final_failure, give_back, only_claim, record,
+    retryable, success, tester,
 };
 use futures_util::future::join_all;
 use hooks_actions::push::error::OperatorError;
@@ -13,7 +13,8 @@ use hooks_core::db::{ConnectionOptions, Target, connect};
 use hooks_core::event::delivery::DeliveryId;
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_push_api::LagCause;
-use hooks_push_worker::claim::batch::{self, ClaimRequest, Revisit};
+use hooks_push_worker::claim::batch::{self, ClaimRequest};
+use hooks_push_worker::claim::plan::Revisit;
 use hooks_push_worker::store;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::receiver::{Receiver, Request, Script};
@@ -334,7 +335,7 @@ async fn ids_of_new_deliveries_follow_the_order_of_their_events() {
 /// The pick is one round trip. The turns cannot be passed here, so whatever is sent after them has
 /// not waited for a response.
 #[tokio::test]
-async fn next_event_of_a_key_needs_two_round_trips_and_one_pick() {
+async fn next_event_of_a_key_needs_two_round_trips_and_one_claim() {
     let keyed = KeyedSubscription::new(3, "1").await;
     keyed.create(3).await;
 
@@ -361,7 +362,7 @@ async fn next_event_of_a_key_needs_two_round_trips_and_one_pick() {
         .expect("a lock");
     let statements = proxy.count(At::sql(|_| true).always());
     let release = async {
-        // begin and pick; two passes, claim, commit, event and confirmation.
+        // begin and lock; two passes, claim, commit, event and confirmation.
         until(TIMEOUT, "eight statements", async || {
             statements.fired() == 8
         })
@@ -375,6 +376,25 @@ async fn next_event_of_a_key_needs_two_round_trips_and_one_pick() {
     assert_eq!(batch.events.len(), 1);
     assert_eq!(batch.unfinished, [(keyed.id.clone(), Revisit::AfterResult)]);
     assert_eq!(only_claim(batch).sequence, 2);
+}
+
+/// Each success changes a key, which looks as if a first attempt might be next.
+#[tokio::test]
+async fn retries_of_several_keys_follow_each_other_in_a_window_of_one() {
+    let keyed = KeyedSubscription::new(3, "sequence").await;
+    keyed.create(3).await;
+    for claimed in keyed.claims([1, 2, 3]).await {
+        record(&keyed.worker, retryable(&claimed)).await;
+    }
+    keyed.change(json!({"max_in_flight": 1})).await;
+    keyed
+        .run("update deliveries set next_attempt_at = now()")
+        .await;
+
+    for _ in 0..3 {
+        let retry = claim_one(&keyed.worker).await;
+        record(&keyed.worker, success(&retry)).await;
+    }
 }
 
 #[tokio::test]

@@ -27,7 +27,7 @@ async fn try_that_sent_no_request_gets_an_extra_one_too() {
     let outage = Outage::Short(OffsetDateTime::now_utc() - time::Duration::MINUTE);
     let changed = backlog::end_outage(&connection, claim.subscription.as_str(), outage).await;
     assert_eq!(changed.expect("ended"), 1);
-    assert_eq!(claim_one(&connection).await.cycle_tries, 0);
+    assert_eq!(claim_one(&connection).await.retry_budget_used, 0);
 }
 
 /// The worst case: every try of the event falls into an outage, and each outage ends.
@@ -45,7 +45,7 @@ async fn bad_event_fails_after_about_two_days_while_its_receiver_comes_and_goes(
         let mut claim = rig.one_claimed(&connection).await;
         let mut elapsed = Duration::ZERO;
 
-        while let Some(wait) = schedule.wait_after(claim.cycle_tries as u32 + 1) {
+        while let Some(wait) = schedule.wait_after(claim.retry_budget_used as u32 + 1) {
             let verdict = Verdict::Retry(wait.max(Duration::from_mins(1)), DueReason::Schedule);
             record(
                 &connection,

@@ -290,8 +290,9 @@ async fn event_that_kills_its_worker_affects_no_other_event() {
 
 #[tokio::test]
 async fn nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
-    use hooks_core::db::Transaction;
-    use hooks_push_worker::store::{self, PickRequest, Quota, TakeRequest};
+    use hooks_core::db::{PROTOCOL_VERSION, Transaction};
+    use hooks_push_worker::claim::plan::{Quota, SEARCH_LIMITS, plan};
+    use hooks_push_worker::store::{self, LockRequest, TakeRequest};
     for deletes in [true, false] {
         let rig = Rig::new().await;
         let subscription = rig.subscribe("one", "http://127.0.0.1:9/").await;
@@ -301,30 +302,30 @@ async fn nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
         let operator = rig.operator().await;
         let transaction = Transaction::begin(&connection).await.expect("begin");
         let sources = &[SOURCE.to_owned()];
-        let pick = PickRequest {
+        let lock = LockRequest {
             excluded: &[],
-            protocol: 1,
+            protocol: PROTOCOL_VERSION,
             sources,
             subscriptions: &[],
             paused_sources: &[],
             limit: 1,
             only_proven: false,
+            search: SEARCH_LIMITS,
         };
-        let picked = store::pick(&connection, &pick)
+        let locked = store::lock(&connection, &lock)
             .await
-            .expect("picked")
+            .expect("locked")
             .locked
             .remove(0);
         let lease = claim_request(3).lease;
-        let quotas = [Quota {
+        let quota = Quota {
             is_limited_by_script: false,
-            subscription: picked,
-            limit: 3,
+            slots: 3,
             window: 3,
-        }];
+        };
         let take = TakeRequest {
             lease: &lease,
-            quotas: &quotas,
+            plans: &[plan(&locked, quota)],
             to_load: &[],
             max_body_bytes: 0,
         };

@@ -85,7 +85,7 @@ async fn retries_and_new_events_alternate_in_a_window_of_one_except_between_paus
         let worker = rig.claiming_session().await;
         for is_retry in expected {
             let claim = claim_one(&worker).await;
-            assert_eq!(claim.cycle_tries > 0, is_retry, "{pause_seconds}");
+            assert_eq!(claim.retry_budget_used > 0, is_retry, "{pause_seconds}");
             record(&worker, success(&claim)).await;
         }
     }

@@ -4,11 +4,11 @@ use super::connection::Connection;
 use crate::query;
 
 /// The newest migration that this build knows.
-pub const SCHEMA_VERSION: i32 = 13;
+pub const SCHEMA_VERSION: i32 = 14;
 
 /// The claim protocol of this build (invariant "outdated workers do nothing" in
 /// services/push-worker/README.md).
-pub const PROTOCOL_VERSION: i32 = 1;
+pub const PROTOCOL_VERSION: i32 = 2;
 
 /// Whether the schema fits this build.
 #[derive(Debug, Clone, PartialEq, Eq)]

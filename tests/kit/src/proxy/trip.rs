@@ -51,7 +51,7 @@ pub fn is_commit(sql: &str) -> bool {
         || statement_name(sql) == "store::APPEND_ONCE"
 }
 
-/// Returns the name in `/* store::PICK */ select …`, or else the first word.
+/// Returns the name in `/* store::LOCK */ select …`, or else the first word.
 fn statement_name(sql: &str) -> &str {
     let named = sql.strip_prefix("/* ").unwrap_or(sql);
     named.split_whitespace().next().unwrap_or_default()
@@ -68,7 +68,7 @@ impl At {
         }
     }
 
-    /// The execution of the statement with this name, such as `store::PICK`. A statement that is
+    /// The execution of the statement with this name, such as `store::LOCK`. A statement that is
     /// sent without a name goes by its first word, such as `begin`.
     pub fn statement(name: &str) -> Self {
         let name = name.to_owned();

@@ -194,7 +194,7 @@ fn cells(delivery: &Delivery) -> Vec<String> {
         paint.paint(Colour::Faint, &event_name(delivery)),
         printable(&delivery.subscription_name),
         format!("{}{problem}", state(paint, delivery)),
-        delivery.tries.to_string(),
+        delivery.history_length().to_string(),
         paint.paint(Colour::Faint, &time_cell(delivery)),
     ]
 }

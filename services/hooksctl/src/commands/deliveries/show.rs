@@ -12,7 +12,7 @@ use crate::output::{Column, Paint, Table, hooksctl, line, printable, prose, quot
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, Try};
+use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, HistoryEntry};
 use hooks_outgoing::handler_error::without_markup;
 use hooks_push_api::SignatureRenewal;
 
@@ -226,9 +226,9 @@ fn print_attempts(detail: &DeliveryDetail) -> Result<()> {
         Column::right("Duration"),
     ];
 
-    let mut rows: Vec<Vec<String>> = detail.tries().into_iter().map(cells).collect();
+    let mut rows: Vec<Vec<String>> = detail.history().into_iter().map(cells).collect();
     if let Some(at) = detail.planned_at {
-        let next = detail.delivery.tries + 1;
+        let next = detail.delivery.history_length() + 1;
         rows.push(vec![
             String::new(),
             next.to_string(),
@@ -241,10 +241,10 @@ fn print_attempts(detail: &DeliveryDetail) -> Result<()> {
     if rows.is_empty() { Ok(()) } else { line("") }
 }
 
-fn cells((number, entry): (i32, Try<'_>)) -> Vec<String> {
+fn cells((number, entry): (i32, HistoryEntry<'_>)) -> Vec<String> {
     let attempt = match entry {
-        Try::Sent(attempt) => attempt,
-        Try::Unsent(unsent) => {
+        HistoryEntry::Sent(attempt) => attempt,
+        HistoryEntry::Unsent(unsent) => {
             let result = format!("not sent: {}", printable(&unsent.reason));
             return vec![String::new(), number.to_string(), time(unsent.at), result];
         }

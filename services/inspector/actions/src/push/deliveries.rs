@@ -1,5 +1,10 @@
 //! Retries and cancels deliveries. Failed deliveries are the dead letters, which stay failed until
 //! somebody retries, replays or cancels them.
+//!
+//! # Invariant: bulk actions act as one
+//!
+//! A subscription that delivers in order starts no request between the transactions of a bulk retry
+//! or cancellation (ADR 53). If the action breaks off, requests resume after 30 seconds.
 
 use super::cause::FailureGroup;
 use super::error::OperatorError;

@@ -9,7 +9,7 @@ use crate::phrases::{backing_off, capped, counted, state_cause, time_left};
 use hooks_core::db::{Connection, FromRow, StoreError, in_one_snapshot, unless_locked};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason};
 use hooks_core::{Timestamp, query};
-use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, QueuePosition, UnsentTry};
+use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, QueuePosition, UnsentFailure};
 use hooks_push_api::{
     DueReason, Outcome, RetrySchedule, SignatureRenewal, SigningScheme, SubscriptionState,
     WindowReason,
@@ -25,7 +25,7 @@ struct SendConditions {
     id: DeliveryId,
     #[from_row(flatten)]
     queue: QueuePosition,
-    unsent_history: Json<Vec<UnsentTry>>,
+    unsent_history: Json<Vec<UnsentFailure>>,
     source_paused: bool,
     erased: bool,
     now: OffsetDateTime,
@@ -220,11 +220,6 @@ impl SendConditions {
         }
     }
 
-    /// How often the delivery was tried in its current retry cycle.
-    fn cycle_tries(&self, delivery: &Delivery) -> i32 {
-        delivery.cycle_attempts + self.queue.unsent
-    }
-
     fn failed_message(&self, delivery: &Delivery) -> String {
         let message = match delivery.failure {
             Some(FailureReason::Exhausted) => return self.exhausted_message(delivery),
@@ -241,10 +236,10 @@ impl SendConditions {
     }
 
     fn exhausted_message(&self, delivery: &Delivery) -> String {
-        let attempts = counted(delivery.tries, "attempt");
-        let cycle_tries = self.cycle_tries(delivery);
-        let since_retry = if cycle_tries < delivery.tries {
-            format!(", {cycle_tries} since the last retry")
+        let attempts = counted(delivery.history_length(), "attempt");
+        let retry_budget_used = self.queue.retry_budget_used;
+        let since_retry = if retry_budget_used < delivery.history_length() {
+            format!(", {retry_budget_used} since the last retry")
         } else {
             String::new()
         };
@@ -290,8 +285,8 @@ impl SendConditions {
             let scheduled = custom_schedule.as_ref().unwrap_or(schedule).max_attempts();
 
             // The list of attempts also numbers those that were not part of this schedule.
-            let unscheduled = (delivery.tries - self.cycle_tries(delivery)).max(0);
-            let number = unscheduled + self.cycle_tries(delivery) + 1;
+            let unscheduled = (delivery.history_length() - self.queue.retry_budget_used).max(0);
+            let number = unscheduled + self.queue.retry_budget_used + 1;
             let max_attempts = i64::from(unscheduled) + i64::from(scheduled);
             return format!("Next attempt in {wait} (attempt {number} of {max_attempts}).");
         }

@@ -126,8 +126,9 @@ pub struct Delivery {
     pub state: DeliveryState,
     /// Requests sent so far.
     pub attempts: i32,
-    /// `attempts`, plus the tries that sent no request, as when a script fails.
-    pub tries: i32,
+    /// How often no request could be sent, as when a script fails. These failures are not part of
+    /// `attempts`.
+    pub unsent_total: i32,
     /// Requests sent in the current retry cycle.
     pub cycle_attempts: i32,
     /// When the next request is due. Null while it waits for another delivery with the same
@@ -171,6 +172,11 @@ pub struct Delivery {
 }
 
 impl Delivery {
+    /// How many entries its history has: its attempts, and the failures that sent no request.
+    pub fn history_length(&self) -> i32 {
+        self.attempts + self.unsent_total
+    }
+
     /// Whether the event has arrived, and no replay of it is pending or has failed.
     pub fn is_delivered(&self) -> bool {
         self.state == DeliveryState::Delivered || self.delivered_before_cancel
@@ -274,8 +280,8 @@ pub struct DeliveryDetail {
     pub planned_at: Option<Timestamp>,
     /// The attempts, oldest first. Contains at most the newest 500.
     pub attempt_history: Vec<Attempt>,
-    /// The tries that sent no request, oldest first. Contains at most the newest 20.
-    pub unsent_history: Vec<UnsentTry>,
+    /// The failures that sent no request, oldest first. Contains at most the newest 20.
+    pub unsent_history: Vec<UnsentFailure>,
     /// Age of the provider's signature, if the receiver may have rejected the last request because
     /// of it. Also set after a success, if the provider's SDK considers that signature expired.
     pub stale_signature_seconds: Option<f64>,
@@ -287,26 +293,25 @@ pub struct DeliveryDetail {
 }
 
 impl DeliveryDetail {
-    /// Merges both histories into one list, oldest first, with the number of each try.
-    pub fn tries(&self) -> Vec<(i32, Try<'_>)> {
-        let mut tries = Vec::new();
+    /// Merges both histories into one list, oldest first, with the number of each entry.
+    pub fn history(&self) -> Vec<(i32, HistoryEntry<'_>)> {
+        let mut history = Vec::new();
         for attempt in &self.attempt_history {
-            tries.push((self.try_number(attempt), Try::Sent(attempt)));
+            history.push((self.position(attempt), HistoryEntry::Sent(attempt)));
         }
         for unsent in &self.unsent_history {
-            tries.push((unsent.number, Try::Unsent(unsent)));
+            history.push((unsent.number, HistoryEntry::Unsent(unsent)));
         }
 
-        tries.sort_by_key(|(number, _)| *number);
-        tries
+        history.sort_by_key(|(number, _)| *number);
+        history
     }
 
-    /// The position of a request among all tries. Requests get the numbers that unsent tries leave
-    /// free.
-    fn try_number(&self, attempt: &Attempt) -> i32 {
-        // The history has only the newest unsent tries.
-        let unsent_count = self.delivery.tries - self.delivery.attempts;
-        let forgotten_count = unsent_count - self.unsent_history.len() as i32;
+    /// The position of an attempt in the history. Attempts get the numbers that unsent failures
+    /// leave free.
+    fn position(&self, attempt: &Attempt) -> i32 {
+        // The history has only the newest unsent failures.
+        let forgotten_count = self.delivery.unsent_total - self.unsent_history.len() as i32;
 
         let mut number = attempt.number + forgotten_count;
         for unsent in &self.unsent_history {
@@ -320,20 +325,20 @@ impl DeliveryDetail {
 
 /// An entry in the history of a delivery.
 #[derive(Debug, Clone, Copy)]
-pub enum Try<'a> {
+pub enum HistoryEntry<'a> {
     /// A request was sent.
     Sent(&'a Attempt),
     /// No request could be sent.
-    Unsent(&'a UnsentTry),
+    Unsent(&'a UnsentFailure),
 }
 
-/// A try that sent no request: the script failed, the destination is not allowed, or the request is
-/// invalid.
+/// A failure that sent no request: the script failed, the destination is not allowed, or the
+/// request is invalid.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
-pub struct UnsentTry {
-    /// Its position among all tries of the delivery, starting at 1.
+pub struct UnsentFailure {
+    /// Its position among all attempts and unsent failures of the delivery, starting at 1.
     pub number: i32,
-    /// When it was tried.
+    /// When it happened.
     pub at: Timestamp,
     /// Why no request was sent.
     pub reason: String,
@@ -344,9 +349,9 @@ pub struct UnsentTry {
 pub struct QueuePosition {
     /// How often a push-worker crashed or lost its connection while it was sending this delivery.
     pub lost_claims: i32,
-    /// How often no request could be sent in the current retry cycle, because the destination is
-    /// not allowed or the request is invalid.
-    pub unsent: i32,
+    /// How much of its retry schedule the delivery has used up: `cycle_attempts`, plus the failures
+    /// of that cycle that sent no request.
+    pub retry_budget_used: i32,
     /// Why no request could be sent. Null if a request was sent since.
     pub unsent_reason: Option<String>,
     /// Requests of the subscription that are being sent now.

@@ -83,7 +83,7 @@ pub struct Subscription {
     pub lag: Lag,
     /// Failed deliveries; 1001 means more than 1000.
     pub failed: i64,
-    /// Failed tries in a row.
+    /// Failures in a row.
     pub consecutive_failures: i32,
     /// How many requests may be open now. It adapts to the receiver, up to `max_in_flight`.
     pub window: i32,
@@ -95,7 +95,7 @@ pub struct Subscription {
     pub failing_since: Option<Timestamp>,
     /// While it is failing: the HTTP status of the last response.
     pub last_status: Option<i32>,
-    /// While it is failing: why the last try failed.
+    /// While it is failing: the last error.
     pub last_error: Option<String>,
     /// Whether late deliveries get a renewed signature of the provider. False if they should, but
     /// ingest has not handed over the secret. Null if the source or the settings do not allow it.

@@ -53,7 +53,7 @@ pub fn facts(detail: &DeliveryDetail) -> Markup {
         }
         dt { "Attempts" }
         dd {
-            (delivery.tries) ", " (delivery.cycle_attempts + queue.unsent) " since the last retry"
+            (delivery.history_length()) ", " (queue.retry_budget_used) " since the last retry"
         }
         @if delivery.completed_at.is_none() {
             dt { "Due" } dd { (date_and_age_or(delivery.next_attempt_at, "after earlier events")) }

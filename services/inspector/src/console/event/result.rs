@@ -95,8 +95,8 @@ fn effort(detail: &DeliveryDetail) -> String {
     if delivery.delivered_before_cancel {
         return "replay cancelled".to_owned();
     }
-    if delivery.tries > 1 {
-        return counted(delivery.tries, "attempt");
+    if delivery.history_length() > 1 {
+        return counted(delivery.history_length(), "attempt");
     }
     success(detail)
         .map(|attempt| took(attempt.duration_ms))

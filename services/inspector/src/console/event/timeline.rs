@@ -18,7 +18,7 @@ use crate::ui::words::{
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::push::{Attempt, DeliveryDetail, Try};
+use hooks_inspector_api::push::{Attempt, DeliveryDetail, HistoryEntry};
 use hooks_inspector_api::sources::Listener;
 use hooks_push_api::Outcome;
 use maud::{Markup, html};
@@ -241,17 +241,17 @@ fn laptop_step(result: &LaptopResult) -> Step {
 }
 
 /// When a try began.
-fn time_of(entry: &Try<'_>) -> OffsetDateTime {
+fn time_of(entry: &HistoryEntry<'_>) -> OffsetDateTime {
     match entry {
-        Try::Sent(attempt) => attempt.started_at.0,
-        Try::Unsent(unsent) => unsent.at.0,
+        HistoryEntry::Sent(attempt) => attempt.started_at.0,
+        HistoryEntry::Unsent(unsent) => unsent.at.0,
     }
 }
 
 /// Whether two tries ended alike, so that they can share a step.
-fn same_result(a: &Try<'_>, b: &Try<'_>) -> bool {
+fn same_result(a: &HistoryEntry<'_>, b: &HistoryEntry<'_>) -> bool {
     match (a, b) {
-        (Try::Sent(a), Try::Sent(b)) => {
+        (HistoryEntry::Sent(a), HistoryEntry::Sent(b)) => {
             a.outcome == b.outcome
                 && a.status == b.status
                 && a.error == b.error
@@ -260,7 +260,7 @@ fn same_result(a: &Try<'_>, b: &Try<'_>) -> bool {
                 && a.signature == b.signature
                 && a.url == b.url
         }
-        (Try::Unsent(a), Try::Unsent(b)) => a.reason == b.reason,
+        (HistoryEntry::Unsent(a), HistoryEntry::Unsent(b)) => a.reason == b.reason,
         _ => false,
     }
 }
@@ -270,7 +270,7 @@ fn delivery_steps(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<Step> {
     let delivery = &detail.delivery;
 
     // Successive tries with the same result are one step, unless an operator acted in between.
-    let all_tries = detail.tries();
+    let all_tries = detail.history();
     let runs = all_tries.chunk_by(|(_, earlier), (_, later)| {
         let between = time_of(earlier)..time_of(later);
         let has_action = actions
@@ -311,7 +311,7 @@ enum Origin {
 }
 
 /// Derives the origin of a try from the delivery's history, because attempts do not store it.
-fn origin(detail: &DeliveryDetail, this_try: &Try<'_>) -> Option<Origin> {
+fn origin(detail: &DeliveryDetail, this_try: &HistoryEntry<'_>) -> Option<Origin> {
     let delivery = &detail.delivery;
     if !delivery.replayed {
         return None;
@@ -326,13 +326,13 @@ fn origin(detail: &DeliveryDetail, this_try: &Try<'_>) -> Option<Origin> {
         return Some(Origin::Replay);
     }
 
-    let Try::Sent(attempt) = this_try else {
+    let HistoryEntry::Sent(attempt) = this_try else {
         return None;
     };
     let earlier_attempts = delivery.attempts - delivery.cycle_attempts;
     if attempt.number <= earlier_attempts {
         None
-    } else if earlier_attempts == 0 && delivery.tries == delivery.attempts {
+    } else if earlier_attempts == 0 && delivery.unsent_total == 0 {
         Some(Origin::Replay)
     } else {
         Some(Origin::ReplayOrRetry)
@@ -340,11 +340,11 @@ fn origin(detail: &DeliveryDetail, this_try: &Try<'_>) -> Option<Origin> {
 }
 
 /// One step for equal tries, at the time of the first.
-fn run_step(detail: &DeliveryDetail, run: &[(i32, Try<'_>)]) -> Step {
+fn run_step(detail: &DeliveryDetail, run: &[(i32, HistoryEntry<'_>)]) -> Step {
     let (number, first) = &run[0];
 
     let mut notes = Vec::new();
-    if let Try::Sent(attempt) = first {
+    if let HistoryEntry::Sent(attempt) = first {
         notes.extend(host(&attempt.url));
         notes.extend(attempt.late.then(|| "late".to_owned()));
     }
@@ -356,7 +356,7 @@ fn run_step(detail: &DeliveryDetail, run: &[(i32, Try<'_>)]) -> Step {
     }
 
     let mut tries = match first {
-        Try::Sent(attempt) => Tries {
+        HistoryEntry::Sent(attempt) => Tries {
             status: short_response(
                 attempt.status,
                 Some(attempt.outcome.into()),
@@ -367,7 +367,7 @@ fn run_step(detail: &DeliveryDetail, run: &[(i32, Try<'_>)]) -> Step {
             effort: took(attempt.duration_ms),
             exchange: exchange(run, attempt_details(attempt)),
         },
-        Try::Unsent(unsent) => Tries {
+        HistoryEntry::Unsent(unsent) => Tries {
             status: "not sent".to_owned(),
             is_success: false,
             effort: String::new(),
@@ -399,14 +399,14 @@ fn host(url: &str) -> Option<String> {
 }
 
 /// The details that equal tries share, and the time of each.
-fn exchange(run: &[(i32, Try<'_>)], details: Markup) -> Markup {
+fn exchange(run: &[(i32, HistoryEntry<'_>)], details: Markup) -> Markup {
     html! { dl.exchange {
         (details)
         div {
             dt { @if run.len() > 1 { "Attempts" } @else { "Attempt" } }
             dd { @for (number, entry) in run { div {
                 (number) ". " (date_time(time_of(entry)))
-                @if let Try::Sent(attempt) = entry { ", " (took(attempt.duration_ms)) }
+                @if let HistoryEntry::Sent(attempt) = entry { ", " (took(attempt.duration_ms)) }
             } } }
         }
     } }
@@ -461,7 +461,7 @@ fn operator_step(row: &AuditRow) -> Option<Step> {
 /// The next attempt, if its time is known.
 fn next_attempt(detail: &DeliveryDetail) -> Option<Step> {
     let delivery = &detail.delivery;
-    let note = html! { (delivery.subscription_name) ", attempt " (delivery.tries + 1) };
+    let note = html! { (delivery.subscription_name) ", attempt " (delivery.history_length() + 1) };
     Some(Step::new(
         Some(detail.planned_at?.0),
         "clock",

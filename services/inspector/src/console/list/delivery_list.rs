@@ -367,7 +367,7 @@ fn row(
         href,
         tooltip: format!(
             "{label}, {}",
-            counted(delivery.map_or(0, |one| one.tries), "attempt")
+            counted(delivery.map_or(0, Delivery::history_length), "attempt")
         ),
         is_open: open == Some(event) && is_recipient,
         name: match title {
@@ -489,8 +489,8 @@ fn next_step(subscription: &Subscription, delivery: Option<&Delivery>) -> Markup
         (DeliveryState::Delivered | DeliveryState::Cancelled, _) => (delivery.state),
         _ if !is_active => (subscription.state),
         (_, None) => "waits for its key",
-        (_, Some(due)) if delivery.tries > 0 && due.0 <= OffsetDateTime::now_utc() => "retrying",
-        (_, Some(due)) if delivery.tries > 0 => { "retry " (time_until(due.0)) },
+        (_, Some(due)) if delivery.history_length() > 0 && due.0 <= OffsetDateTime::now_utc() => "retrying",
+        (_, Some(due)) if delivery.history_length() > 0 => { "retry " (time_until(due.0)) },
         (_, Some(due)) => { "due " (time_until(due.0)) },
     } }
 }

@@ -176,7 +176,7 @@ pub fn success(detail: &DeliveryDetail) -> Option<&Attempt> {
 /// Whether a delivery was given up, or waits for a retry.
 pub fn has_failed(detail: &DeliveryDetail) -> bool {
     let delivery = &detail.delivery;
-    let was_tried = delivery.cycle_attempts + detail.queue.unsent > 0;
+    let was_tried = detail.queue.retry_budget_used > 0;
 
     delivery.state == DeliveryState::Failed
         || (delivery.state == DeliveryState::Pending && was_tried)

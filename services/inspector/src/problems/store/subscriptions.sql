@@ -176,10 +176,10 @@ left join lateral (
 -- Its open deliveries that have been tried. Those are due last.
 cross join lateral (
     select count(*) as total, array_agg(id) as ids,
-        count(*) filter (where tries_since_queued = 0) as requeued
+        count(*) filter (where retry_budget_used = 0) as requeued
     from (
         select id, attempts + unsent_total as tries,
-            cycle_attempts + unsent as tries_since_queued
+            hooks_relay.retry_budget_used(deliveries)
         from hooks_relay.deliveries
         where retrying.id is not null
             and subscription_id = subscription.id and state in ('pending', 'processing')

@@ -26,7 +26,7 @@ pub fn pattern(text: &str) -> Regex {
 
 /// A statement in the source code.
 pub struct Statement {
-    /// Such as `push-worker/store::PICK`.
+    /// Such as `push-worker/store::LOCK`.
     pub name: String,
     text: String,
 }

@@ -4,6 +4,12 @@
 //!
 //! Every worker does this for all subscriptions. Filters are applied outside of transactions;
 //! `pass_events.sql` accepts the result only if cursor and filter are still the same.
+//!
+//! # Invariant: each event is filtered once
+//!
+//! The transaction that moves the cursor of a subscription with a filter also creates the
+//! deliveries of the matching events. It changes nothing if the cursor, filter or state changed
+//! after the worker read them.
 
 mod pages;
 mod progress;

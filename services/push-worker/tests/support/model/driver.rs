@@ -10,7 +10,7 @@ use hooks_core::db::{Connection, PROTOCOL_VERSION};
 use hooks_core::event::delivery::DeliveryState;
 use hooks_push_api::backlog::{self, Outage};
 use hooks_push_api::{DueReason, KeyRule, OrderingKey, Outcome};
-use hooks_push_worker::claim::batch::Revisit;
+use hooks_push_worker::claim::plan::Revisit;
 use hooks_push_worker::store::{
     self, AttemptRecord, ClaimedDelivery, CursorMove, FilteredSubscription, MatchingEvent,
     PageLimit,
@@ -300,7 +300,7 @@ impl Play<'_> {
                 (
                     index_of(claim.sequence),
                     claim.token,
-                    claim.cycle_tries as usize,
+                    claim.retry_budget_used as usize,
                 )
             })
             .collect();
@@ -455,7 +455,7 @@ fn attempt(claim: &ClaimedDelivery, response: Response) -> AttemptRecord {
         rig::result(claim, Outcome::HttpError, verdict)
     };
 
-    let mut record = match (response, SCHEDULE.get(claim.cycle_tries as usize)) {
+    let mut record = match (response, SCHEDULE.get(claim.retry_budget_used as usize)) {
         (Response::Accepted, _) => rig::success(claim),
         (Response::LastError, _) | (_, None) => rig::final_failure(claim),
         (Response::Busy, Some(&wait)) if wait < RETRY_AFTER => {

@@ -5,6 +5,7 @@ mod imports;
 mod line_endings;
 mod links;
 pub mod migrations;
+mod quotes;
 
 use crate::Findings;
 
@@ -16,6 +17,7 @@ pub fn check() -> Findings {
         line_endings::check(),
         links::check(),
         migrations::check(),
+        quotes::check(),
     ];
     findings.concat()
 }

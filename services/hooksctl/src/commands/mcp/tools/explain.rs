@@ -85,7 +85,7 @@ fn delivery(delivery: &Delivery) -> Value {
         "event": format!("{}/{}", delivery.source, delivery.sequence),
         "subscription": delivery.subscription_name,
         "state": delivery.state,
-        "attempts": delivery.tries,
+        "attempts": delivery.history_length(),
         "last_status": delivery.last_status,
         "last_outcome": delivery.last_outcome,
         "untrusted": {"last_error": delivery.last_error.as_deref().map(short)},
@@ -170,7 +170,7 @@ async fn finding(inspector: &Inspector, delivery: &Delivery) -> Option<String> {
         delivery.state,
         DeliveryState::Failed | DeliveryState::Pending
     );
-    if !is_failing || delivery.tries == 0 {
+    if !is_failing || delivery.history_length() == 0 {
         return None;
     }
 

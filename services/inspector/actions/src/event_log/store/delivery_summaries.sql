@@ -69,7 +69,7 @@ from (
     ) requested
     left join lateral (
         select id, state, attempts, unsent_reason, replaced_by,
-            cycle_attempts + unsent > 0 as is_tried,
+            hooks_relay.retry_budget_used(deliveries) > 0 as is_tried,
             script_cancelled_at = completed_at as cancelled_by_script,
             case when state = 'cancelled' and replayed then (
                 select bool_or(outcome = 'succeeded') from hooks_relay.attempts

@@ -7,7 +7,8 @@ select subscription.id, subscription.name, subscription.state, subscription.is_f
             select key_hash from (
                 select key_hash, next_attempt_at, period_ends_at from hooks_relay.deliveries
                 where subscription_id = subscription.id and state = 'pending'
-                    and cycle_attempts + unsent = 0 and next_attempt_at is not null
+                    and hooks_relay.retry_budget_used(deliveries) = 0
+                    and next_attempt_at is not null
                 order by next_attempt_at
                 limit 1000
             ) earliest
@@ -31,7 +32,7 @@ select subscription.id, subscription.name, subscription.state, subscription.is_f
         moving_keys as materialized (
             select key_hash from keys
             where key_hash is not null and (
-                select cycle_attempts + unsent = 0 from hooks_relay.deliveries
+                select hooks_relay.retry_budget_used(deliveries) = 0 from hooks_relay.deliveries
                 where key_hash = keys.key_hash and completed_at is null
                 order by case when next_attempt_at is null then sequence else 0 end
                 limit 1)

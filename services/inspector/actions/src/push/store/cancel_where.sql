@@ -8,7 +8,8 @@ where id = any(array(
             and ($until::timestamptz is null or received_at < $until)
             and ($source::text is null or source = $source)
             and ($retrying::bool is null
-                or $retrying = (cycle_attempts + unsent > 0 and next_attempt_at is not null))
+                or $retrying = (hooks_relay.retry_budget_used(deliveries) > 0
+                    and next_attempt_at is not null))
         -- Newest first, so that an action which breaks off has not freed a blocked key. This order
         -- also selects the index `deliveries_pending`.
         order by received_at desc, sequence desc

@@ -7,6 +7,7 @@ from (
         and ($until::timestamptz is null or received_at < $until)
         and ($source::text is null or source = $source)
         and ($retrying::bool is null
-            or $retrying = (cycle_attempts + unsent > 0 and next_attempt_at is not null))
+            or $retrying = (hooks_relay.retry_budget_used(deliveries) > 0
+                and next_attempt_at is not null))
     limit 10001
 ) pending

@@ -21,7 +21,7 @@ hooks_core::statements! {
         "select id, sequence,
              ($states::text[] is null or state = any($states))
                  and ($retrying::bool is null or state = 'failed'
-                     or $retrying = (cycle_attempts + unsent > 0))
+                     or $retrying = (hooks_relay.retry_budget_used(delivery) > 0))
                  and (not $only_replaced::bool or replaced_by is not null)
                  and ($from::timestamptz is null or received_at >= $from)
                  and ($until::timestamptz is null or received_at < $until)
@@ -42,7 +42,7 @@ hooks_core::statements! {
         "select id, sequence,
              ($states::text[] is null or state = any($states))
                  and ($retrying::bool is null or state = 'failed'
-                     or $retrying = (cycle_attempts + unsent > 0))
+                     or $retrying = (hooks_relay.retry_budget_used(deliveries) > 0))
                  and (not $only_replaced::bool or replaced_by is not null)
                  and ($from::timestamptz is null or received_at >= $from)
                  and ($until::timestamptz is null or received_at < $until)

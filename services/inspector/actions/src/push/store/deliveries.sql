@@ -20,7 +20,7 @@ select delivery.id, delivery.subscription_id, subscription.name as subscription_
     delivery.state = 'pending'
         and hooks_relay.waits_for_period(delivery.next_attempt_at, delivery.period_ends_at)
         as waits_for_period,
-    delivery.attempts + delivery.unsent_total as tries,
+    delivery.unsent_total,
     coalesce(attempt.outcome, case when delivery.unsent_reason is not null then 'not_sent' end)
         as last_outcome,
     coalesce(attempt.error, delivery.unsent_reason) as last_error,

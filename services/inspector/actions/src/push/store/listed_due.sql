@@ -4,7 +4,8 @@ select delivery.*
 from unnest($subscription_ids::text[]) as requested (id)
 cross join lateral (
     select id, subscription_id, source, sequence, received_at, state,
-        coalesce(claim_expires_at, next_attempt_at) as due_at, cycle_attempts + unsent as tries
+        coalesce(claim_expires_at, next_attempt_at) as due_at,
+        hooks_relay.retry_budget_used(deliveries)
     from hooks_relay.deliveries
     where subscription_id = requested.id and state in ('pending', 'processing')
         and coalesce(claim_expires_at, next_attempt_at)

@@ -3,7 +3,7 @@
 select delivery.id, delivery.subscription_id, delivery.source, delivery.sequence,
     delivery.received_at, delivery.state,
     coalesce(delivery.claim_expires_at, delivery.next_attempt_at) as due_at,
-    delivery.cycle_attempts + delivery.unsent as tries
+    hooks_relay.retry_budget_used(delivery)
 from unnest($subscription_ids::text[]) as requested (id)
 cross join lateral (
     (

@@ -1,12 +1,12 @@
 -- Counts what has become of replayed events for one subscription (ADR 48). A replay starts a new
--- cycle, so only the tries of the current cycle count. Looks up each event, and takes no lock.
+-- cycle, so only the current cycle counts. Looks up each event, and takes no lock.
 select subscription.id, subscription.name, subscription.state, subscription.is_failing,
     subscription.is_backing_off, counts.delivered, counts.delivered_on_retry, counts.retrying,
     counts.failed, counts.cancelled, counts.replaced, counts.queued,
     case
         when subscription.ordered and (
-            select cycle_attempts + unsent > 0
-            from hooks_relay.oldest_open_delivery(subscription.id)
+            select hooks_relay.retry_budget_used(oldest) > 0
+            from hooks_relay.oldest_open_delivery(subscription.id) oldest
         ) then 0
         else counts.untried
     end as untried
@@ -20,20 +20,21 @@ from (
 ) subscription
 cross join (
     select count(*) filter (where state = 'delivered') as delivered,
-        count(*) filter (where state = 'delivered' and tries > 1) as delivered_on_retry,
-        count(*) filter (where is_open and tries > 0) as retrying,
+        count(*) filter (where state = 'delivered' and retry_budget_used > 1) as delivered_on_retry,
+        count(*) filter (where is_open and retry_budget_used > 0) as retrying,
         count(*) filter (where state = 'failed') as failed,
         count(*) filter (where state = 'cancelled') as cancelled,
         count(*) filter (where state = 'cancelled' and replaced_by is not null) as replaced,
-        count(*) filter (where is_open and tries = 0) as queued,
-        count(*) filter (where is_open and tries = 0 and is_blocked is not true) as untried
+        count(*) filter (where is_open and retry_budget_used = 0) as queued,
+        count(*) filter (where is_open and retry_budget_used = 0 and is_blocked is not true)
+            as untried
     from unnest($sequences::bigint[]) as requested (sequence)
     cross join lateral (
         select delivery.state, delivery.replaced_by, delivery.completed_at is null as is_open,
-            delivery.cycle_attempts + delivery.unsent as tries,
+            hooks_relay.retry_budget_used(delivery),
             -- It waits for its turn, and the first delivery of its key has failed.
             case when delivery.state = 'pending' and delivery.next_attempt_at is null then (
-                select head.cycle_attempts + head.unsent > 0 from hooks_relay.deliveries head
+                select hooks_relay.retry_budget_used(head) > 0 from hooks_relay.deliveries head
                 where head.key_hash = delivery.key_hash and head.completed_at is null
                 order by case when head.next_attempt_at is null then head.sequence else 0 end
                 limit 1)

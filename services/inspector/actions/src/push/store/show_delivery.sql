@@ -1,5 +1,6 @@
 -- What determines when deliveries are sent: their subscriptions, and the deliveries before them.
-select delivery.id, delivery.lost_claims, delivery.unsent, delivery.unsent_reason, delivery.erased,
+select delivery.id, delivery.lost_claims, delivery.unsent_reason, delivery.erased,
+    hooks_relay.retry_budget_used(delivery),
     clock_timestamp() as now, subscription.signing, subscription.ordered, slots.window_size,
     subscription.rate, subscription.retry as schedule, cursor_row.state_reason, cursor_row.state_by,
     cursor_row.backoff_until, cursor_row.window_reason, slots.in_flight, slots.capacity,
@@ -46,7 +47,7 @@ cross join lateral (
     select count(*) as ahead, (array_agg(id))[1] as id, (array_agg(sequence))[1] as sequence,
         (array_agg(failures))[1] as failures
     from (
-        select sibling.id, sibling.sequence, sibling.cycle_attempts + sibling.unsent as failures
+        select sibling.id, sibling.sequence, hooks_relay.retry_budget_used(sibling) as failures
         from hooks_relay.deliveries sibling
         where delivery.state = 'pending' and delivery.next_attempt_at is null
             and sibling.key_hash = delivery.key_hash and sibling.completed_at is null

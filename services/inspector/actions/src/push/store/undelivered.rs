@@ -56,14 +56,14 @@ pub struct UndeliveredRow {
     /// When it is due, or when its lease ends. None while it waits for its ordering key.
     pub due_at: Option<OffsetDateTime>,
     /// How often it was tried since it was created or last retried by an operator.
-    pub tries: i32,
+    pub retry_budget_used: i32,
 }
 
 impl UndeliveredRow {
     /// Whether a try has failed and the next one is planned or under way. The parameter `$retrying`
     /// of the bulk statements means the same.
     pub fn is_retrying(&self) -> bool {
-        !self.state.is_final() && self.tries > 0 && self.due_at.is_some()
+        !self.state.is_final() && self.retry_budget_used > 0 && self.due_at.is_some()
     }
 
     /// The position of its event in a list.

@@ -1,12 +1,12 @@
-//! Claims the deliveries of subscriptions whose cursor rows the transaction has locked. Begin with
-//! [`take`].
+//! The second round trip of a claim: takes what the plan allows, and commits. Begin with [`take`].
 
 use super::claimed::ClaimedDelivery;
 use super::events::FetchedEvent;
-use super::subscriptions::{LockedSubscription, StoredSubscription, confirm};
+use super::lock::LockedSubscription;
+use super::subscriptions::{StoredSubscription, confirm};
 use super::{
-    CLAIM_DUE, CONFIRM, Error, FAN_OUT, FETCH_CLAIMED, LOAD_SUBSCRIPTIONS, NEWEST_UNTRIED,
-    PASS_TURNS, PUT_FIRST, RECLAIM, column, new_ids,
+    CLAIM_DUE, CLAIM_OLDEST, CONFIRM, Error, FAN_OUT, FETCH_CLAIMED, LOAD_SUBSCRIPTIONS,
+    NEWEST_UNTRIED, PUT_FIRST, QueryResult, RECLAIM, column, new_ids, read_rows,
 };
 use futures_util::future::join_all;
 use hooks_core::db::{Connection, FromRow, Transaction};
@@ -16,11 +16,8 @@ use hooks_core::{params, query};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 use time::OffsetDateTime;
-use tokio_postgres::{Row, Statement};
+use tokio_postgres::Statement;
 use uuid::Uuid;
-
-/// The response to one statement.
-type QueryResult = Result<Vec<Row>, Error>;
 
 /// The owner and the length of claims.
 #[derive(Debug, Clone)]
@@ -32,31 +29,36 @@ pub struct Lease {
     pub length: Duration,
 }
 
-/// What a claim may take of one subscription.
-#[derive(Debug)]
-pub struct Quota {
-    pub subscription: LockedSubscription,
-    /// How many deliveries the worker has room for.
-    pub limit: usize,
-    /// How many requests may be open, in all workers.
-    pub window: usize,
-    /// Whether the queue of scripts has reduced `limit`.
-    pub is_limited_by_script: bool,
+/// The most that a claim may take of one subscription. `claim/plan/` decides that.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Ceilings {
+    /// For due deliveries: retries and first attempts together, and each by itself.
+    pub due: usize,
+    pub retries: usize,
+    pub first_attempts: usize,
+    /// How many first attempts the search for retries looks past.
+    pub lookahead: usize,
+    /// For the events that have no delivery yet.
+    pub new_events: usize,
+    /// Whether to claim the oldest open delivery of an ordered subscription, if it is due.
+    pub oldest: bool,
 }
 
-impl Quota {
-    /// Returns the quota for `fan_out.sql`. It is kept small, because the worker generates as many
-    /// ids and tokens.
-    fn fan_out_limit(&self) -> usize {
-        let subscription = &self.subscription;
-        if subscription.has_due {
-            // The statement subtracts what `claim_due.sql` has taken.
-            return self.limit;
-        }
+/// A subscription with its ceilings, and what the statements need to charge it.
+#[derive(Debug)]
+pub struct Plan<'a> {
+    pub subscription: &'a LockedSubscription,
+    pub ceilings: Ceilings,
+    /// How many more requests fill the window.
+    pub free_window: usize,
+    /// How many requests the rate limit allows. None without a limit.
+    pub rate_left: Option<f32>,
+}
 
-        let new_events =
-            usize::try_from(subscription.newest - subscription.cursor).unwrap_or_default();
-        self.limit.min(new_events)
+impl Plan<'_> {
+    fn takes_anything(&self) -> bool {
+        let ceilings = &self.ceilings;
+        ceilings.due > 0 || ceilings.new_events > 0 || ceilings.oldest
     }
 }
 
@@ -64,7 +66,7 @@ impl Quota {
 #[derive(Debug)]
 pub struct TakeRequest<'a> {
     pub lease: &'a Lease,
-    pub quotas: &'a [Quota],
+    pub plans: &'a [Plan<'a>],
     /// The subscriptions whose settings the worker does not have, or has in an older version.
     pub to_load: &'a [&'a SubscriptionId],
     /// The size of the largest body to load with the claim.
@@ -96,13 +98,14 @@ pub async fn take(
 ) -> Result<CommittedClaim, Error> {
     // Prepare every statement first. One that waited for its preparation would lose its place in
     // the pipeline.
-    let due_claim = DueClaim::prepare(connection, request.quotas, used_tokens).await?;
+    let due_claim = DueClaim::prepare(connection, request.plans, used_tokens).await?;
+    let oldest_claim = OldestClaim::prepare(connection, request.plans, used_tokens).await?;
     let mut fan_outs = Vec::new();
-    for (day, quotas) in by_day_of_next_event(request.quotas) {
-        fan_outs.push(FanOut::prepare(connection, day, &quotas, used_tokens).await?);
+    for (day, plans) in by_day_of_next_event(request.plans) {
+        fan_outs.push(FanOut::prepare(connection, day, plans, used_tokens).await?);
     }
     let mut event_loads = Vec::new();
-    for (day, subscriptions) in by_day_to_load(request.quotas) {
+    for (day, subscriptions) in by_day_to_load(request.plans) {
         event_loads.push(EventLoad::prepare(connection, day, subscriptions).await?);
     }
     let settings_load = SettingsLoad::prepare(connection, request.to_load).await?;
@@ -110,15 +113,21 @@ pub async fn take(
 
     // Each of these futures sends its statements when it is first polled.
     let claim_due = join_all(due_claim.iter().map(|due| due.claim(connection, request)));
+    let claim_oldest = join_all(
+        oldest_claim
+            .iter()
+            .map(|one| one.claim(connection, request)),
+    );
     let claim_new = join_all(fan_outs.iter().map(|day| day.claim(connection, request)));
     let load_settings = join_all(settings_load.iter().map(|load| load.fetch(connection)));
     let load_events = join_all(event_loads.iter().map(|day| day.fetch(connection, request)));
-    let subscription_ids = column(request.quotas, |quota| &quota.subscription.id);
+    let subscription_ids = column(request.plans, |plan| &plan.subscription.id);
 
     // `biased` polls them in this order, so the server runs the statements in this order.
-    let (due_deliveries, new_deliveries, commit, settings, events, active) = tokio::join!(
+    let (due, oldest, new, commit, settings, events, active) = tokio::join!(
         biased;
         claim_due,
+        claim_oldest,
         claim_new,
         transaction.commit(),
         load_settings,
@@ -126,7 +135,7 @@ pub async fn take(
         confirm(connection, &subscription_ids),
     );
 
-    let claims = read_rows(due_deliveries.into_iter().chain(new_deliveries))?;
+    let claims = read_rows(due.into_iter().chain(oldest).chain(new))?;
     commit?;
     Ok(CommittedClaim {
         claims,
@@ -136,65 +145,89 @@ pub async fn take(
     })
 }
 
-/// Reads the rows of several responses, or returns the error of the first statement that failed.
-fn read_rows<T: FromRow>(
-    responses: impl IntoIterator<Item = QueryResult>,
-) -> Result<Vec<T>, Error> {
-    let rows: Vec<Vec<Row>> = responses.into_iter().collect::<Result<_, _>>()?;
-    rows.iter().flatten().map(T::try_from_row).collect()
-}
-
-/// `claim_due.sql` with its parameters, ready to be sent.
+/// `claim_due.sql`, ready to be sent.
 struct DueClaim<'a> {
-    subscription_ids: Vec<&'a SubscriptionId>,
-    quotas: Vec<i32>,
-    windows: Vec<i32>,
-    has_new_events: Vec<bool>,
+    /// Never empty.
+    plans: Vec<&'a Plan<'a>>,
     tokens: Vec<Uuid>,
 }
 
 impl<'a> DueClaim<'a> {
-    /// Prepares the statement. Returns None if no subscription has both due deliveries and room for
-    /// them.
+    /// Prepares the statement. Returns None if no plan needs it.
     async fn prepare(
         connection: &Connection,
-        all_quotas: &'a [Quota],
+        all_plans: &'a [Plan<'a>],
         used_tokens: &mut Vec<Uuid>,
     ) -> Result<Option<Self>, Error> {
-        let quotas: Vec<&Quota> = all_quotas
-            .iter()
-            .filter(|quota| quota.limit > 0 && quota.subscription.has_due)
-            .collect();
-        if quotas.is_empty() {
+        let plans = Vec::from_iter(all_plans.iter().filter(|plan| plan.ceilings.due > 0));
+        if plans.is_empty() {
             return Ok(None);
         }
 
-        let max_deliveries = quotas.iter().map(|quota| quota.limit).sum();
-        let tokens = new_tokens(used_tokens, max_deliveries);
         connection.statement(CLAIM_DUE).await?;
-
-        Ok(Some(Self {
-            subscription_ids: column(&quotas, |quota| &quota.subscription.id),
-            quotas: column(&quotas, |quota| quota.limit as i32),
-            windows: column(&quotas, |quota| quota.window as i32),
-            has_new_events: column(&quotas, |quota| quota.subscription.has_new_events),
-            tokens,
-        }))
+        let max_deliveries = plans.iter().map(|plan| plan.ceilings.due).sum();
+        let tokens = new_tokens(used_tokens, max_deliveries);
+        Ok(Some(Self { plans, tokens }))
     }
 
     async fn claim(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
-        let lease_seconds = request.lease.length.as_secs_f64();
-        let query = query!(CLAIM_DUE {
-            protocol: request.lease.protocol,
-            worker: request.lease.worker,
-            lease_seconds,
-            subscription_ids: self.subscription_ids,
-            quotas: self.quotas,
-            windows: self.windows,
-            has_new_events: self.has_new_events,
-            tokens: self.tokens,
-        });
-        connection.rows(query).await
+        let plans = &self.plans;
+        connection
+            .rows(query!(CLAIM_DUE {
+                protocol: request.lease.protocol,
+                worker: request.lease.worker,
+                lease_seconds: request.lease.length.as_secs_f64(),
+                measured_at: plans[0].subscription.measured_at,
+                subscription_ids: column(plans, |plan| &plan.subscription.id),
+                totals: column(plans, |plan| plan.ceilings.due as i32),
+                retries: column(plans, |plan| plan.ceilings.retries as i32),
+                first_attempts: column(plans, |plan| plan.ceilings.first_attempts as i32),
+                lookaheads: column(plans, |plan| plan.ceilings.lookahead as i32),
+                free_windows: column(plans, |plan| plan.free_window as i32),
+                rates_left: column(plans, |plan| plan.rate_left),
+                tokens: self.tokens,
+            }))
+            .await
+    }
+}
+
+/// `claim_oldest.sql`, ready to be sent.
+struct OldestClaim<'a> {
+    /// Never empty.
+    plans: Vec<&'a Plan<'a>>,
+    tokens: Vec<Uuid>,
+}
+
+impl<'a> OldestClaim<'a> {
+    /// Prepares the statement. Returns None if no plan needs it.
+    async fn prepare(
+        connection: &Connection,
+        all_plans: &'a [Plan<'a>],
+        used_tokens: &mut Vec<Uuid>,
+    ) -> Result<Option<Self>, Error> {
+        let plans = Vec::from_iter(all_plans.iter().filter(|plan| plan.ceilings.oldest));
+        if plans.is_empty() {
+            return Ok(None);
+        }
+
+        connection.statement(CLAIM_OLDEST).await?;
+        let tokens = new_tokens(used_tokens, plans.len());
+        Ok(Some(Self { plans, tokens }))
+    }
+
+    async fn claim(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
+        let plans = &self.plans;
+        connection
+            .rows(query!(CLAIM_OLDEST {
+                protocol: request.lease.protocol,
+                worker: request.lease.worker,
+                lease_seconds: request.lease.length.as_secs_f64(),
+                measured_at: plans[0].subscription.measured_at,
+                subscription_ids: column(plans, |plan| &plan.subscription.id),
+                rates_left: column(plans, |plan| plan.rate_left),
+                tokens: self.tokens,
+            }))
+            .await
     }
 }
 
@@ -202,10 +235,8 @@ impl<'a> DueClaim<'a> {
 struct FanOut<'a> {
     statement: Statement,
     day: Day,
-    subscription_ids: Vec<&'a SubscriptionId>,
-    quotas: Vec<i32>,
-    windows: Vec<i32>,
-    has_due: Vec<bool>,
+    /// Never empty.
+    plans: Vec<&'a Plan<'a>>,
     delivery_ids: Vec<DeliveryId>,
     tokens: Vec<Uuid>,
 }
@@ -214,19 +245,16 @@ impl<'a> FanOut<'a> {
     async fn prepare(
         connection: &Connection,
         day: Day,
-        quotas: &[&'a Quota],
+        plans: Vec<&'a Plan<'a>>,
         used_tokens: &mut Vec<Uuid>,
     ) -> Result<Self, Error> {
         let statement = connection.statement_for_day(FAN_OUT, day).await?;
 
-        let max_deliveries = quotas.iter().map(|quota| quota.fan_out_limit()).sum();
+        let max_deliveries = plans.iter().map(|plan| plan.ceilings.new_events).sum();
         Ok(Self {
             statement,
             day,
-            subscription_ids: column(quotas, |quota| &quota.subscription.id),
-            quotas: column(quotas, |quota| quota.fan_out_limit() as i32),
-            windows: column(quotas, |quota| quota.window as i32),
-            has_due: column(quotas, |quota| quota.subscription.has_due),
+            plans,
             tokens: new_tokens(used_tokens, max_deliveries),
             delivery_ids: new_ids(max_deliveries),
         })
@@ -234,6 +262,15 @@ impl<'a> FanOut<'a> {
 
     /// Creates claimed deliveries for the next events.
     async fn claim(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
+        let plans = &self.plans;
+
+        // This overwrites what `claim_due.sql` has charged, so it assumes that that statement has
+        // taken all it may. It takes less only if a delivery was locked or has just ended.
+        let free_windows = column(plans, |plan| (plan.free_window - plan.ceilings.due) as i32);
+        let rates_left = column(plans, |plan| {
+            plan.rate_left.map(|left| left - plan.ceilings.due as f32)
+        });
+
         connection
             .query(
                 &self.statement,
@@ -241,10 +278,14 @@ impl<'a> FanOut<'a> {
                     protocol: request.lease.protocol,
                     worker: request.lease.worker,
                     lease_seconds: request.lease.length.as_secs_f64(),
-                    subscription_ids: self.subscription_ids,
-                    quotas: self.quotas,
-                    windows: self.windows,
-                    has_due: self.has_due,
+                    measured_at: plans[0].subscription.measured_at,
+                    subscription_ids: column(plans, |plan| &plan.subscription.id),
+                    sources: column(plans, |plan| &plan.subscription.source),
+                    cursors: column(plans, |plan| plan.subscription.cursor),
+                    new_events: column(plans, |plan| plan.ceilings.new_events as i32),
+                    ordered: column(plans, |plan| plan.subscription.ordered),
+                    free_windows,
+                    rates_left,
                     delivery_ids: self.delivery_ids,
                     tokens: self.tokens,
                     day: self.day.0,
@@ -326,19 +367,16 @@ impl<'a> SettingsLoad<'a> {
     }
 }
 
-/// Groups the subscriptions that have new events, and room for them, by the day of their next
-/// event.
-fn by_day_of_next_event(quotas: &[Quota]) -> BTreeMap<Day, Vec<&Quota>> {
+/// Groups the plans that take new events by the day of their next event.
+fn by_day_of_next_event<'a>(plans: &'a [Plan<'a>]) -> BTreeMap<Day, Vec<&'a Plan<'a>>> {
     // A subscription has no such day if the head of the log was raised without new events. Its
     // cursor must still move up to the head, and any day will do for that.
     let any_day = Day::containing(OffsetDateTime::UNIX_EPOCH);
 
-    let mut by_day: BTreeMap<Day, Vec<&Quota>> = BTreeMap::new();
-    for quota in quotas {
-        if quota.limit > 0 && quota.subscription.has_new_events {
-            let day = quota.subscription.day.unwrap_or(any_day);
-            by_day.entry(day).or_default().push(quota);
-        }
+    let mut by_day: BTreeMap<Day, Vec<&Plan<'_>>> = BTreeMap::new();
+    for plan in plans.iter().filter(|plan| plan.ceilings.new_events > 0) {
+        let day = plan.subscription.day.unwrap_or(any_day);
+        by_day.entry(day).or_default().push(plan);
     }
     by_day
 }
@@ -346,10 +384,10 @@ fn by_day_of_next_event(quotas: &[Quota]) -> BTreeMap<Day, Vec<&Quota>> {
 /// Groups the subscriptions that may claim by the day on which their events probably arrived.
 ///
 /// The day of new events is known. Most due deliveries are from today.
-fn by_day_to_load(quotas: &[Quota]) -> BTreeMap<Day, Vec<&LockedSubscription>> {
+fn by_day_to_load<'a>(plans: &[Plan<'a>]) -> BTreeMap<Day, Vec<&'a LockedSubscription>> {
     let mut by_day: BTreeMap<Day, Vec<&LockedSubscription>> = BTreeMap::new();
-    for quota in quotas.iter().filter(|quota| quota.limit > 0) {
-        let subscription = &quota.subscription;
+    for plan in plans.iter().filter(|plan| plan.takes_anything()) {
+        let subscription = plan.subscription;
         let today = Day::containing(subscription.began_at);
         let day = subscription.day.unwrap_or(today);
         by_day.entry(day).or_default().push(subscription);
@@ -369,82 +407,17 @@ fn new_tokens(used_tokens: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
     tokens
 }
 
-/// How many deliveries of a subscription were replaced while its turns were passed (invariant
-/// "the newest event wins").
-#[derive(Debug, FromRow)]
-pub struct Replacements {
-    pub subscription_id: SubscriptionId,
-    /// The name of the subscription.
-    pub name: String,
-    pub count: i64,
-}
-
-/// `pass_turns.sql` with its parameters, ready to be sent.
-#[derive(Debug)]
-pub struct TurnPass {
-    subscription_ids: Vec<SubscriptionId>,
-    debounced_ids: Vec<SubscriptionId>,
-}
-
-impl TurnPass {
-    /// Prepares the statement. Returns None if no subscription has keys.
-    pub async fn prepare(connection: &Connection, quotas: &[Quota]) -> Result<Option<Self>, Error> {
-        // This includes those for which `pick.sql` saw no changed key, because it looked before it
-        // had the lock.
-        let subscription_ids: Vec<SubscriptionId> = quotas
-            .iter()
-            .filter(|quota| quota.subscription.has_key)
-            .map(|quota| quota.subscription.id.clone())
-            .collect();
-        if subscription_ids.is_empty() {
-            return Ok(None);
-        }
-
-        let debounced_ids = quotas
-            .iter()
-            .filter(|quota| quota.subscription.is_debounced)
-            .map(|quota| quota.subscription.id.clone())
-            .collect();
-        connection.statement(PASS_TURNS).await?;
-        Ok(Some(Self {
-            subscription_ids,
-            debounced_ids,
-        }))
-    }
-
-    /// Gives the turn to the next delivery of each ordering key in `changed_keys` (invariant
-    /// "one request per key"). Sends everything when it is first polled.
-    pub async fn run(
-        &self,
-        connection: &Connection,
-        protocol: i32,
-    ) -> Result<Vec<Replacements>, Error> {
-        let query = query!(PASS_TURNS {
-            protocol,
-            subscription_ids: self.subscription_ids,
-            debounced_ids: self.debounced_ids,
-        });
-
-        // If the first pass takes a turn away, the second gives it to another delivery. Asking
-        // whether it is needed would cost more than running it.
-        let (first, second) = tokio::join!(
-            biased;
-            connection.rows(query),
-            connection.rows(query),
-        );
-        read_rows([first, second])
-    }
-}
-
-/// Lets the claim that follows begin with the newest untried event. Returns false if there is none
-/// that may start now.
+/// Lets the claim that follows begin with the newest untried event. Returns false if it finds none
+/// within `max_steps`.
 pub async fn put_newest_first(
     connection: &Connection,
     subscription: &LockedSubscription,
+    max_steps: i64,
 ) -> Result<bool, Error> {
     let query = query!(NEWEST_UNTRIED {
         subscription_id: subscription.id,
-        newest_sequence: subscription.newest
+        new_events: subscription.new_events,
+        max_steps
     });
     let Some(event) = connection.row(query).await? else {
         return Ok(false);
@@ -480,21 +453,28 @@ pub enum ReclaimOutcome {
 }
 
 /// Takes over at most one delivery that has lost several claims. After `max_losses` in a row, it
-/// fails instead.
+/// fails instead. `plans` must not be empty.
 pub async fn reclaim(
     connection: &Connection,
     lease: &Lease,
-    subscription_ids: &[&SubscriptionId],
+    plans: &[Plan<'_>],
     max_losses: i32,
     used_tokens: &mut Vec<Uuid>,
 ) -> Result<Option<ReclaimOutcome>, Error> {
     let token = new_tokens(used_tokens, 1)[0];
     let lease_seconds = lease.length.as_secs_f64();
+    let subscription_ids = column(plans, |plan| &plan.subscription.id);
+    let ordered = column(plans, |plan| plan.subscription.ordered);
+    let rates_left = column(plans, |plan| plan.rate_left);
+
     let query = query!(RECLAIM {
         protocol: lease.protocol,
         worker: lease.worker,
         lease_seconds,
+        measured_at: plans[0].subscription.measured_at,
         subscription_ids,
+        ordered,
+        rates_left,
         token,
         max_losses
     });

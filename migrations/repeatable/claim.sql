@@ -1,0 +1,158 @@
+-- The second step of a claim (services/push-worker/README.md). The other statements are in the
+-- worker's `src/store/`.
+
+-- Counts up to `max_found` open deliveries that have failed, among the `max_read` that are due
+-- last. Few claims need this, and as a function it costs the others nothing.
+create or replace function hooks_relay.count_waiting_retries(
+    of_id text, max_found int, max_read int
+)
+    returns int
+    language plpgsql stable as $$
+begin
+    return count(*) from (
+        select from (
+            select hooks_relay.retry_budget_used(delivery)
+            from hooks_relay.deliveries delivery
+            where subscription_id = of_id and state in ('pending', 'processing')
+                and coalesce(claim_expires_at, next_attempt_at) is not null
+            order by coalesce(claim_expires_at, next_attempt_at) desc
+            limit max_read
+        ) latest
+        where retry_budget_used > 0
+        limit max_found
+    ) retries;
+end
+$$;
+
+-- Returns the facts from which a worker plans its claim. The caller has locked the cursors of these
+-- subscriptions.
+--
+-- This is a function only because a volatile function takes a new snapshot. The statement that
+-- locks the cursors has an older one, in which the claims of their previous owner could be missing.
+--
+-- The numbers bound the searches. `LockedSubscription` in the worker describes the columns. Each
+-- `order by` selects an index, even in a plan that was made for an empty table.
+create or replace function hooks_relay.measure_subscriptions(
+    subscription_ids text[], max_due int, max_waiting_retries int, max_waiting int
+)
+    returns table (
+        id text, source text, version text, began_at timestamptz, read_at timestamptz,
+        measured_at timestamptz, max_in_flight int, rate real, ordered bool, has_key bool,
+        is_debounced bool, has_script bool,
+
+        window_size int, window_reason text, window_version bigint, baseline_seconds float8,
+        baseline_failures float8, baseline_until timestamptz, backoff_seconds float8,
+        paused_until timestamptz, rate_left real, rate_at timestamptz, last_claimed_at timestamptz,
+        last_new_at timestamptz, last_attempt_succeeded bool, failing_since timestamptz,
+        recovered_at timestamptz,
+
+        cursor bigint, new_events bigint, day date, in_flight int, retries_in_flight int,
+        due_retries int, due_first_attempts int, waiting_retries int, needs_reclaim bool,
+        has_changed_keys bool
+    )
+    language plpgsql volatile strict as $$
+#variable_conflict use_column
+begin
+    return query
+    select
+        settings.id, settings.source, settings.version, now(), settings.read_at,
+        (select clock_timestamp()), settings.max_in_flight, settings.rate, settings.ordered,
+        settings.has_key, settings.is_debounced, 'transform' = any(settings.encrypted_names),
+
+        window_size, window_reason, window_version, baseline_seconds, baseline_failures,
+        baseline_until, backoff_seconds, greatest(backoff_until, held_until), rate_left, rate_at,
+        last_claimed_at, last_new_at, last_attempt_succeeded, failing_since, recovered_at,
+
+        cursor, log.new_events,
+        next_day.day,
+        leased.in_flight, leased.retries, due.retries, first_attempts.count,
+        case
+            when failing_since is null then 0
+            else hooks_relay.count_waiting_retries(requested.id, max_waiting_retries, max_waiting)
+        end,
+        exists (
+            select from hooks_relay.deliveries
+            where subscription_id = requested.id and state = 'processing' and lost_claims > 0
+                and claim_expires_at <= statement_timestamp()),
+        settings.has_key and (
+            select true from hooks_relay.changed_keys
+            where subscription_id = requested.id
+            order by key_hash
+            limit 1) is not null
+    from unnest(subscription_ids) as requested (id)
+    cross join lateral (
+        select id, source, version, read_at, max_in_flight, rate, ordered, has_key, is_debounced,
+            encrypted_names
+        from hooks_relay.subscription_settings
+        where id = requested.id
+        offset 0
+    ) settings
+    cross join lateral (
+        select * from hooks_relay.subscription_cursors where subscription_id = requested.id offset 0
+    ) cursor_row
+    cross join lateral (
+        select greatest(0, (
+            select last_sequence - cursor_row.cursor from hooks_relay.source_heads
+            where source = cursor_row.source and cursor_row.filter_id is null
+        )) as new_events
+        offset 0
+    ) log
+
+    -- The day of the next event: the day that contains the next sequence, or else a later one.
+    cross join lateral (
+        select case when log.new_events > 0 then coalesce(
+            (select day from hooks_relay.event_days
+             where source = cursor_row.source and first_sequence <= cursor_row.cursor + 1
+                 and (last_sequence is null or last_sequence > cursor_row.cursor)
+             order by first_sequence desc
+             limit 1),
+            (select day from hooks_relay.event_days
+             where source = cursor_row.source and first_sequence > cursor_row.cursor
+             order by first_sequence
+             limit 1)
+        ) end as day
+    ) next_day
+
+    -- The claims whose lease holds.
+    cross join lateral (
+        select count(*)::int as in_flight, count(*) filter (where is_retry)::int as retries
+        from (
+            select hooks_relay.retry_budget_used(delivery) > 0 as is_retry
+            from hooks_relay.deliveries delivery
+            where subscription_id = requested.id and state = 'processing'
+                and claim_expires_at > statement_timestamp()
+            order by claim_expires_at
+        ) claims
+    ) leased
+
+    -- What is due, up to what one claim could take. Without new events to leave room for, it only
+    -- matters whether anything is.
+    cross join lateral (
+        select case when log.new_events > 0 then least(max_due, window_size) else 1 end as steps
+    ) search
+    cross join lateral (
+        select count(*) > 0 as has_any, count(*) filter (where is_retry)::int as retries
+        from (
+            select state = 'processing' or hooks_relay.retry_budget_used(delivery) > 0 as is_retry
+            from hooks_relay.deliveries delivery
+            where subscription_id = requested.id and state in ('pending', 'processing')
+                and lost_claims = 0
+                and coalesce(claim_expires_at, next_attempt_at) <= statement_timestamp()
+            order by coalesce(claim_expires_at, next_attempt_at)
+            -- The retries can lie behind as many first attempts.
+            limit 2 * search.steps
+        ) earliest
+    ) due
+    cross join lateral (
+        select count(*)::int
+        from (
+            select from hooks_relay.deliveries delivery
+            where due.has_any and subscription_id = requested.id and state = 'pending'
+                and hooks_relay.retry_budget_used(delivery) = 0
+                and next_attempt_at <= statement_timestamp()
+            order by next_attempt_at
+            limit search.steps
+        ) earliest
+    ) first_attempts;
+end
+$$;

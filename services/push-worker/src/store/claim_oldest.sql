@@ -1,0 +1,48 @@
+-- Claims the oldest open delivery of each ordered subscription, if it is due and no other is in
+-- flight. The transaction must have locked the cursors (lock.sql).
+--
+-- This rule is here and not in the plan, because the previous result is often recorded between the
+-- claim's two round trips. Waiting for the next claim cost 23 % with a database 2 ms away.
+with
+due as materialized (
+    select plan.*, oldest.id
+    from unnest($subscription_ids::text[], $tokens::uuid[], $rates_left::real[])
+        as plan (subscription_id, token, rate_left)
+    cross join lateral (
+        -- It is locked by its id, because a search with `skip locked` would take the next one.
+        select id from hooks_relay.deliveries
+        where id = (select id from hooks_relay.oldest_open_delivery(plan.subscription_id))
+            and completed_at is null and lost_claims = 0
+            and coalesce(claim_expires_at, next_attempt_at) <= statement_timestamp()
+        for update skip locked
+    ) oldest
+    where exists (select from hooks_relay.claim_protocol where version <= $protocol)
+        and (
+            select true from hooks_relay.deliveries
+            where subscription_id = plan.subscription_id and state = 'processing'
+                and claim_expires_at > statement_timestamp()
+            order by claim_expires_at
+            limit 1) is null
+),
+
+-- Notes that each subscription was served, and charges its rate limit.
+charged as (
+    update hooks_relay.subscription_cursors cursor_row
+    set last_claimed_at = statement_timestamp(),
+        window_full_at = now(),
+        rate_left = coalesce(due.rate_left - 1, cursor_row.rate_left),
+        rate_at = $measured_at
+    from due
+    where cursor_row.subscription_id = due.subscription_id
+)
+
+update hooks_relay.deliveries delivery
+set state = 'processing',
+    claim_token = due.token,
+    claim_expires_at = now() + $lease_seconds::float8 * interval '1 second',
+    claimed_by = $worker,
+    lost_claims = (delivery.state = 'processing')::int
+from due
+where delivery.id = due.id
+returning delivery.id, delivery.subscription_id, source, sequence, received_at, attempts,
+    claim_token, replayed, lost_claims, hooks_relay.retry_budget_used(delivery)

@@ -1,0 +1,78 @@
+-- Locks the cursors of subscriptions that have work, and then measures those subscriptions.
+--
+-- Returns a row for each requested subscription with work, the one that has waited longest first.
+-- If it was not locked, because the limit was reached or somebody else holds the lock, all its
+-- columns except `id` are null.
+--
+-- `offset 0` keeps PostgreSQL from merging a subquery into the query around it.
+with
+-- The subscriptions of the requested sources that have no filter, and those requested by id.
+requested as materialized (
+    select by_source.*
+    from unnest($sources::text[]) as wanted (source)
+    cross join lateral (
+        select * from hooks_relay.subscription_cursors
+        -- A range selects the index. With `=`, PostgreSQL expects a large part of the table if
+        -- there are few sources.
+        where source between wanted.source and wanted.source and filter_id is null
+        offset 0
+    ) by_source
+    union all
+    select by_id.*
+    from unnest($subscription_ids::text[]) as wanted (id)
+    cross join lateral (
+        select * from hooks_relay.subscription_cursors where subscription_id = wanted.id offset 0
+    ) by_id
+    where by_id.source <> all($sources::text[]) or by_id.filter_id is not null
+),
+
+-- Those that may send, and have new events, a due delivery or a changed ordering key.
+with_work as materialized (
+    select subscription_id as id, last_claimed_at as waiting_since
+    from requested
+    where exists (select from hooks_relay.claim_protocol where version <= $protocol)
+        and state = 'active'
+        and subscription_id <> all($excluded_ids::text[])
+        and source <> all(
+            $paused_sources::text[] || array(select name from hooks_relay.sources where paused))
+        and (backoff_until is null or backoff_until <= statement_timestamp())
+        and (not $only_proven or last_attempt_succeeded)
+        and (
+            -- With a filter, new events are no work for a claim: pass_events.sql handles them.
+            filter_id is null and cursor < (
+                select last_sequence from hooks_relay.source_heads where source = requested.source)
+            -- Unlike `exists`, these keep the `order by` that selects their index.
+            or (
+                select true from hooks_relay.deliveries
+                where subscription_id = requested.subscription_id
+                    and state in ('pending', 'processing')
+                    and coalesce(claim_expires_at, next_attempt_at) <= statement_timestamp()
+                order by coalesce(claim_expires_at, next_attempt_at)
+                limit 1)
+            or filter_id is not null and (
+                select true from hooks_relay.changed_keys
+                where subscription_id = requested.subscription_id
+                order by key_hash
+                limit 1))
+    order by last_claimed_at, subscription_id
+),
+
+locked as materialized (
+    select with_work.id
+    from with_work
+    cross join lateral (
+        select from hooks_relay.subscription_cursors
+        where subscription_id = with_work.id and state = 'active'
+        for no key update skip locked
+    ) cursor_row
+    limit $max_subscriptions
+)
+
+-- The function runs once its argument has taken the locks. It has a newer snapshot than this
+-- statement, so it sees what their previous owner has claimed (migrations/repeatable/claim.sql).
+select *
+from with_work
+full join hooks_relay.measure_subscriptions(
+    (select array_agg(id) from locked), $max_due, $max_waiting_retries, $max_waiting
+) using (id)
+order by waiting_since, id
