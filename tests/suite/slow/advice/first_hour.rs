@@ -126,7 +126,9 @@ async fn retry_says_that_requests_are_still_open() {
 
     let retry = ["deliveries", "retry", "--subscription", "app", "--yes"];
     let refusal = relay.try_ctl_with(&retry, &[]).await.stderr;
-    let page = relay.get(ADMIN, "/deliveries/retry").await.text();
+    let path = "select '/deliveries/retry?subscription=' || id from subscriptions";
+    let path: String = relay.db.query_one(path, &[]).await.get(0);
+    let page = relay.get(ADMIN, &path).await.text();
 
     for text in [refusal, page] {
         assert!(text.contains("2 requests are still open"), "{text}");

@@ -418,13 +418,16 @@ pub(crate) async fn run_retry(
     })
 }
 
-/// How many requests are open to the subscriptions that a retry is for.
+/// How many requests are open to the subscription that a retry is for. 0 if it names none, because
+/// counting would then read every subscription.
 async fn open_requests(context: &RequestContext, filter: &BulkFilter) -> Result<i64, Error> {
-    let mut selected = visible(context, filter.source.as_deref()).await?;
-    if let Some(id) = &filter.subscription {
-        selected.retain(|subscription| subscription.id == *id);
-    }
-    let ids: Vec<&SubscriptionId> = selected.iter().map(|one| &one.id).collect();
+    let Some(id) = &filter.subscription else {
+        return Ok(0);
+    };
+
+    let selected = visible(context, filter.source.as_deref()).await?;
+    let all_ids = selected.iter().map(|one| &one.id);
+    let ids: Vec<&SubscriptionId> = all_ids.filter(|other| *other == id).collect();
 
     let db = context.connection().await?;
     Ok(store::status::open_requests(&db, &ids).await?)
