@@ -468,8 +468,8 @@ pub struct BulkRetryResult {
     /// With `dry_run`: set if failed deliveries of a subscription with `debounce` are among
     /// them. Says that older ones are replaced or, with `ids`, that older state can arrive last.
     pub resend_warning: Option<String>,
-    /// Only if `count` is 0 and no `ids` were given: how many requests the selected subscriptions
-    /// have open. A delivery can't be retried until its request has ended.
+    /// Only if `count` is 0 and no `ids` were given: how many requests the named subscription
+    /// has open. A delivery can't be retried until its request has ended.
     pub in_flight: i64,
     /// When the oldest of their events was received.
     pub oldest: Option<Timestamp>,
