@@ -261,13 +261,14 @@ async fn first_commands_fit_into_80_columns() {
     let project = Project::new();
     let dev = project
         .launch(&["dev", "--ports", "0"])
+        .called_by_name()
         .terminal(COLUMNS)
         .start();
     dev.wait_log("Your data stays in .hooks/.", START).await;
 
     // Text on the right stays in its column, however long the version is.
     let version = env!("CARGO_PKG_VERSION");
-    let first = without_program_path(&screen::shown(&dev)).replace(
+    let first = screen::shown(&dev).replace(
         &format!("hooks {version}"),
         &format!("{:>1$}", "hooks X.Y.Z", "hooks ".len() + version.len()),
     );

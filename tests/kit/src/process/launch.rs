@@ -15,6 +15,7 @@ pub struct Launch {
     pub(super) dir: Option<PathBuf>,
     pub(super) home: Option<PathBuf>,
     pub(super) columns: Option<u16>,
+    pub(super) is_called_by_name: bool,
 }
 
 impl Launch {
@@ -32,6 +33,7 @@ impl Launch {
             dir: None,
             home: None,
             columns: None,
+            is_called_by_name: false,
         }
     }
 
@@ -90,6 +92,15 @@ impl Launch {
     pub fn terminal(self, columns: u16) -> Self {
         Self {
             columns: Some(columns),
+            ..self
+        }
+    }
+
+    /// Calls the program by its name, as a shell does that finds it on the `PATH`. Otherwise it
+    /// sees its full path, whose length depends on where the repository is.
+    pub fn called_by_name(self) -> Self {
+        Self {
+            is_called_by_name: true,
             ..self
         }
     }

@@ -11,6 +11,7 @@ use parking_lot::{Mutex, MutexGuard};
 use std::fs::File;
 use std::io::Write;
 use std::net::SocketAddr;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread::JoinHandle;
@@ -348,6 +349,9 @@ fn piped_command(launch: &Launch, home: &Path) -> Command {
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
+    if launch.is_called_by_name {
+        command.arg0(&launch.binary);
+    }
     command
 }
 
