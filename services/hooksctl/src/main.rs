@@ -165,7 +165,7 @@ fn other_word_advice(error: &clap::Error) -> Option<String> {
         ),
         "listen" => (
             "send events to your receiver",
-            output::hooksctl!("forward SOURCE --to localhost:3000"),
+            output::hooksctl!("forward SOURCE --to :3000/webhooks"),
         ),
         "retry" => (
             "retry a delivery",

@@ -221,9 +221,10 @@ pub struct ProviderCli {
 }
 
 impl ProviderCli {
-    /// The command that forwards the provider's events to a source's URL.
-    pub fn forward_command(&self, url: &str) -> String {
-        format!("{} {url}", self.forward)
+    /// The command that forwards the provider's events to a source's URL, which the caller must
+    /// have quoted for the shell.
+    pub fn forward_command(&self, quoted_url: &str) -> String {
+        format!("{} {quoted_url}", self.forward)
     }
 }
 

@@ -186,6 +186,7 @@ async function wrongVariablesSayWhatToSet() {
     { DATABASE_URL: variables.DATABASE_URL.replace("password-of-app", "hunter2") },
     { HOOKS_MAX_BODY_SIZE: "large" },
     { HOOKS_RETENTION: "90" },
+    { HOOKS_RETENTION: "6m" },
     { HOOKS_HEARTBEAT_URL: "hc-ping.com/hunter2" },
     { HOOKS_ALLOW_DESTINATIONS: "10.0.0.0/8,internal" },
     { HOOKS_SECRET_KEYS: "hunter2" },
@@ -411,7 +412,7 @@ async function variablesReplaceAnOwnFile() {
 
   await relay.stop();
   relay = await Container.start({}, published);
-  assert.match(await run(...addPrivate), /allow_destinations/);
+  assert.match(await run(...addPrivate), /HOOKS_ALLOW_DESTINATIONS/);
   await run("add", "hooks.system", `${application}/alerts`);
 
   await relay.stop();
@@ -433,13 +434,16 @@ async function variablesReplaceAnOwnFile() {
 
 async function forgottenRetentionDeletesNothing() {
   await relay.stop();
-  assert.match((await Container.errors()).join(), /set HOOKS_RETENTION to 90d, or to 30d/);
+  assert.match((await Container.errors()).join(), /HOOKS_RETENTION is not set; set it to 90d, or to 30d/);
 
   const file = `${folder}/without-variables.yaml`;
-  writeFileSync(file, "retention: 30d\n");
+  writeFileSync(file, "public_url: ${HOOKS_PUBLIC_URL}\n");
   const mount = ["--volume", `${file}:/etc/hooks/hooks.yaml:ro`];
   const errors = await Container.errors({ HOOKS_RETENTION: "90d" }, mount);
   assert.match(errors.join(), /HOOKS_RETENTION is set, but your hooks.yaml doesn't use it/);
+
+  const withoutVariable = await Container.errors({}, mount);
+  assert.match(withoutVariable.join(), /`retention` in your hooks.yaml is not set; set it to 90d/);
 
   relay = await Container.start({ HOOKS_RETENTION: "30d" });
   await untilWorks("the default retention", () =>

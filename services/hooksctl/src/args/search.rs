@@ -11,7 +11,7 @@ pub struct SearchArgs {
     /// A first argument that cannot be a name, such as ada@example.com, starts the search. To
     /// search all sources for a word such as cus_123, use --search.
     source: Option<String>,
-    /// Any value, or a condition such as body.amount>=1000
+    /// A whole value, or a condition such as body.amount>=1000
     #[arg(value_name = "SEARCH")]
     words: Vec<String>,
     /// The same search as an option

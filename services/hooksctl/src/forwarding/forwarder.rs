@@ -49,7 +49,7 @@ impl Attempt {
     pub fn advice(&self) -> Option<&'static str> {
         if self.status() == Some(404) && self.request_target == "/" {
             return Some(
-                "--to has no path; add that of your handler, as in --to localhost:3000/webhooks",
+                "--to has no path; add that of your handler, as in --to :3000/webhooks",
             );
         }
         self.outcome.advice()

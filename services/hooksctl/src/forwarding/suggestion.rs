@@ -100,7 +100,16 @@ impl FreshSignature {
             return None;
         }
 
-        let age = OffsetDateTime::now_utc() - message.signed_at?.0;
+        // A signature without a time can't expire, but the secret may have changed since.
+        let Some(signed_at) = message.signed_at else {
+            let is_unauthorized = matches!(attempt.status(), Some(401 | 403));
+            return match Self::for_event(message) {
+                preset @ Self::Preset(_) if is_unauthorized => Some(preset),
+                _ => None,
+            };
+        };
+
+        let age = OffsetDateTime::now_utc() - signed_at.0;
         if age > USUAL_TOLERANCE || is_rejected {
             return Some(Self::for_event(message));
         }

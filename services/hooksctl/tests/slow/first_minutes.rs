@@ -192,7 +192,7 @@ async fn follow(project: &Project, text: &str) {
 async fn commands_of_the_banner_get_an_event_to_the_receiver() {
     let project = Project::new();
     let dev = project.start(&[]).await;
-    let banner = dev.logs().replace("3000", &port::free().to_string());
+    let banner = without_program_path(&dev.logs()).replace("3000", &port::free().to_string());
     let [receive, forward, send] = printed_commands(&banner)
         .try_into()
         .expect("three commands");
@@ -253,6 +253,63 @@ async fn commands_after_adding_a_subscription_get_an_event_to_a_stripe_handler()
         let listed = project.run(&delivered).await.expect_success();
         assert!(listed.stdout.contains("stripe/1"), "{name}: {listed:?}");
     }
+    stop(dev).await;
+}
+
+#[tokio::test]
+async fn suggested_commands_get_a_sample_with_a_wrong_secret_to_a_github_handler() {
+    const RIGHT: &str = "the-secret-of-the-handler";
+    let project = Project::new();
+    let dev = project.start(&[]).await;
+    let handler = Receiver::start().await;
+    handler.respond("/", Script::status(404));
+    handler.respond_with("/webhooks", |request| {
+        let expected = sign::github(RIGHT, "", "", &request.body);
+        let signature = request.header("x-hub-signature-256");
+        let is_signed = expected.iter().any(|(_, value)| Some(&**value) == signature);
+        Script::status(if is_signed { 200 } else { 401 })
+    });
+
+    std::fs::write(project.path("wrong"), "a-secret-with-a-typing-error").expect("write");
+    std::fs::write(project.path("right"), RIGHT).expect("write");
+    for command in [
+        "sources add github --secret-file wrong",
+        "send github",
+        "sources set-secret github --secret-file right",
+    ] {
+        let args: Vec<&str> = command.split(' ').collect();
+        project.run(&args).await.expect_success();
+    }
+
+    let replay = async |path: &str| {
+        let url = handler.url(path);
+        project.run(&["replay", "github/1", "--to", &url]).await
+    };
+    let not_found = replay("").await;
+    assert!(
+        format!("{not_found:?}").contains("--to has no path"),
+        "{not_found:?}"
+    );
+
+    let rejected = replay("/webhooks").await;
+    assert!(!rejected.status.success());
+    follow(&project, &(rejected.stdout + &rejected.stderr)).await;
+    stop(dev).await;
+}
+
+#[tokio::test]
+async fn command_of_stripe_quotes_the_address_and_whoami_suggests_no_login() {
+    let project = Project::new();
+    let dev = project.start(&[]).await;
+
+    let url = "http://localhost:1/$(id)";
+    let add = ["sources", "add", "stripe", "--public-url", url];
+    let added = project.run(&add).await.expect_success();
+    let listen = format!("--forward-to '{url}'");
+    assert!(added.stderr.contains(&listen), "{added:?}");
+
+    let whoami = project.run(&["whoami"]).await;
+    assert!(whoami.stderr.contains("don't have to sign in"), "{whoami:?}");
     stop(dev).await;
 }
 

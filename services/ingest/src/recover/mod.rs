@@ -547,11 +547,8 @@ impl Recovery {
         event_type: &str,
         details: Value,
     ) -> Result<(), StoreError> {
-        let public_url = self
-            .ingest
-            .sources
-            .get(&state.source)
-            .and_then(|source| source.settings.base_url.clone());
+        let sources = self.ingest.sources.all();
+        let public_url = sources.snapshot.config().public_url.clone();
         let event_id = ids::event_id(state.now);
 
         let query = query!(store::ANNOUNCE {

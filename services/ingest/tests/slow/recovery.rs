@@ -266,7 +266,8 @@ async fn rate_limit_postpones_a_run_and_counts_no_attempt() {
 #[tokio::test]
 async fn missing_permission_is_named_without_the_token() {
     let provider = GitHub::start().await;
-    let relay = start(&provider, "").await;
+    let addresses = "public_url: https://console.example\ningest_url: https://tunnel.example\n";
+    let relay = start(&provider, addresses).await;
     let deliveries = format!("{HOOK}/deliveries");
     provider.api.respond(
         &deliveries,
@@ -286,7 +287,9 @@ async fn missing_permission_is_named_without_the_token() {
         )
         .await;
     assert_eq!(event.get::<_, &str>(0), "recovery.failed");
-    assert!(event.get::<_, &str>(1).contains(problem));
+    let body: &str = event.get(1);
+    assert!(body.contains(problem));
+    assert!(body.contains("https://console.example/"), "{body}");
 
     for text in [&denied.stderr, &relay.ingest().logs()] {
         assert!(!text.contains(TOKEN), "{text}");

@@ -184,6 +184,9 @@ pub struct Trial {
     pub oldest_at: Option<OffsetDateTime>,
     /// How many events are excluded only because they lack a field that the filter negates.
     lacking_field: i64,
+    /// Whether the form with `$not` would lose an event. It does if the negated field is in a list,
+    /// and only some of the elements have the value.
+    loses_with_not: bool,
 }
 
 /// Applies a filter to the newest events of a source.
@@ -200,11 +203,12 @@ pub(crate) async fn try_filter(
     let visit = move |(trial, recent): &mut (Trial, RecentEvents), event: Event| {
         let document = Document::event(&filter_input(&event));
         let is_match = count_event(&mut trial.preview, &applied, &event, &document);
-        if !is_match
-            && let Some(lenient) = &lenient
-            && lenient.matches(&document)
-        {
-            trial.lacking_field += 1;
+        if let Some(lenient) = &lenient {
+            match (is_match, lenient.matches(&document)) {
+                (false, true) => trial.lacking_field += 1,
+                (true, false) => trial.loses_with_not = true,
+                _ => {}
+            }
         }
         if is_match && trial.rows.len() < MAX_ROWS {
             trial.rows.push(PreviewRow::of(&schemes, &event));
@@ -253,9 +257,14 @@ fn hint(filter: &Filter, trial: &Trial, recent: &RecentEvents) -> Option<String>
     if trial.lacking_field > 0
         && let Some(lenient) = filter.allowing_missing_fields()
     {
+        let replacement = if trial.loses_with_not {
+            format!(r#"{{"$or":[{filter},{lenient}]}}"#)
+        } else {
+            lenient.to_string()
+        };
         texts.push(format!(
             "`!=` matches only events that have the field, so the filter also leaves out {} \
-             without it. To keep those, use this filter instead: `{lenient}`",
+             without it. To keep those, use this filter instead: `{replacement}`",
             counted(trial.lacking_field, "event")
         ));
     }

@@ -137,7 +137,7 @@ async fn event_without_a_subscription_says_how_to_get_it() {
         &text,
         &[
             "No subscription for this source",
-            "hooksctl forward alpha --to localhost:3000/webhooks",
+            "hooksctl forward alpha --to :3000/webhooks",
             "New subscription",
         ],
     );

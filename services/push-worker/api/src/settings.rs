@@ -403,6 +403,10 @@ impl SubscriptionSettings {
         if let Err(error) = hooks_core::api::name::check(name) {
             reject("name", error);
         }
+        if name.starts_with('-') {
+            let message = "must not begin with a dash, because commands would read it as an option";
+            reject("name", message.into());
+        }
         if let Err(error) = signing.check() {
             reject("signing", error);
         }

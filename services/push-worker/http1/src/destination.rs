@@ -97,7 +97,10 @@ pub enum Blocked {
         host: &'static str,
     },
     /// An address that is neither public nor allowed by the policy.
-    #[error("{address} is {kind}; to allow it, add it to push.allow_destinations")]
+    #[error(
+        "{address} is {kind}; to allow it, add it to push.allow_destinations (in the all-in-one \
+         image, to HOOKS_ALLOW_DESTINATIONS)"
+    )]
     Address {
         /// The address as given or resolved.
         address: IpAddr,

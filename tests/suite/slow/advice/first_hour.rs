@@ -92,6 +92,63 @@ async fn events_without_a_negated_field_are_counted_apart_and_can_be_kept() {
 }
 
 #[tokio::test]
+async fn filter_that_keeps_missing_fields_loses_no_event_with_a_list() {
+    let relay = push_relay(SHOP).await;
+    let bodies = [
+        r#"{"items": [{"sku": "A"}]}"#,
+        r#"{"items": [{"sku": "A"}, {"sku": "B"}]}"#,
+        "{}",
+    ];
+    store(&relay, &bodies).await;
+
+    let try_filter = ["filters", "try", "shop", "--where", "items.sku!=A"];
+    let preview = relay.ctl(&try_filter).await;
+    let lenient = ["--after", "0", "--where", code(&preview.stderr, "{")];
+    relay.add_subscription("shop", "app", &lenient).await;
+
+    let delivered = "select string_agg(sequence::text, ' ' order by sequence) from deliveries
+        where state = 'delivered'";
+    relay.db.wait_for(delivered, "2 3").await;
+}
+
+#[tokio::test]
+async fn replay_to_a_subscription_of_another_source_warns() {
+    let sources = format!("{SHOP}\n  hub: {{verifier: github, secret: KEY}}");
+    let relay = push_relay(&sources).await;
+    relay.add_subscription("hub", "app", &[]).await;
+    store(&relay, &["{}"]).await;
+
+    let replay = ["replay", "shop/1", "--subscription", "app", "--yes"];
+    let replayed = relay.ctl(&replay).await;
+
+    let warning = "it subscribes to hub, so its handler may not expect events of shop";
+    assert!(replayed.stderr.contains(warning), "{replayed:?}");
+}
+
+#[tokio::test]
+async fn invitation_without_sources_says_that_its_user_will_see_nothing() {
+    let relay = push_relay(SHOP).await;
+
+    for (options, is_noted) in [(&[][..], true), (&["--scope", "shop"], false)] {
+        let invited = relay.ctl(&[&["invites", "add"], options].concat()).await;
+        let has_note = invited.stderr.contains("will see no events");
+        assert_eq!(has_note, is_noted, "{invited:?}");
+    }
+}
+
+#[tokio::test]
+async fn subscription_cannot_have_a_name_that_commands_would_read_as_an_option() {
+    let relay = push_relay(SHOP).await;
+
+    let url = relay.receiver.url("/app");
+    let add = ["subscriptions", "add", "shop", &url, "--name=--yes"];
+    let rejected = relay.try_ctl_with(&add, &[]).await;
+
+    assert!(!rejected.status.success());
+    assert!(rejected.stderr.contains("begin with a dash"), "{rejected:?}");
+}
+
+#[tokio::test]
 async fn form_takes_a_filter_in_json_beside_ticked_types() {
     let relay = push_relay("  hub: {verifier: github, secret: KEY}").await;
     let url = relay.receiver.url("/app");

@@ -15,9 +15,12 @@ use hooks_inspector_api::config::parse_heartbeat_url;
 use hooks_push_api::config::parse_destinations;
 use hooks_push_api::retention;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// The variable from which the built-in file takes the retention.
 const RETENTION: &str = "HOOKS_RETENTION";
+/// Its smallest value. Somebody who writes `6m` means months, and must not lose their events.
+const MIN_RETENTION: Duration = Duration::from_hours(1);
 
 /// Check the settings of the all-in-one image, and migrate its database
 ///
@@ -62,9 +65,7 @@ pub(crate) async fn run(args: Args) -> Result<()> {
     if args.built_in {
         record_built_in_file(&connection, &config.hash).await?;
     }
-    if uses_variable(&file_text, RETENTION) && variable(RETENTION).is_none() {
-        check_retention_is_unchanged(&connection, config.retention).await?;
-    }
+    check_retention_is_not_forgotten(&connection, &file_text, config.retention).await?;
     if !accepts_new_key {
         check_keys(&connection, &keyring, &config).await?;
     }
@@ -104,8 +105,8 @@ fn check_variables(file_text: &str) -> Result<()> {
 
     check(
         RETENTION,
-        |text| Retention::parse(text).is_ok(),
-        "a duration such as 90d, or to forever",
+        is_valid_retention,
+        "a duration of at least an hour, such as 90d (m means minutes), or to forever",
     )?;
     check(
         "HOOKS_HEARTBEAT_URL",
@@ -119,20 +120,42 @@ fn check_variables(file_text: &str) -> Result<()> {
     )
 }
 
-/// Fails if the file's default would replace the retention that the variable has set before.
-async fn check_retention_is_unchanged(connection: &Connection, default: Retention) -> Result<()> {
-    let last_used = retention::last_used(connection).await?;
-
-    if let Some(last_used) = last_used
-        && last_used != default
-    {
-        bail!(
-            "this database was run with a retention of {last_used}, but {RETENTION} is not set; \
-             set {RETENTION} to {last_used}, or to {default} if hooks should delete events after \
-             that time"
-        );
+fn is_valid_retention(text: &str) -> bool {
+    match Retention::parse(text) {
+        Ok(Retention::For(duration)) => duration >= MIN_RETENTION,
+        Ok(Retention::Forever) => true,
+        Err(_) => false,
     }
-    Ok(())
+}
+
+/// Fails if a default would replace the retention with which the database was last run.
+async fn check_retention_is_not_forgotten(
+    connection: &Connection,
+    file_text: &str,
+    retention: Retention,
+) -> Result<()> {
+    let last_used = retention::last_used(connection).await?;
+    let Some(last_used) = last_used else {
+        return Ok(());
+    };
+    if last_used == retention {
+        return Ok(());
+    }
+
+    let lacks_variable = uses_variable(file_text, RETENTION) && variable(RETENTION).is_none();
+    let file: serde_yaml::Value = serde_yaml::from_str(file_text)?;
+    let forgotten = if lacks_variable {
+        RETENTION
+    } else if file[Retention::KEY].is_null() {
+        "`retention` in your hooks.yaml"
+    } else {
+        return Ok(());
+    };
+
+    bail!(
+        "this database was run with a retention of {last_used}, but {forgotten} is not set; \
+         set it to {last_used}, or to {retention} if hooks should delete events after that time"
+    )
 }
 
 async fn connect(config: &WholeConfig) -> Result<Connection> {

@@ -81,7 +81,7 @@ pub fn setup(source: &Source) -> Vec<String> {
     if let Some(cli) = &setup.cli
         && is_on_this_machine(&url)
     {
-        let command = cli.forward_command(&printable(&url));
+        let command = cli.forward_command(&quoted(&url));
         lines.push(format!("\n{}\n  {command}\n\n{}", cli.text, cli.secret));
         lines.push(format!("Documentation: {}", setup.docs));
         return lines;

@@ -135,9 +135,10 @@ pub fn provider_cli(context: &RequestContext, preset: Preset) -> Option<&'static
     preset.setup?.cli.as_ref()
 }
 
-/// The command that sends the new events of a source to a handler on the user's machine.
+/// The command that sends the new events of a source to a handler on the user's machine. It names
+/// no host, because in Compose `localhost` is the container of hooksctl.
 pub fn forward_command(source: &str) -> String {
-    format!("hooksctl forward {source} --to localhost:3000/webhooks")
+    format!("hooksctl forward {source} --to :3000/webhooks")
 }
 
 /// The user's receiver in a picture of the flow, with what the sources have right now.

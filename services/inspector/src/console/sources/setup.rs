@@ -18,9 +18,12 @@ use crate::ui::layout::{crumb, finding, notice, saved_warnings, sentence};
 use crate::ui::links::{event_path, new_subscription_path};
 use crate::ui::task::{self, FlowEnd, Step, TaskPage, flow, heading};
 use crate::ui::words::{Tone, date_time, prose};
+use hooks_core::net::remote::is_loopback;
+use hooks_inspector_api::shell::quoted;
 use hooks_inspector_api::sources::{ChangedSource, RejectedRequest, Source, SourceStatus};
 use hooks_verify::{Preset, ProviderCli};
 use maud::{Markup, html};
+use url::Url;
 
 /// How often the page looks for a new request, in seconds.
 const REFRESH_SECONDS: u8 = 2;
@@ -185,6 +188,11 @@ impl<'a> SetupPage<'a> {
 
     /// The provider's own program, if that is the easiest way to get its events here.
     fn cli(&self) -> Option<&'static ProviderCli> {
+        if let Some(url) = &self.source.url
+            && !is_loopback(&Url::parse(url).ok()?)
+        {
+            return None;
+        }
         provider_cli(self.context, self.preset?)
     }
 
@@ -370,7 +378,7 @@ impl<'a> SetupPage<'a> {
             is_done,
             content: html! {
                 p { (prose(&cli.text)) }
-                (task::command("listen", &cli.forward_command(&url)))
+                (task::command("listen", &cli.forward_command(&quoted(&url))))
                 details {
                     summary { "Use a public address instead" }
                     (guide::ways_to_a_public_address(self.context))

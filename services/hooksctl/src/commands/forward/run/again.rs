@@ -187,9 +187,11 @@ impl Run {
             self.give_up(message, attempt);
         }
 
-        // Another `r` would send the same expired signature, so the command can't wait for the end.
-        if attempt.expired.is_some() && attempt.status().is_some() {
-            let signature = FreshSignature::for_failed_attempt(attempt, message);
+        // Another `r` would send the same signature, so the command can't wait for the end.
+        let signature = FreshSignature::for_failed_attempt(attempt, message);
+        let is_expired = attempt.expired.is_some() && attempt.status().is_some();
+        let is_refused = signature.is_some() && matches!(attempt.status(), Some(401 | 403));
+        if is_expired || is_refused {
             self.report
                 .suggest(&Ranges::from(sequence..=sequence), signature);
         }
