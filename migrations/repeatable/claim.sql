@@ -1,5 +1,14 @@
--- The second step of a claim (services/push-worker/README.md). The other statements are in the
--- worker's `src/store/`.
+-- The functions of a claim (services/push-worker/README.md). Its statements are in the worker's
+-- `src/store/`.
+
+-- The time from which a rate limit fills up again after a claim. That is when the claim measured
+-- it, so that the round trip in between doesn't lower the rate. But a claim that was held up, as by
+-- a lock, sends late, and the next claim must not add the requests of all that time on top.
+create or replace function hooks_relay.rate_charged_at(measured_at timestamptz)
+    returns timestamptz
+    language sql volatile as $$
+    select greatest(measured_at, clock_timestamp() - interval '50 milliseconds')
+$$;
 
 -- Counts up to `max_found` open deliveries that have failed, among the `max_read` that are due
 -- last. Few claims need this, and as a function it costs the others nothing.

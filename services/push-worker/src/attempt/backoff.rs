@@ -10,14 +10,14 @@ pub const MAX_RETRY_AFTER: Duration = Duration::from_secs(24 * 3600);
 /// together.
 const JITTER: f64 = 0.1;
 
-/// Returns the wait after this number of attempts in a cycle, or None if there are no attempts
+/// Returns the wait after a delivery has used this much of its retry budget, or None if nothing is
 /// left. `Retry-After` can make it longer, but not shorter.
 pub fn wait(
     schedule: &RetrySchedule,
-    attempts: u32,
+    budget_used: u32,
     retry_after: Option<Duration>,
 ) -> Option<(Duration, DueReason)> {
-    let base_wait = schedule.wait_after(attempts)?;
+    let base_wait = schedule.wait_after(budget_used)?;
     let jitter = rand::rng().random_range(-JITTER..=JITTER);
     let scheduled_wait = base_wait.mul_f64(1.0 + jitter);
 

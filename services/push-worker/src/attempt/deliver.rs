@@ -83,9 +83,9 @@ fn finish(
     mut result: AttemptResult,
     began: Instant,
 ) -> FinishedAttempt {
-    let tries = job.claim.retry_budget_used.max(0) as u32 + 1;
+    let budget_used = job.claim.retry_budget_used.max(0) as u32 + 1;
     let schedule = &job.subscription.schedule;
-    let verdict = outcome::judge(result.outcome, schedule, tries, result.retry_after);
+    let verdict = outcome::judge(result.outcome, schedule, budget_used, result.retry_after);
 
     let ended_at = Instant::now();
     let duration = ended_at - began;

@@ -14,11 +14,11 @@ use hooks_core::event::delivery::FailureReason;
 use hooks_push_api::{Outcome, RetrySchedule};
 use std::time::Duration;
 
-/// Decides the next step. `attempts` counts all attempts of the cycle, including this one.
+/// Decides the next step. `budget_used` is the used retry budget, including this outcome.
 pub fn judge(
     outcome: Outcome,
     schedule: &RetrySchedule,
-    attempts: u32,
+    budget_used: u32,
     retry_after: Option<Duration>,
 ) -> Verdict {
     match outcome {
@@ -28,7 +28,7 @@ pub fn judge(
         | Outcome::Timeout
         | Outcome::NetworkError
         | Outcome::NotAllowed
-        | Outcome::Unsendable => match backoff::wait(schedule, attempts, retry_after) {
+        | Outcome::Unsendable => match backoff::wait(schedule, budget_used, retry_after) {
             Some((wait, reason)) => Verdict::Retry(wait, reason),
             None => Verdict::Failed(FailureReason::Exhausted),
         },

@@ -61,7 +61,7 @@ charged as (
             when cardinality(ids) >= free_window then now() else window_full_at
         end,
         rate_left = coalesce(due.rate_left - cardinality(ids), cursor_row.rate_left),
-        rate_at = $measured_at
+        rate_at = hooks_relay.rate_charged_at($measured_at)
     from due
     where cursor_row.subscription_id = due.subscription_id and cardinality(ids) > 0
 )

@@ -31,7 +31,7 @@ charged as (
     set last_claimed_at = statement_timestamp(),
         window_full_at = now(),
         rate_left = coalesce(due.rate_left - 1, cursor_row.rate_left),
-        rate_at = $measured_at
+        rate_at = hooks_relay.rate_charged_at($measured_at)
     from due
     where cursor_row.subscription_id = due.subscription_id
 )

@@ -45,7 +45,7 @@ charged as (
         last_new_at = clock_timestamp(),
         window_full_at = case when batch.count >= free_window then now() else window_full_at end,
         rate_left = coalesce(batch.rate_left - batch.count, cursor_row.rate_left),
-        rate_at = $measured_at
+        rate_at = hooks_relay.rate_charged_at($measured_at)
     from batch
     where cursor_row.subscription_id = batch.subscription_id
 )

@@ -47,7 +47,7 @@ charged as (
     update hooks_relay.subscription_cursors cursor_row
     set last_claimed_at = clock_timestamp(),
         rate_left = coalesce(lost.rate_left - 1, cursor_row.rate_left),
-        rate_at = $measured_at
+        rate_at = hooks_relay.rate_charged_at($measured_at)
     from lost, reclaimed
     where cursor_row.subscription_id = reclaimed.subscription_id and not reclaimed.failed
 )

@@ -124,6 +124,37 @@ async fn rate_limit_holds_across_workers() {
 }
 
 #[tokio::test]
+async fn claim_that_was_held_up_leaves_no_burst_to_the_next() {
+    let rig = Rig::new().await;
+    let mut new = NewSubscription::new("one", SOURCE, "http://127.0.0.1:9/");
+    new.settings.rate = Some(1.0);
+    rig.subscribe_with(new).await;
+    rig.many_events(2).await;
+    let worker = rig.connection().await;
+
+    // With this lock, a claim can measure, but can't create a delivery.
+    let blocker = rig.db.client().await;
+    let lock = "begin; lock table deliveries in share mode";
+    blocker.batch_execute(lock).await.expect("a lock");
+    let release = async {
+        let waiting = "select count(*) from pg_stat_activity
+            where datname = current_database() and wait_event_type = 'Lock'
+                and query_start < clock_timestamp() - interval '300 milliseconds'";
+        rig.db.wait_for(waiting, "1").await;
+
+        let now = blocker.query_one("select clock_timestamp()", &[]).await;
+        blocker.batch_execute("commit").await.expect("a commit");
+        now.expect("the time").get::<_, std::time::SystemTime>(0)
+    };
+    let (claims, released_at) = tokio::join!(claim_up_to(&worker, 50), release);
+    assert_eq!(claims.len(), 1);
+
+    let credit = "select extract(epoch from $1 - rate_at)::float8 from subscription_cursors";
+    let seconds: f64 = rig.db.query_one(credit, &[&released_at]).await.get(0);
+    assert!(seconds <= 0.05, "{seconds}");
+}
+
+#[tokio::test]
 async fn large_body_is_sent_completely_and_response_is_recorded() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;

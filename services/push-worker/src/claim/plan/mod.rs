@@ -164,7 +164,8 @@ fn unordered_ceilings(subscription: &LockedSubscription, quota: Quota) -> Ceilin
         room
     };
 
-    // What each kind gets, if exactly the counted deliveries are due.
+    // What each kind gets, if exactly the counted deliveries are due. With new events, the claim has
+    // counted up to the window or `MAX_PER_SUBSCRIPTION`, and the room is never larger than that.
     let retries = max_retries.min(subscription.due_retries as usize);
     let room_for_untried = max_first_attempts.min(room - retries);
     let first_attempts = room_for_untried.min(subscription.due_first_attempts as usize);

@@ -85,12 +85,15 @@ fn delivery(delivery: &Delivery) -> Value {
         "event": format!("{}/{}", delivery.source, delivery.sequence),
         "subscription": delivery.subscription_name,
         "state": delivery.state,
-        "attempts": delivery.history_length(),
+        "attempts": delivery.attempts,
         "last_status": delivery.last_status,
         "last_outcome": delivery.last_outcome,
         "untrusted": {"last_error": delivery.last_error.as_deref().map(short)},
     });
 
+    if delivery.unsent_total > 0 {
+        object["unsent_total"] = delivery.unsent_total.into();
+    }
     if let Some(event) = delivery.replacement() {
         object["replaced_by"] = event.into();
     }
