@@ -434,7 +434,10 @@ async function variablesReplaceAnOwnFile() {
 
 async function forgottenRetentionDeletesNothing() {
   await relay.stop();
-  assert.match((await Container.errors()).join(), /HOOKS_RETENTION is not set; set it to 90d, or to 30d/);
+  assert.match(
+    (await Container.errors()).join(),
+    /HOOKS_RETENTION is not set; set it to 90d, or to 30d/,
+  );
 
   const file = `${folder}/without-variables.yaml`;
   writeFileSync(file, "public_url: ${HOOKS_PUBLIC_URL}\n");

@@ -48,9 +48,7 @@ impl Attempt {
     /// What to do if another attempt would fail for the same reason.
     pub fn advice(&self) -> Option<&'static str> {
         if self.status() == Some(404) && self.request_target == "/" {
-            return Some(
-                "--to has no path; add that of your handler, as in --to :3000/webhooks",
-            );
+            return Some("--to has no path; add that of your handler, as in --to :3000/webhooks");
         }
         self.outcome.advice()
     }

@@ -266,7 +266,9 @@ async fn suggested_commands_get_a_sample_with_a_wrong_secret_to_a_github_handler
     handler.respond_with("/webhooks", |request| {
         let expected = sign::github(RIGHT, "", "", &request.body);
         let signature = request.header("x-hub-signature-256");
-        let is_signed = expected.iter().any(|(_, value)| Some(&**value) == signature);
+        let is_signed = expected
+            .iter()
+            .any(|(_, value)| Some(&**value) == signature);
         Script::status(if is_signed { 200 } else { 401 })
     });
 
@@ -309,7 +311,10 @@ async fn command_of_stripe_quotes_the_address_and_whoami_suggests_no_login() {
     assert!(added.stderr.contains(&listen), "{added:?}");
 
     let whoami = project.run(&["whoami"]).await;
-    assert!(whoami.stderr.contains("don't have to sign in"), "{whoami:?}");
+    assert!(
+        whoami.stderr.contains("don't have to sign in"),
+        "{whoami:?}"
+    );
     stop(dev).await;
 }
 

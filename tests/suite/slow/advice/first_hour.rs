@@ -145,7 +145,10 @@ async fn subscription_cannot_have_a_name_that_commands_would_read_as_an_option()
     let rejected = relay.try_ctl_with(&add, &[]).await;
 
     assert!(!rejected.status.success());
-    assert!(rejected.stderr.contains("begin with a dash"), "{rejected:?}");
+    assert!(
+        rejected.stderr.contains("begin with a dash"),
+        "{rejected:?}"
+    );
 }
 
 #[tokio::test]
