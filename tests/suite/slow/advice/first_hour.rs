@@ -130,7 +130,8 @@ async fn invitation_without_sources_says_that_its_user_will_see_nothing() {
     let relay = push_relay(SHOP).await;
 
     for (options, is_noted) in [(&[][..], true), (&["--scope", "shop"], false)] {
-        let invited = relay.ctl(&[&["invites", "add"], options].concat()).await;
+        let invite = [&["users", "invites", "add"], options].concat();
+        let invited = relay.ctl(&invite).await;
         let has_note = invited.stderr.contains("will see no events");
         assert_eq!(has_note, is_noted, "{invited:?}");
     }
