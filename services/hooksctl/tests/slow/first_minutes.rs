@@ -256,6 +256,20 @@ async fn commands_after_adding_a_subscription_get_an_event_to_a_stripe_handler()
     stop(dev).await;
 }
 
+/// Adds a provider's source with a wrong secret, sends a sample, and then sets the right secret.
+async fn correct_secret_after_a_sample(project: &Project, provider: &str, secret: &str) {
+    std::fs::write(project.path("wrong"), "whsec_with_a_typing_error").expect("write");
+    std::fs::write(project.path("right"), secret).expect("write");
+
+    for command in [
+        &["sources", "add", provider, "--secret-file", "wrong"][..],
+        &["send", provider],
+        &["sources", "set-secret", provider, "--secret-file", "right"],
+    ] {
+        project.run(command).await.expect_success();
+    }
+}
+
 #[tokio::test]
 async fn suggested_commands_get_a_sample_with_a_wrong_secret_to_a_github_handler() {
     const RIGHT: &str = "the-secret-of-the-handler";
@@ -272,16 +286,7 @@ async fn suggested_commands_get_a_sample_with_a_wrong_secret_to_a_github_handler
         Script::status(if is_signed { 200 } else { 401 })
     });
 
-    std::fs::write(project.path("wrong"), "a-secret-with-a-typing-error").expect("write");
-    std::fs::write(project.path("right"), RIGHT).expect("write");
-    for command in [
-        "sources add github --secret-file wrong",
-        "send github",
-        "sources set-secret github --secret-file right",
-    ] {
-        let args: Vec<&str> = command.split(' ').collect();
-        project.run(&args).await.expect_success();
-    }
+    correct_secret_after_a_sample(&project, "github", RIGHT).await;
 
     let replay = async |path: &str| {
         let url = handler.url(path);
@@ -296,6 +301,15 @@ async fn suggested_commands_get_a_sample_with_a_wrong_secret_to_a_github_handler
     let rejected = replay("/webhooks").await;
     assert!(!rejected.status.success());
     follow(&project, &(rejected.stdout + &rejected.stderr)).await;
+
+    let url = handler.url("/webhooks");
+    let add = ["subscriptions", "add", "github", &url, "--name", "app"];
+    let added = project.run(&add).await.expect_success();
+    follow(&project, &added.stderr).await;
+
+    let delivered = ["deliveries", "list", "--state", "delivered"];
+    let listed = project.run(&delivered).await.expect_success();
+    assert!(listed.stdout.contains("github/2"), "{listed:?}");
     stop(dev).await;
 }
 

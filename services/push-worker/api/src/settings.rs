@@ -400,12 +400,8 @@ impl SubscriptionSettings {
         let mut reject =
             |field: &str, error: FieldError| errors.push(FieldError::new(field, error));
 
-        if let Err(error) = hooks_core::api::name::check(name) {
+        if let Err(error) = check_name(name) {
             reject("name", error);
-        }
-        if name.starts_with('-') {
-            let message = "must not begin with a dash, because commands would read it as an option";
-            reject("name", message.into());
         }
         if let Err(error) = signing.check() {
             reject("signing", error);
@@ -476,6 +472,17 @@ impl SubscriptionSettings {
         errors.extend(self.encrypted().errors(url, signing));
         errors
     }
+}
+
+/// Checks the name of a subscription, which commands take in place of its id.
+fn check_name(name: &str) -> Result<(), FieldError> {
+    if name.starts_with('-') {
+        return Err("must not begin with `-`, because commands would read it as an option".into());
+    }
+    if name.starts_with("sub_") {
+        return Err("must not begin with `sub_`, because commands would read it as an id".into());
+    }
+    hooks_core::api::name::check(name)
 }
 
 fn filter_schema() -> Schema {

@@ -138,18 +138,35 @@ async fn invitation_without_sources_says_that_its_user_will_see_nothing() {
 }
 
 #[tokio::test]
-async fn subscription_cannot_have_a_name_that_commands_would_read_as_an_option() {
+async fn subscription_cannot_have_a_name_that_commands_would_misread() {
     let relay = push_relay(SHOP).await;
-
     let url = relay.receiver.url("/app");
-    let add = ["subscriptions", "add", "shop", &url, "--name=--yes"];
-    let rejected = relay.try_ctl_with(&add, &[]).await;
 
-    assert!(!rejected.status.success());
-    assert!(
-        rejected.stderr.contains("begin with a dash"),
-        "{rejected:?}"
-    );
+    for name in ["--name=--yes", "--name=sub_renewals"] {
+        let add = ["subscriptions", "add", "shop", &url, name];
+        let rejected = relay.try_ctl_with(&add, &[]).await;
+
+        assert!(!rejected.status.success());
+        assert!(rejected.stderr.contains("must not begin"), "{rejected:?}");
+    }
+}
+
+#[tokio::test]
+async fn replay_to_a_subscription_named_all_reaches_no_other() {
+    let relay = push_relay(SHOP).await;
+    store(&relay, &["{}"]).await;
+    for name in ["all", "other"] {
+        relay.add_subscription("shop", name, &[]).await;
+    }
+    let replay = |name| ["replay", "shop/1", "--subscription", name];
+
+    let refused = relay.try_ctl_with(&replay("all"), &[]).await;
+    let option = code(&refused.stderr, "--subscription");
+    let id = option.trim_start_matches("--subscription ");
+    relay.ctl(&replay(id)).await;
+
+    let requests = |path| relay.receiver.requests_to(path).len();
+    assert_eq!(["/all", "/other"].map(requests), [1, 0]);
 }
 
 #[tokio::test]

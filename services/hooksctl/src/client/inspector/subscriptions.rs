@@ -33,6 +33,15 @@ impl Inspector {
             .await
     }
 
+    pub async fn subscription_named(&self, name: &str) -> Result<Option<Subscription>> {
+        let query = SubscriptionQuery {
+            source: None,
+            name: Some(name.to_owned()),
+        };
+        let found = self.find_subscriptions(query).await?;
+        Ok(found.into_iter().find(|one| one.settings.name == name))
+    }
+
     /// The id of the subscription with this name. An id is returned as it is.
     pub async fn subscription_id(&self, name: &str) -> Result<SubscriptionId> {
         if name.starts_with("sub_") {
@@ -44,14 +53,8 @@ impl Inspector {
             );
         }
 
-        let query = SubscriptionQuery {
-            source: None,
-            name: Some(name.to_owned()),
-        };
-        for subscription in self.find_subscriptions(query).await? {
-            if subscription.settings.name == name {
-                return Ok(subscription.id);
-            }
+        if let Some(subscription) = self.subscription_named(name).await? {
+            return Ok(subscription.id);
         }
 
         let text = format!("there is no subscription `{}`", printable(name));

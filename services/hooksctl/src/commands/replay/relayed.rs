@@ -111,6 +111,14 @@ async fn explain_empty_plan(
 /// Resolves the values of `--subscription`.
 async fn replay_targets(inspector: &Inspector, names: &[String]) -> Result<ReplayTargets> {
     if names == ["all"] {
+        if let Some(namesake) = inspector.subscription_named("all").await? {
+            let message = format!(
+                "nothing was sent: `all` means every subscription, but one has that name. To \
+                 replay to that one, use `--subscription {}`. To replay to all, rename it first",
+                namesake.id
+            );
+            return Err(CommandError::usage(message).into());
+        }
         return Ok(ReplayTargets::All);
     }
 

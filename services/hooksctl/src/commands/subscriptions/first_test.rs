@@ -9,7 +9,7 @@ use crate::discovery::ingest_url;
 use crate::output::{Hint, hooksctl, note, printable, quoted, step};
 use hooks_inspector_api::Role;
 use hooks_inspector_api::push::{FilterPreview, Subscription};
-use hooks_inspector_api::sources::SourceStatus;
+use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_push_api::settings::StartPosition;
 use hooks_verify::can_sign;
 
@@ -33,19 +33,29 @@ pub async fn suggest(
         return note(&step("Send a test message", &test));
     }
 
-    if let Some(newest) = preview.and_then(|preview| preview.examples.first()) {
-        let is_on_its_way = matches!(start, StartPosition::After(last) if last < newest.sequence);
-        if is_on_its_way {
-            return note(&step("Check that they arrive", &wait));
-        }
+    let newest = preview.and_then(|preview| preview.examples.first());
+    if let Some(newest) = newest
+        && matches!(start, StartPosition::After(last) if last < newest.sequence)
+    {
+        return note(&step("Check that they arrive", &wait));
+    }
 
+    // Stored events may be signed with the previous secret, which the handler would reject.
+    let details = inspector.source(&subscription.source).await.ok();
+    let has_new_secret = details
+        .as_ref()
+        .is_some_and(|source| source.previous_secret_expires_at.is_some());
+
+    if let Some(newest) = newest
+        && !has_new_secret
+    {
         let event = format!("{source}/{}", newest.sequence);
         let replay = hooksctl!("replay {event} --subscription {name}").needs(Role::Operator);
         note("You can test it with a stored event, but your handler will act on that event.");
         return note(&step("If that is safe", &replay));
     }
 
-    if let Some(send) = sample_command(inspector, subscription).await {
+    if let Some(send) = details.and_then(|source| sample_command(&source, subscription)) {
         note(&step("Send a sample", &send));
         return note(&step("Then check that it arrives", &wait));
     }
@@ -64,22 +74,21 @@ pub async fn suggest(
 /// The command that makes up an event for the subscription, if there is one.
 ///
 /// Only development has one, because a sample goes to every subscription of its source.
-async fn sample_command(inspector: &Inspector, subscription: &Subscription) -> Option<Hint> {
+fn sample_command(source: &Source, subscription: &Subscription) -> Option<Hint> {
     let is_development = ingest_url().is_some();
     let may_exclude_sample = subscription.settings.r#where.is_some();
     if !is_development || may_exclude_sample {
         return None;
     }
 
-    let source = inspector.source(&subscription.source).await.ok()?;
     let name = printable(&source.name);
     if source.status != SourceStatus::Active {
         return None;
     }
 
-    if is_published(&source) {
+    if is_published(source) {
         Some(hooksctl!("publish {name} test '{{}}'"))
-    } else if can_sign(verifier(&source)?) {
+    } else if can_sign(verifier(source)?) {
         Some(hooksctl!("send {name}"))
     } else {
         None

@@ -5,10 +5,12 @@ use crate::ui::fields::{Field, copyable};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::task::{FlowEnd, section};
 use crate::ui::words::prose;
+use hooks_core::net::remote::is_loopback;
 use hooks_inspector_api::shell::quoted;
 use hooks_inspector_api::sources::Source;
 use hooks_verify::{Preset, ProviderCli, SourceCredential, Verifier, VerifierSettings, presets};
 use maud::{Markup, html};
+use url::Url;
 
 /// The providers that are listed first, in this order.
 const COMMON_PROVIDERS: [&str; 9] = [
@@ -129,9 +131,15 @@ pub fn ingest_address(context: &RequestContext) -> Option<&str> {
     configured.or_else(|| local_ingest(context))
 }
 
-/// The provider's own program for development, if the relay has no public address yet.
-pub fn provider_cli(context: &RequestContext, preset: Preset) -> Option<&'static ProviderCli> {
-    local_ingest(context)?;
+/// The provider's own program for development, if the source has no public address yet.
+pub fn provider_cli(
+    context: &RequestContext,
+    source: &Source,
+    preset: Preset,
+) -> Option<&'static ProviderCli> {
+    if local_ingest(context).is_none() || has_public_address(source) {
+        return None;
+    }
     preset.setup?.cli.as_ref()
 }
 
@@ -170,9 +178,15 @@ pub fn test_command(context: &RequestContext, source: &str) -> String {
     }
 }
 
+/// Whether the source has an address that is not on this machine.
+fn has_public_address(source: &Source) -> bool {
+    let url = source.url.as_deref().and_then(|text| Url::parse(text).ok());
+    url.is_some_and(|url| !is_loopback(&url))
+}
+
 /// How providers can reach a relay that has no public address.
-pub fn public_address_hint(context: &RequestContext) -> Markup {
-    if context.state.config.ingest_url.is_some() {
+pub fn public_address_hint(context: &RequestContext, source: &Source) -> Markup {
+    if context.state.config.ingest_url.is_some() || has_public_address(source) {
         return html! {};
     }
 

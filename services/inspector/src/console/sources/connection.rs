@@ -111,7 +111,7 @@ impl<'a> Connection<'a> {
                 }
                 div.command { (copyable("send", &guide::test_command(context, name))) }
             } @else {
-                (guide::public_address_hint(context))
+                (guide::public_address_hint(context, self.source))
             }
         }
     }

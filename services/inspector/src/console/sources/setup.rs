@@ -18,12 +18,10 @@ use crate::ui::layout::{crumb, finding, notice, saved_warnings, sentence};
 use crate::ui::links::{event_path, new_subscription_path};
 use crate::ui::task::{self, FlowEnd, Step, TaskPage, flow, heading};
 use crate::ui::words::{Tone, date_time, prose};
-use hooks_core::net::remote::is_loopback;
 use hooks_inspector_api::shell::quoted;
 use hooks_inspector_api::sources::{ChangedSource, RejectedRequest, Source, SourceStatus};
 use hooks_verify::{Preset, ProviderCli};
 use maud::{Markup, html};
-use url::Url;
 
 /// How often the page looks for a new request, in seconds.
 const REFRESH_SECONDS: u8 = 2;
@@ -188,12 +186,7 @@ impl<'a> SetupPage<'a> {
 
     /// The provider's own program, if that is the easiest way to get its events here.
     fn cli(&self) -> Option<&'static ProviderCli> {
-        if let Some(url) = &self.source.url
-            && !is_loopback(&Url::parse(url).ok()?)
-        {
-            return None;
-        }
-        provider_cli(self.context, self.preset?)
+        provider_cli(self.context, self.source, self.preset?)
     }
 
     fn render(
@@ -368,7 +361,7 @@ impl<'a> SetupPage<'a> {
                 content: html! {
                     @if let Some(setup) = setup { p { (prose(&setup.url)) } }
                     div.command { (copyable("url", &url)) }
-                    (public_address_hint(self.context))
+                    (public_address_hint(self.context, self.source))
                 },
             };
         };
