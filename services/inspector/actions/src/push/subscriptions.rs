@@ -374,6 +374,10 @@ impl Edit {
         earlier: Vec<FieldError>,
     ) -> Result<(), OperatorError> {
         let mut errors = self.after.errors();
+        if self.after.name == self.before.name {
+            // Earlier versions accepted more names, and such a name must not block other changes.
+            errors.retain(|error| error.field != "name");
+        }
         check_pem(&self.after, &mut errors);
         errors.extend(self.disclosure_error());
         errors.extend(self.after.format_error(&self.source));
