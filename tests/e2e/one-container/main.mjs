@@ -433,14 +433,15 @@ async function variablesReplaceAnOwnFile() {
 }
 
 async function forgottenRetentionDeletesNothing() {
+  const builtIn = await relay.shell("cat /usr/share/hooks/hooks.yaml");
   await relay.stop();
   assert.match(
     (await Container.errors()).join(),
     /HOOKS_RETENTION is not set; set it to 90d, or to 30d/,
   );
 
-  const file = `${folder}/without-variables.yaml`;
-  writeFileSync(file, "public_url: ${HOOKS_PUBLIC_URL}\n");
+  const file = `${folder}/without-retention.yaml`;
+  writeFileSync(file, builtIn.replace(/^retention: .*/m, ""));
   const mount = ["--volume", `${file}:/etc/hooks/hooks.yaml:ro`];
   const errors = await Container.errors({ HOOKS_RETENTION: "90d" }, mount);
   assert.match(errors.join(), /HOOKS_RETENTION is set, but your hooks.yaml doesn't use it/);
