@@ -38,7 +38,8 @@ with_work as materialized (
         and (backoff_until is null or backoff_until <= statement_timestamp())
         and (not $only_proven or last_attempt_succeeded)
         and (
-            -- With a filter, new events are no work for a claim: pass_events.sql handles them.
+            -- Subscriptions with a filter get their deliveries from pass_events.sql, so new events
+            -- alone don't make them claimable.
             filter_id is null and cursor < (
                 select last_sequence from hooks_relay.source_heads where source = requested.source)
             -- Unlike `exists`, these keep the `order by` that selects their index.

@@ -9,7 +9,7 @@ use super::{
     NEWEST_UNTRIED, PUT_FIRST, QueryResult, RECLAIM, column, new_ids, read_rows,
 };
 use futures_util::future::join_all;
-use hooks_core::db::{Connection, FromRow, Transaction};
+use hooks_core::db::{Connection, FromRow, Sql, Transaction};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::timing::day::Day;
 use hooks_core::{params, query};
@@ -98,30 +98,40 @@ pub async fn take(
 ) -> Result<CommittedClaim, Error> {
     // Prepare every statement first. One that waited for its preparation would lose its place in
     // the pipeline.
-    let due_claim = DueClaim::prepare(connection, request.plans, used_tokens).await?;
-    let oldest_claim = OldestClaim::prepare(connection, request.plans, used_tokens).await?;
+    let all_plans = request.plans;
+    let max_due = |plan: &Plan<'_>| plan.ceilings.due;
+    let due_claim =
+        DeliveryClaim::prepare(connection, CLAIM_DUE, all_plans, max_due, used_tokens).await?;
+    let max_oldest = |plan: &Plan<'_>| usize::from(plan.ceilings.oldest);
+    let oldest_claim =
+        DeliveryClaim::prepare(connection, CLAIM_OLDEST, all_plans, max_oldest, used_tokens)
+            .await?;
     let mut fan_outs = Vec::new();
-    for (day, plans) in by_day_of_next_event(request.plans) {
+    for (day, plans) in by_day_of_next_event(all_plans) {
         fan_outs.push(FanOut::prepare(connection, day, plans, used_tokens).await?);
     }
     let mut event_loads = Vec::new();
-    for (day, subscriptions) in by_day_to_load(request.plans) {
+    for (day, subscriptions) in by_day_to_load(all_plans) {
         event_loads.push(EventLoad::prepare(connection, day, subscriptions).await?);
     }
     let settings_load = SettingsLoad::prepare(connection, request.to_load).await?;
     connection.statement(CONFIRM).await?;
 
     // Each of these futures sends its statements when it is first polled.
-    let claim_due = join_all(due_claim.iter().map(|due| due.claim(connection, request)));
+    let claim_due = join_all(
+        due_claim
+            .iter()
+            .map(|due| due.claim_due(connection, request)),
+    );
     let claim_oldest = join_all(
         oldest_claim
             .iter()
-            .map(|one| one.claim(connection, request)),
+            .map(|one| one.claim_oldest(connection, request)),
     );
     let claim_new = join_all(fan_outs.iter().map(|day| day.claim(connection, request)));
     let load_settings = join_all(settings_load.iter().map(|load| load.fetch(connection)));
     let load_events = join_all(event_loads.iter().map(|day| day.fetch(connection, request)));
-    let subscription_ids = column(request.plans, |plan| &plan.subscription.id);
+    let subscription_ids = column(all_plans, |plan| &plan.subscription.id);
 
     // `biased` polls them in this order, so the server runs the statements in this order.
     let (due, oldest, new, commit, settings, events, active) = tokio::join!(
@@ -145,32 +155,36 @@ pub async fn take(
     })
 }
 
-/// `claim_due.sql`, ready to be sent.
-struct DueClaim<'a> {
+/// A claim of deliveries that exist already, ready to be sent.
+struct DeliveryClaim<'a> {
     /// Never empty.
     plans: Vec<&'a Plan<'a>>,
     tokens: Vec<Uuid>,
 }
 
-impl<'a> DueClaim<'a> {
-    /// Prepares the statement. Returns None if no plan needs it.
+impl<'a> DeliveryClaim<'a> {
+    /// Prepares `statement` for the plans whose `ceiling` is above 0. Returns None if there are
+    /// none.
     async fn prepare(
         connection: &Connection,
+        statement: Sql,
         all_plans: &'a [Plan<'a>],
+        ceiling: fn(&Plan<'_>) -> usize,
         used_tokens: &mut Vec<Uuid>,
     ) -> Result<Option<Self>, Error> {
-        let plans = Vec::from_iter(all_plans.iter().filter(|plan| plan.ceilings.due > 0));
+        let plans = Vec::from_iter(all_plans.iter().filter(|plan| ceiling(plan) > 0));
         if plans.is_empty() {
             return Ok(None);
         }
 
-        connection.statement(CLAIM_DUE).await?;
-        let max_deliveries = plans.iter().map(|plan| plan.ceilings.due).sum();
+        connection.statement(statement).await?;
+        let max_deliveries = plans.iter().map(|plan| ceiling(plan)).sum();
         let tokens = new_tokens(used_tokens, max_deliveries);
         Ok(Some(Self { plans, tokens }))
     }
 
-    async fn claim(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
+    /// Runs `claim_due.sql`.
+    async fn claim_due(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
         let plans = &self.plans;
         connection
             .rows(query!(CLAIM_DUE {
@@ -189,33 +203,13 @@ impl<'a> DueClaim<'a> {
             }))
             .await
     }
-}
 
-/// `claim_oldest.sql`, ready to be sent.
-struct OldestClaim<'a> {
-    /// Never empty.
-    plans: Vec<&'a Plan<'a>>,
-    tokens: Vec<Uuid>,
-}
-
-impl<'a> OldestClaim<'a> {
-    /// Prepares the statement. Returns None if no plan needs it.
-    async fn prepare(
+    /// Runs `claim_oldest.sql`.
+    async fn claim_oldest(
+        &self,
         connection: &Connection,
-        all_plans: &'a [Plan<'a>],
-        used_tokens: &mut Vec<Uuid>,
-    ) -> Result<Option<Self>, Error> {
-        let plans = Vec::from_iter(all_plans.iter().filter(|plan| plan.ceilings.oldest));
-        if plans.is_empty() {
-            return Ok(None);
-        }
-
-        connection.statement(CLAIM_OLDEST).await?;
-        let tokens = new_tokens(used_tokens, plans.len());
-        Ok(Some(Self { plans, tokens }))
-    }
-
-    async fn claim(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
+        request: &TakeRequest<'_>,
+    ) -> QueryResult {
         let plans = &self.plans;
         connection
             .rows(query!(CLAIM_OLDEST {

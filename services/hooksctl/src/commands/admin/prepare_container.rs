@@ -19,7 +19,8 @@ use std::time::Duration;
 
 /// The variable from which the built-in file takes the retention.
 const RETENTION: &str = "HOOKS_RETENTION";
-/// Its smallest value. Somebody who writes `6m` means months, and must not lose their events.
+/// The shortest retention that the variable accepts. Somebody who writes `6m` probably means six
+/// months, and six minutes would delete their events.
 const MIN_RETENTION: Duration = Duration::from_hours(1);
 
 /// Check the settings of the all-in-one image, and migrate its database

@@ -12,7 +12,7 @@ use crate::push::{credential, rights, store, timeout};
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
 use hooks_core::db::{Connection, unless_locked};
-use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
+use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_core::event::header;
 use hooks_http1::destination::origin;
 use hooks_inspector_api::push::{
@@ -426,11 +426,12 @@ async fn open_requests(context: &RequestContext, filter: &BulkFilter) -> Result<
     };
 
     let selected = visible(context, filter.source.as_deref()).await?;
-    let all_ids = selected.iter().map(|one| &one.id);
-    let ids: Vec<&SubscriptionId> = all_ids.filter(|other| *other == id).collect();
+    if !selected.iter().any(|one| one.id == *id) {
+        return Ok(0);
+    }
 
     let db = context.connection().await?;
-    Ok(store::status::open_requests(&db, &ids).await?)
+    Ok(store::status::open_requests(&db, id).await?)
 }
 
 /// The sources to which an operator's bulk retry is limited. `None` for an administrator.

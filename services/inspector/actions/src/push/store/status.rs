@@ -15,7 +15,7 @@ hooks_core::statements! {
 
     OPEN_REQUESTS =
         "select count(*) as requests from hooks_relay.deliveries
-         where subscription_id = any($ids) and state = 'processing'";
+         where subscription_id = $id and state = 'processing'";
 
     /// A delivery with its subscription's ordering key. Finds no replay from another source,
     /// because the caller may not be allowed to see that event.
@@ -83,12 +83,12 @@ pub async fn activity(
     Ok(activities)
 }
 
-/// Counts the deliveries of these subscriptions that are being sent.
+/// Counts the deliveries of a subscription that are being sent.
 ///
 /// # Errors
 /// If the statement fails.
-pub async fn open_requests(db: &Connection, ids: &[&SubscriptionId]) -> Result<i64, StoreError> {
-    let row = db.row(query!(OPEN_REQUESTS { ids })).await?;
+pub async fn open_requests(db: &Connection, id: &SubscriptionId) -> Result<i64, StoreError> {
+    let row = db.row(query!(OPEN_REQUESTS { id })).await?;
     Ok(row.map_or(0, |row| row.get("requests")))
 }
 
