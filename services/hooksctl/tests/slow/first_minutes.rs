@@ -207,6 +207,21 @@ async fn commands_of_the_banner_get_an_event_to_the_receiver() {
     stop(dev).await;
 }
 
+#[tokio::test]
+async fn commands_after_subscribing_to_a_source_of_the_file_get_an_event_to_the_receiver() {
+    let project = Project::new();
+    let dev = project.start(&[]).await;
+    let receiver = Receiver::start().await;
+
+    let url = receiver.url("/webhooks");
+    let add = ["subscriptions", "add", "demo", &url, "--name", "app"];
+    let added = project.run(&add).await.expect_success();
+    follow(&project, &added.stderr).await;
+
+    assert_eq!(receiver.requests_to("/webhooks").len(), 1);
+    stop(dev).await;
+}
+
 /// Responds as a handler that checks Stripe's signature, and then reads `data.object`.
 fn stripe_handler(request: &Request) -> Script {
     let signature = request.header("stripe-signature").unwrap_or_default();

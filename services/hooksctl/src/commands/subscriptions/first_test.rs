@@ -4,14 +4,15 @@
 //! provider's fields, so a correct handler can fail on it.
 
 use crate::client::Inspector;
-use crate::client::definition::{is_published, verifier};
+use crate::client::definition::Definition;
+use crate::client::signing::config_file;
 use crate::discovery::ingest_url;
 use crate::output::{Hint, hooksctl, note, printable, quoted, step};
 use hooks_inspector_api::Role;
 use hooks_inspector_api::push::{FilterPreview, Subscription};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_push_api::settings::StartPosition;
-use hooks_verify::can_sign;
+use hooks_verify::{can_sign, is_published};
 
 /// Prints the commands that get a first event to the receiver and show its response.
 ///
@@ -55,7 +56,9 @@ pub async fn suggest(
         return note(&step("If that is safe", &replay));
     }
 
-    if let Some(send) = details.and_then(|source| sample_command(&source, subscription)) {
+    if let Some(source) = &details
+        && let Some(send) = sample_command(source, subscription).await
+    {
         note(&step("Send a sample", &send));
         return note(&step("Then check that it arrives", &wait));
     }
@@ -74,7 +77,7 @@ pub async fn suggest(
 /// The command that makes up an event for the subscription, if there is one.
 ///
 /// Only development has one, because a sample goes to every subscription of its source.
-fn sample_command(source: &Source, subscription: &Subscription) -> Option<Hint> {
+async fn sample_command(source: &Source, subscription: &Subscription) -> Option<Hint> {
     let is_development = ingest_url().is_some();
     let may_exclude_sample = subscription.settings.r#where.is_some();
     if !is_development || may_exclude_sample {
@@ -86,9 +89,15 @@ fn sample_command(source: &Source, subscription: &Subscription) -> Option<Hint> 
         return None;
     }
 
-    if is_published(source) {
+    // The inspector doesn't show the verifiers of hooks.yaml, so look where `send` does.
+    let definition = Definition::find(&config_file(), &source.name)
+        .await
+        .ok()??;
+    let verifier = definition.settings().verifier;
+
+    if is_published(&verifier) {
         Some(hooksctl!("publish {name} test '{{}}'"))
-    } else if can_sign(verifier(source)?) {
+    } else if can_sign(&verifier) {
         Some(hooksctl!("send {name}"))
     } else {
         None
