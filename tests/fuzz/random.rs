@@ -4,7 +4,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 /// Texts that often cause bugs in parsers.
-const NASTY: [&[u8]; 26] = [
+const EDGE_CASES: [&[u8]; 26] = [
     b"",
     b" ",
     b"=",
@@ -57,7 +57,7 @@ impl Random {
 
     pub fn bytes(&mut self, max: usize) -> Vec<u8> {
         match self.below(4) {
-            0 => self.pick(&NASTY).to_vec(),
+            0 => self.pick(&EDGE_CASES).to_vec(),
             1 => (0..self.below(max)).map(|_| self.0.random()).collect(),
             2 => (0..self.below(max))
                 .map(|_| self.0.random_range(b' '..=b'~'))

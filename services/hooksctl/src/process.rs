@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn only_the_same_process_matches_its_identity() {
-        let _turn = TURN.blocking_lock();
+        let _permit = TURN.blocking_lock();
         let mut child = sleeper("/here/.hooks");
         let pid = child.id() as i32;
 

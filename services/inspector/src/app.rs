@@ -14,7 +14,7 @@ use hooks_core::event::body_memory::DownloadMemory;
 use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::{Server, ServerOptions};
-use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
+use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::tasks::restarting;
 use hooks_core::{Clock, ExposeSecret as _};
@@ -77,7 +77,7 @@ impl Default for Dependencies {
 #[derive(Debug)]
 pub struct Running {
     /// What all services have: ports, metrics, readiness and background tasks.
-    pub skeleton: Skeleton,
+    pub runtime: ServiceRuntime,
     server: Server,
     state: State,
 }
@@ -118,14 +118,14 @@ pub fn build(
         connections,
         CONNECTION_WAIT,
     );
-    let (mut skeleton, listener) = Skeleton::start(
+    let (mut runtime, listener) = ServiceRuntime::start(
         Service::Inspector,
         &config,
         addresses,
         &pool,
         &[SECRET_KEYS],
     )?;
-    let stopping = skeleton.shutdown.clone();
+    let stopping = runtime.shutdown.clone();
 
     let standby = standby_target.map(|target| {
         let standby = Standby::new(
@@ -134,10 +134,10 @@ pub fn build(
             connections,
             pool.clone(),
         );
-        standby.watched(&skeleton.readiness, &skeleton.metrics, &stopping)
+        standby.watched(&runtime.readiness, &runtime.metrics, &stopping)
     });
 
-    let key_check = check_keys(&skeleton, &pool, keyring.as_ref())?;
+    let key_check = check_keys(&runtime, &pool, keyring.as_ref())?;
 
     let state = State::new(ProcessState {
         live_config: RwLock::new(Arc::new(config.clone())),
@@ -164,13 +164,13 @@ pub fn build(
         runtime: Handle::current(),
     });
 
-    spawn_tasks(&mut skeleton, &state, target, listen_target);
+    spawn_tasks(&mut runtime, &state, target, listen_target);
     let server =
-        serve(listener, &skeleton, state.clone()).map_err(|error| skeleton.cannot_serve(error))?;
-    skeleton.essential.spawn("HTTP server", server.ended());
+        serve(listener, &runtime, state.clone()).map_err(|error| runtime.cannot_serve(error))?;
+    runtime.essential.spawn("HTTP server", server.ended());
 
     Ok(Running {
-        skeleton,
+        runtime,
         server,
         state,
     })
@@ -178,20 +178,20 @@ pub fn build(
 
 /// Starts to check the keys. An inspector without any is ready, but can't store secrets.
 fn check_keys(
-    skeleton: &Skeleton,
+    runtime: &ServiceRuntime,
     pool: &Pool,
     keyring: Option<&Keyring>,
 ) -> Result<Option<KeyCheck>, StartError> {
     if keyring.is_none() {
         let note = "HOOKS_SECRET_KEYS is not set: creating subscriptions and rotating their \
             secrets is disabled";
-        skeleton.readiness.note(SECRET_KEYS, Some(note.to_owned()));
-        skeleton.readiness.pass(SECRET_KEYS);
+        runtime.readiness.note(SECRET_KEYS, Some(note.to_owned()));
+        runtime.readiness.pass(SECRET_KEYS);
         return Ok(None);
     }
 
     let needed = NeededSecrets::OfSubscriptions;
-    let check = KeyCheck::start(skeleton, pool.clone(), keyring.cloned(), needed)?;
+    let check = KeyCheck::start(runtime, pool.clone(), keyring.cloned(), needed)?;
     Ok(Some(check))
 }
 
@@ -201,13 +201,13 @@ fn env_var(name: &str) -> Option<String> {
 
 /// Starts the background tasks, which run until shutdown.
 fn spawn_tasks(
-    skeleton: &mut Skeleton,
+    runtime: &mut ServiceRuntime,
     state: &State,
     primary: Target,
     listen_target: Option<Target>,
 ) {
     let follower_state = state.clone();
-    skeleton.follow_sources(&state.live_sources, move |_| {
+    runtime.follow_sources(&state.live_sources, move |_| {
         // `current` compiles the changed sources, so that no request has to.
         let state = follower_state.current();
         async move { state.store_oidc_policy().await }
@@ -223,7 +223,7 @@ fn spawn_tasks(
     });
     let evaluator = restarting("alerts", {
         let state = state.clone();
-        let metrics = alerts::metrics::Metrics::register(&skeleton.metrics);
+        let metrics = alerts::metrics::Metrics::register(&runtime.metrics);
         async move || alerts::run(state.clone(), metrics.clone()).await
     });
     let oidc_policy = restarting("single sign-on", {
@@ -235,7 +235,7 @@ fn spawn_tasks(
         async move || run_feed(&state, listen_target.clone()).await
     });
 
-    skeleton.tasks.extend([
+    runtime.tasks.extend([
         tokio::spawn(indexer),
         tokio::spawn(sampler),
         tokio::spawn(evaluator),
@@ -262,10 +262,10 @@ async fn restore_oidc_policy(state: State) {
     state.stopping.run_until_cancelled(task).await;
 }
 
-fn serve(listener: TcpListener, skeleton: &Skeleton, state: State) -> std::io::Result<Server> {
+fn serve(listener: TcpListener, runtime: &ServiceRuntime, state: State) -> std::io::Result<Server> {
     let state = web::Data::new(state);
     let options = ServerOptions::public(
-        &skeleton.metrics,
+        &runtime.metrics,
         UNAUTHENTICATED_BYTES,
         &state.config.trusted_proxies,
     );
@@ -326,8 +326,8 @@ impl service::RunningService for Running {
         Ok(())
     }
 
-    fn skeleton(&self) -> &Skeleton {
-        &self.skeleton
+    fn runtime(&self) -> &ServiceRuntime {
+        &self.runtime
     }
 
     async fn reload(&self, config: &InspectorConfig) -> Result<ReloadOutcome, StartError> {
@@ -343,8 +343,8 @@ impl service::RunningService for Running {
     }
 
     async fn stop(self) {
-        self.skeleton.begin_shutdown();
+        self.runtime.begin_shutdown();
         self.server.stop().await;
-        self.skeleton.stop().await;
+        self.runtime.stop().await;
     }
 }

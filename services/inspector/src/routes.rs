@@ -100,7 +100,7 @@ fn events_pages() -> Vec<Route> {
     vec![
         route!(Get "/events" Reader list::show),
         route!(Get "/events/live" Reader list::live::stream).media(&["text/event-stream"]),
-        route!(Get "/events/laptop" Reader list::live::laptop_results),
+        route!(Get "/events/forward-results" Reader list::live::forward_results),
         route!(Get "/events/export" Reader list::export::download)
             .media(&[hooks_subscribe_api::export::MEDIA_TYPE]),
         route!(Get "/events/replay" Reader replay::show),
@@ -254,8 +254,8 @@ fn push_pages() -> Vec<Route> {
         route!(Post "/subscriptions/{id}/test" Operator subscriptions::list::test),
         route!(Get "/subscriptions/{id}/tests/{test}" Operator subscriptions::list::show_test),
         route!(Get "/subscriptions/{id}/findings" Reader subscriptions::findings::show),
-        route!(Post "/subscriptions/{id}/trial" Admin subscriptions::created::trial::start),
-        route!(Get "/subscriptions/{id}/trial" Admin subscriptions::created::trial::show),
+        route!(Post "/subscriptions/{id}/test-delivery" Admin subscriptions::created::test_delivery::start),
+        route!(Get "/subscriptions/{id}/test-delivery" Admin subscriptions::created::test_delivery::show),
         route!(
             Get "/subscriptions/{id}/rotate-secret"
             Admin subscriptions::settings::confirm_rotation

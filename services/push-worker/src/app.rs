@@ -45,7 +45,7 @@ use hooks_core::db::{
 use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::{Server, ServerOptions};
-use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
+use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::tasks::restarting;
 use hooks_core::telemetry::admin;
@@ -78,7 +78,7 @@ const HEALTH_QUEUE_LENGTH: usize = 1024;
 #[derive(Debug)]
 pub struct Running {
     /// What every service has: readiness, metrics, side tasks and the shutdown signal.
-    pub skeleton: Skeleton,
+    pub runtime: ServiceRuntime,
     delivery_tasks: DeliveryTasks,
     worker_config: watch::Sender<Arc<WorkerConfig>>,
     schedule: watch::Sender<Arc<Schedule>>,
@@ -103,8 +103,8 @@ impl service::RunningService for Running {
         check_declared(config)
     }
 
-    fn skeleton(&self) -> &Skeleton {
-        &self.skeleton
+    fn runtime(&self) -> &ServiceRuntime {
+        &self.runtime
     }
 
     /// Applies a new configuration. Open requests end with the one that they began with, so this
@@ -131,14 +131,14 @@ impl service::RunningService for Running {
     }
 
     async fn stop(self) {
-        self.skeleton.begin_shutdown();
+        self.runtime.begin_shutdown();
 
         let limit = self.worker_config.borrow().push.limits.drain;
         self.delivery_tasks.drain(limit).await;
 
         self.dependencies.spans.clone().stop().await;
         self.server.stop().await;
-        self.skeleton.stop().await;
+        self.runtime.stop().await;
     }
 }
 
@@ -170,7 +170,7 @@ pub async fn build(
 
     hooks_core::server::raise_descriptors();
     let pool = connection_pool(&target, &config);
-    let (mut skeleton, listener) = Skeleton::start(
+    let (mut runtime, listener) = ServiceRuntime::start(
         Service::PushWorker,
         &config,
         addresses,
@@ -178,24 +178,24 @@ pub async fn build(
         &[status::PROTOCOL, CLAIMS, SECRET_KEYS],
     )?;
     log::info!(
-        worker:% = skeleton.instance.id, concurrency = config.push.concurrency;
+        worker:% = runtime.instance.id, concurrency = config.push.concurrency;
         "claiming deliveries under this name"
     );
 
     let needed_secrets = NeededSecrets::OfSubscriptions;
     let key_check = KeyCheck::start(
-        &skeleton,
+        &runtime,
         pool.clone(),
         Some(keyring.clone()),
         needed_secrets,
     )?;
 
-    let metrics = Metrics::register(&skeleton.metrics);
+    let metrics = Metrics::register(&runtime.metrics);
     let sources = LiveSources::new(&config, pool.clone(), None);
     let wakers = Wakers::default();
     let parts = SharedParts {
         identity: WorkerIdentity {
-            name: skeleton.instance.id.to_string(),
+            name: runtime.instance.id.to_string(),
             protocol: dependencies.protocol,
         },
         config: LiveConfig(worker_config.subscribe()),
@@ -203,7 +203,7 @@ pub async fn build(
             &config,
             wakers.clone(),
             sources.clone(),
-            skeleton.shutdown.clone(),
+            runtime.shutdown.clone(),
         )?,
         network: Network {
             resolver: Arc::new(DnsCache::new(dependencies.resolver.clone())),
@@ -224,23 +224,23 @@ pub async fn build(
         wakers,
     };
 
-    let delivery_tasks = parts.start_delivery_tasks(&skeleton, &target, dependencies.spans.clone());
-    parts.start_side_tasks(&mut skeleton);
+    let delivery_tasks = parts.start_delivery_tasks(&runtime, &target, dependencies.spans.clone());
+    parts.start_side_tasks(&mut runtime);
 
     // Maintenance can be aborted at any point, because the next round finishes its work.
     let maintenance = maintenance::spawn(
         schedule.subscribe(),
-        skeleton.readiness.clone(),
-        skeleton.shutdown.clone(),
+        runtime.readiness.clone(),
+        runtime.shutdown.clone(),
     );
-    skeleton.tasks.extend([maintenance]);
+    runtime.tasks.extend([maintenance]);
 
-    follow_sources(&mut skeleton, &parts.sources, parts.wakers);
-    let server = serve_health(listener).map_err(|error| skeleton.cannot_serve(error))?;
-    skeleton.essential.spawn("HTTP server", server.ended());
+    follow_sources(&mut runtime, &parts.sources, parts.wakers);
+    let server = serve_health(listener).map_err(|error| runtime.cannot_serve(error))?;
+    runtime.essential.spawn("HTTP server", server.ended());
 
     Ok(Running {
-        skeleton,
+        runtime,
         delivery_tasks,
         worker_config,
         schedule,
@@ -298,7 +298,7 @@ impl SharedParts {
     /// health.
     fn start_delivery_tasks(
         &self,
-        skeleton: &Skeleton,
+        runtime: &ServiceRuntime,
         target: &Target,
         spans: Spans,
     ) -> DeliveryTasks {
@@ -313,7 +313,7 @@ impl SharedParts {
             pool: self.pool.clone(),
             large_bodies: large_bodies(),
             spans,
-            shutdown: skeleton.shutdown.clone(),
+            shutdown: runtime.shutdown.clone(),
         });
 
         let limits = self.limits(concurrency);
@@ -335,7 +335,7 @@ impl SharedParts {
                 health: health_sender.clone(),
                 metrics: self.metrics.clone(),
             },
-            readiness: skeleton.readiness.clone(),
+            readiness: runtime.readiness.clone(),
             state: ClaimerState::default(),
         };
 
@@ -345,7 +345,7 @@ impl SharedParts {
             self.wakers.work.clone(),
             health_sender,
             self.metrics.clone(),
-            skeleton.readiness.clone(),
+            runtime.readiness.clone(),
         );
         let tracker = HealthTracker {
             pool: self.pool.clone(),
@@ -357,10 +357,10 @@ impl SharedParts {
         let totals = TotalsWriter::new(recorder.counter(), self.pool.clone(), worker);
         let recording_ended = CancellationToken::new();
 
-        let shutdown = &skeleton.shutdown;
+        let shutdown = &runtime.shutdown;
         let claiming = self.key_check.gate(shutdown, claimer.run(shutdown.clone()));
 
-        let essential = &skeleton.essential;
+        let essential = &runtime.essential;
         DeliveryTasks {
             claimer: essential.spawn("claimer", claiming),
             recorder: essential.spawn("recorder", recorder.run(report_receiver, script_queue)),
@@ -382,7 +382,7 @@ impl SharedParts {
     }
 
     /// Starts the tasks that own no claim, so that a shutdown need not drain them.
-    fn start_side_tasks(&self, skeleton: &mut Skeleton) {
+    fn start_side_tasks(&self, runtime: &mut ServiceRuntime) {
         let Self {
             config,
             pool,
@@ -396,8 +396,8 @@ impl SharedParts {
             new_tests,
         } = self.wakers.clone();
         let protocol = self.identity.protocol;
-        let readiness = skeleton.readiness.clone();
-        let shutdown = skeleton.shutdown.clone();
+        let readiness = runtime.readiness.clone();
+        let shutdown = runtime.shutdown.clone();
 
         let filtering = Filtering::new(
             pool.clone(),
@@ -425,8 +425,8 @@ impl SharedParts {
         let probing = probes::run(prober, shutdown.clone());
         let testing = test_requests::run(tester, new_tests, listen.clone(), shutdown.clone());
 
-        let essential = &skeleton.essential;
-        skeleton.tasks.extend([
+        let essential = &runtime.essential;
+        runtime.tasks.extend([
             essential.spawn("probes", self.key_check.gate(&shutdown, probing)),
             filtering.start(
                 essential.clone(),
@@ -505,8 +505,8 @@ fn check_declared(config: &PushConfig) -> Result<(), StartError> {
 }
 
 /// Looks for work after each change of the sources, because it may have resumed one.
-fn follow_sources(skeleton: &mut Skeleton, sources: &LiveSources, wakers: Wakers) {
-    skeleton.follow_sources(sources, move |_| {
+fn follow_sources(runtime: &mut ServiceRuntime, sources: &LiveSources, wakers: Wakers) {
+    runtime.follow_sources(sources, move |_| {
         wakers.work.scan_now();
         wakers.new_events.notify_one();
         std::future::ready(Ok(()))

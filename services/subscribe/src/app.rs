@@ -14,7 +14,7 @@ use actix_web::{App, middleware, web};
 use hooks_core::db::{ConnectionOptions, Standby, Target, pool};
 use hooks_core::event::body_memory::DownloadMemory;
 use hooks_core::server::{OnConnect, Server, ServerOptions};
-use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
+use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::tasks::EssentialTasks;
 use hooks_core::{Clock, config};
@@ -73,7 +73,7 @@ impl Default for Dependencies {
 #[derive(Debug)]
 pub struct Running {
     /// What every service has: its addresses, readiness, metrics and background tasks.
-    pub skeleton: Skeleton,
+    pub runtime: ServiceRuntime,
     live: LiveSources,
     hub: Arc<Hub>,
     registry: Registry,
@@ -105,15 +105,15 @@ pub async fn build(
     let pool_size = config.subscribe.max_connections - FIXED_CONNECTIONS;
     let options = ConnectionOptions::service("hooks-subscribe");
     let pool = pool(&settings.target, options, pool_size, CONNECTION_WAIT);
-    let (mut skeleton, listener) =
-        Skeleton::start(config::Service::Subscribe, &config, addresses, &pool, &[])?;
-    let Skeleton {
+    let (mut runtime, listener) =
+        ServiceRuntime::start(config::Service::Subscribe, &config, addresses, &pool, &[])?;
+    let ServiceRuntime {
         readiness,
         metrics,
         shutdown,
         instance,
         ..
-    } = &skeleton;
+    } = &runtime;
 
     let standby = Target::standby(&config)?.map(|target| {
         Standby::new(&target, options, pool_size, pool.clone())
@@ -130,7 +130,7 @@ pub async fn build(
         live.clone(),
         database.clone(),
         subscribe_metrics,
-        &skeleton.essential,
+        &runtime.essential,
         shutdown.clone(),
     );
 
@@ -151,16 +151,16 @@ pub async fn build(
         },
         shutdown: shutdown.clone(),
     };
-    let listener_writer = start_watchers(&service, &skeleton.essential, instance.id);
-    skeleton.tasks.push(listener_writer);
-    follow_sources(&mut skeleton, &live, Arc::clone(&hub), registry.clone());
+    let listener_writer = start_watchers(&service, &runtime.essential, instance.id);
+    runtime.tasks.push(listener_writer);
+    follow_sources(&mut runtime, &live, Arc::clone(&hub), registry.clone());
 
-    let server = serve(listener, &skeleton, service, &config)
-        .map_err(|error| skeleton.cannot_serve(error))?;
-    skeleton.essential.spawn("HTTP server", server.ended());
+    let server =
+        serve(listener, &runtime, service, &config).map_err(|error| runtime.cannot_serve(error))?;
+    runtime.essential.spawn("HTTP server", server.ended());
 
     Ok(Running {
-        skeleton,
+        runtime,
         live,
         hub,
         registry,
@@ -201,8 +201,13 @@ fn start_watchers(service: &Service, essential: &EssentialTasks, instance: Uuid)
 }
 
 /// Applies each later change of the sources.
-fn follow_sources(skeleton: &mut Skeleton, live: &LiveSources, hub: Arc<Hub>, registry: Registry) {
-    skeleton.follow_sources(live, move |_| {
+fn follow_sources(
+    runtime: &mut ServiceRuntime,
+    live: &LiveSources,
+    hub: Arc<Hub>,
+    registry: Registry,
+) {
+    runtime.follow_sources(live, move |_| {
         update_sources(&hub, &registry);
         std::future::ready(Ok(()))
     });
@@ -243,7 +248,7 @@ fn hub_settings(config: &SubscribeConfig, ring_idle: Duration) -> Result<HubSett
 
 fn serve(
     listener: TcpListener,
-    skeleton: &Skeleton,
+    runtime: &ServiceRuntime,
     service: Service,
     config: &SubscribeConfig,
 ) -> std::io::Result<Server> {
@@ -264,7 +269,7 @@ fn serve(
         // Detects a disconnected client at once instead of at the second keepalive.
         allows_half_closed: false,
         ..ServerOptions::public(
-            &skeleton.metrics,
+            &runtime.metrics,
             UNAUTHENTICATED_BYTES,
             &config.trusted_proxies,
         )
@@ -290,8 +295,8 @@ impl service::RunningService for Running {
         hub_settings(config, Duration::ZERO).map(drop)
     }
 
-    fn skeleton(&self) -> &Skeleton {
-        &self.skeleton
+    fn runtime(&self) -> &ServiceRuntime {
+        &self.runtime
     }
 
     /// Applies changes to sources and to `push.record_error_responses`; all other settings need a
@@ -306,11 +311,11 @@ impl service::RunningService for Running {
     }
 
     async fn stop(self) {
-        self.skeleton.readiness.stop();
+        self.runtime.readiness.stop();
         self.server.pause().await;
         self.registry.close();
-        self.skeleton.begin_shutdown();
+        self.runtime.begin_shutdown();
         self.server.stop().await;
-        self.skeleton.stop().await;
+        self.runtime.stop().await;
     }
 }

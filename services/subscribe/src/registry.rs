@@ -52,7 +52,7 @@ pub struct OpenStream {
     pub has_credentials: bool,
     pub source: Arc<str>,
     pub since: OffsetDateTime,
-    /// Set if the client is a `forward` that reports its results.
+    /// Set if the client is a forwarder that reports its results.
     pub forward_target: Option<String>,
     cursor: AtomicI64,
     /// How often the server polled the stream for the next chunk.
@@ -127,7 +127,7 @@ pub struct Registry(Arc<Shared>);
 struct Shared {
     streams: Mutex<Streams>,
     metrics: SubscribeMetrics,
-    forwards_changed: Notify,
+    forwarders_changed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -148,7 +148,7 @@ impl Registry {
         Self(Arc::new(Shared {
             streams: Mutex::default(),
             metrics,
-            forwards_changed: Notify::new(),
+            forwarders_changed: Notify::new(),
         }))
     }
 
@@ -170,14 +170,14 @@ impl Registry {
         })
     }
 
-    /// Waits until a `forward` has connected or left. Its user is watching the console.
-    pub async fn forwards_changed(&self) {
-        self.0.forwards_changed.notified().await;
+    /// Waits until a forwarder has connected or left. Its user is watching the console.
+    pub async fn forwarders_changed(&self) {
+        self.0.forwarders_changed.notified().await;
     }
 
     fn note_change(&self, stream: &OpenStream) {
         if stream.forward_target.is_some() {
-            self.0.forwards_changed.notify_one();
+            self.0.forwarders_changed.notify_one();
         }
     }
 

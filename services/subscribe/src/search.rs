@@ -247,7 +247,7 @@ impl<'a> Scan<'a> {
         // A large body needs a permit, which limits how many of them are in memory.
         let mut permit = None;
         if is_large_body(listed.body_bytes) {
-            permit = Some(body_memory::turn().await);
+            permit = Some(body_memory::permit().await);
         }
 
         let day = Day::containing(listed.received_at);
@@ -260,7 +260,7 @@ impl<'a> Scan<'a> {
 
         // Only the headers show whether a small body is compressed.
         if permit.is_none() && is_compressed(&stored.event.headers) {
-            permit = Some(body_memory::turn().await);
+            permit = Some(body_memory::permit().await);
         }
 
         let conditions = self.conditions.clone();

@@ -20,7 +20,7 @@ use uuid::Uuid;
 const TOKEN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// How often to update the `listeners` table.
 const LISTENER_WRITE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long to wait with an update after a `forward` has connected or left, so that a client that
+/// How long to wait with an update after a forwarder has connected or left, so that a client that
 /// keeps reconnecting causes few.
 const FORWARD_WRITE_DELAY: Duration = Duration::from_millis(500);
 /// How often to update the last use of the tokens of open streams.
@@ -182,13 +182,13 @@ pub fn publish_listeners(
         let mut open_recorded_at = Instant::now();
 
         loop {
-            let forwards_changed = async {
-                registry.forwards_changed().await;
+            let forwarders_changed = async {
+                registry.forwarders_changed().await;
                 sleep(FORWARD_WRITE_DELAY).await;
             };
             tokio::select! {
                 _ = tick.tick() => {}
-                () = forwards_changed => {}
+                () = forwarders_changed => {}
                 () = shutdown.cancelled() => break,
             }
 

@@ -12,25 +12,25 @@ const FORWARD: &str = "\"$HOOKSCTL\" forward shop --to $TO --after 0";
 const OFFER: &str = "r + Enter";
 
 /// A relay, a handler that responds with 422 at first, and bash in a terminal of 80 columns.
-struct Laptop {
+struct DevSetup {
     relay: Relay,
     home: TempDir,
 }
 
-impl Laptop {
+impl DevSetup {
     /// Starts everything, and types `command`.
     async fn run(command: &str) -> Self {
         let relay = shop_relay().start(&Program::ALL).await;
         relay.db.add_token(TOKEN, "listener", &["shop"]).await;
         let home = tempfile::tempdir().expect("a folder");
-        let laptop = Self { relay, home };
-        laptop.respond_with(422);
+        let setup = Self { relay, home };
+        setup.respond_with(422);
 
         let shell = "PS1='ready> ' exec bash --norc";
-        laptop.tmux(&["new-session", "-d", "-x", "80", "-y", "100", shell]);
-        laptop.wait_for_last_line("ready>").await;
-        laptop.enter(command);
-        laptop
+        setup.tmux(&["new-session", "-d", "-x", "80", "-y", "100", shell]);
+        setup.wait_for_last_line("ready>").await;
+        setup.enter(command);
+        setup
     }
 
     fn tmux(&self, args: &[&str]) -> String {
@@ -106,7 +106,7 @@ impl Laptop {
     }
 }
 
-impl Drop for Laptop {
+impl Drop for DevSetup {
     fn drop(&mut self) {
         self.tmux(&["kill-server"]);
     }
@@ -114,32 +114,32 @@ impl Drop for Laptop {
 
 #[tokio::test]
 async fn r_sends_the_newest_event_first_and_the_rest_get_one_command_on_exit() {
-    let laptop = Laptop::run(FORWARD).await;
+    let setup = DevSetup::run(FORWARD).await;
     for sequence in 1..=4 {
-        laptop.store(sequence).await;
+        setup.store(sequence).await;
     }
-    laptop.wait_for_offer("0 delivered, 4 given up", 4).await;
+    setup.wait_for_offer("0 delivered, 4 given up", 4).await;
 
     // Even a 500 gets only one attempt.
-    laptop.respond_with(500);
-    laptop.enter("r");
-    laptop.wait_for("· sent again").await;
-    laptop.wait_for_offer("0 delivered, 4 given up", 4).await;
+    setup.respond_with(500);
+    setup.enter("r");
+    setup.wait_for("· sent again").await;
+    setup.wait_for_offer("0 delivered, 4 given up", 4).await;
 
-    laptop.respond_with(200);
-    laptop.enter("r");
-    laptop.wait_for_offer("1 delivered, 3 given up", 3).await;
-    laptop.enter("r");
-    let screen = laptop.wait_for_offer("2 delivered, 2 given up", 2).await;
+    setup.respond_with(200);
+    setup.enter("r");
+    setup.wait_for_offer("1 delivered, 3 given up", 3).await;
+    setup.enter("r");
+    let screen = setup.wait_for_offer("2 delivered, 2 given up", 2).await;
     assert_eq!(screen.matches(OFFER).count(), 1, "{screen}");
     assert_eq!(screen.matches("· sent again").count(), 3, "{screen}");
-    assert_eq!(laptop.received(), "1 2 3 4 4 4 3");
+    assert_eq!(setup.received(), "1 2 3 4 4 4 3");
 
     let reported = "select count(*) from forward_results where status = 200";
-    laptop.relay.db.wait_for(reported, "2").await;
+    setup.relay.db.wait_for(reported, "2").await;
 
-    laptop.press("C-c");
-    let screen = laptop.wait_for_last_line("ready>").await;
+    setup.press("C-c");
+    let screen = setup.wait_for_last_line("ready>").await;
     assert!(screen.contains("continues after shop/4."), "{screen}");
     assert!(screen.contains("replay shop/1..2 --to"), "{screen}");
     assert_eq!(screen.matches("replay shop/").count(), 1, "{screen}");
@@ -147,132 +147,132 @@ async fn r_sends_the_newest_event_first_and_the_rest_get_one_command_on_exit() {
 
 #[tokio::test]
 async fn r_takes_a_number_and_other_input_is_explained() {
-    let laptop = Laptop::run(FORWARD).await;
+    let setup = DevSetup::run(FORWARD).await;
     for sequence in 1..=3 {
-        laptop.store(sequence).await;
+        setup.store(sequence).await;
     }
-    laptop.wait_for_offer("0 delivered, 3 given up", 3).await;
+    setup.wait_for_offer("0 delivered, 3 given up", 3).await;
 
     // An event that fails again becomes the last failure.
-    laptop.enter("r 2");
-    laptop.wait_for_offer("0 delivered, 3 given up", 2).await;
+    setup.enter("r 2");
+    setup.wait_for_offer("0 delivered, 3 given up", 2).await;
 
-    laptop.respond_with(200);
-    laptop.enter("r 1");
-    laptop.wait_for_offer("1 delivered, 2 given up", 2).await;
-    laptop.enter("r shop/1");
-    laptop.wait_for_offer("2 delivered, 2 given up", 2).await;
+    setup.respond_with(200);
+    setup.enter("r 1");
+    setup.wait_for_offer("1 delivered, 2 given up", 2).await;
+    setup.enter("r shop/1");
+    setup.wait_for_offer("2 delivered, 2 given up", 2).await;
 
     for (line, explanation) in [
         ("retry", "or r 3 for event"),
         ("r 4", "shop/4 has not been forwarded yet"),
         ("r other/1", "only the events of shop"),
     ] {
-        laptop.enter(line);
-        laptop.wait_for(explanation).await;
+        setup.enter(line);
+        setup.wait_for(explanation).await;
     }
-    assert_eq!(laptop.received(), "1 2 3 2 1 1");
+    assert_eq!(setup.received(), "1 2 3 2 1 1");
 }
 
 #[tokio::test]
 async fn erased_and_replayed_events_are_no_longer_offered() {
-    let laptop = Laptop::run(FORWARD).await;
-    laptop.store(1).await;
-    laptop.store(2).await;
-    laptop.wait_for_offer("0 delivered, 2 given up", 2).await;
-    laptop.respond_with(200);
+    let setup = DevSetup::run(FORWARD).await;
+    setup.store(1).await;
+    setup.store(2).await;
+    setup.wait_for_offer("0 delivered, 2 given up", 2).await;
+    setup.respond_with(200);
 
-    laptop.relay.ctl(&["replay", "shop/2", "--listeners"]).await;
-    laptop.wait_for_offer("1 delivered, 1 given up", 1).await;
+    setup.relay.ctl(&["replay", "shop/2", "--listeners"]).await;
+    setup.wait_for_offer("1 delivered, 1 given up", 1).await;
 
     let erase = ["events", "erase", "shop/1", "--yes"];
-    laptop.relay.ctl(&erase).await;
-    laptop.enter("r");
-    laptop.wait_for("shop/1 was erased").await;
+    setup.relay.ctl(&erase).await;
+    setup.enter("r");
+    setup.wait_for("shop/1 was erased").await;
 
-    laptop.enter("r");
-    laptop.wait_for("there is no event to send again").await;
-    assert_eq!(laptop.received(), "1 2 2");
+    setup.enter("r");
+    setup.wait_for("there is no event to send again").await;
+    assert_eq!(setup.received(), "1 2 2");
 }
 
 #[tokio::test]
 async fn r_ends_the_retries_of_an_event_that_it_delivers() {
-    let laptop = Laptop::run(&format!("{FORWARD} --max-attempts 0")).await;
-    laptop.relay.receiver.respond_with("/", |request| {
+    let setup = DevSetup::run(&format!("{FORWARD} --max-attempts 0")).await;
+    setup.relay.receiver.respond_with("/", |request| {
         let is_replay = request.header("x-hooks-replay").is_some();
         Script::status(if is_replay { 200 } else { 500 })
     });
-    laptop.store(1).await;
-    laptop.wait_for("trying shop/1 again").await;
+    setup.store(1).await;
+    setup.wait_for("trying shop/1 again").await;
 
-    laptop.enter("r");
+    setup.enter("r");
 
-    laptop.wait_for_last_line("1 delivered").await;
-    laptop.press("C-c");
-    laptop.wait_for("continues after shop/1.").await;
+    setup.wait_for_last_line("1 delivered").await;
+    setup.press("C-c");
+    setup.wait_for("continues after shop/1.").await;
 }
 
 #[tokio::test]
 async fn offer_outlasts_the_end_of_input_and_a_silent_relay() {
-    let laptop = Laptop::run(FORWARD).await;
-    laptop.store(1).await;
-    laptop.wait_for_offer("0 delivered, 1 given up", 1).await;
-    laptop.press("C-d");
+    let setup = DevSetup::run(FORWARD).await;
+    setup.store(1).await;
+    setup.wait_for_offer("0 delivered, 1 given up", 1).await;
+    setup.press("C-d");
 
-    laptop.relay.subscribe().signal(Signal::Stop);
-    laptop.enter("r");
-    laptop.wait_for("shop/1 was not sent again").await;
-    laptop.relay.subscribe().signal(Signal::Cont);
+    setup.relay.subscribe().signal(Signal::Stop);
+    setup.enter("r");
+    setup.wait_for("shop/1 was not sent again").await;
+    setup.relay.subscribe().signal(Signal::Cont);
 
-    laptop.respond_with(200);
-    laptop.enter("r");
-    laptop.wait_for_last_line("1 delivered").await;
+    setup.respond_with(200);
+    setup.enter("r");
+    setup.wait_for_last_line("1 delivered").await;
 }
 
 #[tokio::test]
 async fn background_job_keeps_forwarding_and_leaves_the_input_to_the_shell() {
-    let laptop = Laptop::run(&format!("{FORWARD} &")).await;
-    laptop.wait_for("Ctrl-C to stop").await;
+    let setup = DevSetup::run(&format!("{FORWARD} &")).await;
+    setup.wait_for("Ctrl-C to stop").await;
 
     // The job begins in the background, and later returns there while it waits for input.
     for sequence in 1..=2 {
-        laptop.enter(&format!("echo shell-$((0 + {sequence}))"));
-        laptop.wait_for(&format!("shell-{sequence}")).await;
-        laptop.respond_with(422);
-        laptop.store(sequence).await;
-        laptop.wait_for(&format!("replay shop/{sequence} ")).await;
+        setup.enter(&format!("echo shell-$((0 + {sequence}))"));
+        setup.wait_for(&format!("shell-{sequence}")).await;
+        setup.respond_with(422);
+        setup.store(sequence).await;
+        setup.wait_for(&format!("replay shop/{sequence} ")).await;
 
-        laptop.enter("fg");
+        setup.enter("fg");
         let counts = format!("{} delivered, 1 given up", sequence - 1);
-        laptop.wait_for_offer(&counts, sequence).await;
-        laptop.respond_with(200);
-        laptop.enter("r");
+        setup.wait_for_offer(&counts, sequence).await;
+        setup.respond_with(200);
+        setup.enter("r");
         let counts = format!("{sequence} delivered");
-        laptop.wait_for_last_line(&counts).await;
+        setup.wait_for_last_line(&counts).await;
 
-        laptop.press("C-z");
-        laptop.wait_for_last_line("ready>").await;
-        laptop.enter("bg");
+        setup.press("C-z");
+        setup.wait_for_last_line("ready>").await;
+        setup.enter("bg");
     }
 
-    assert_eq!(laptop.received(), "1 1 2 2");
+    assert_eq!(setup.received(), "1 1 2 2");
 }
 
 #[tokio::test]
 async fn without_a_keyboard_nothing_is_read_and_each_event_gets_its_command() {
     for ending in ["<&-", "</dev/null", "< <(yes r)", "| cat", "--json"] {
-        let laptop = Laptop::run(&format!("{FORWARD} {ending}")).await;
-        laptop.store(1).await;
-        laptop.wait_for("replay shop/1 ").await;
+        let setup = DevSetup::run(&format!("{FORWARD} {ending}")).await;
+        setup.store(1).await;
+        setup.wait_for("replay shop/1 ").await;
 
-        laptop.enter("r");
-        laptop.store(2).await;
-        let screen = laptop.wait_for("replay shop/2 ").await;
+        setup.enter("r");
+        setup.store(2).await;
+        let screen = setup.wait_for("replay shop/2 ").await;
         assert!(!screen.contains(OFFER), "{ending}: {screen}");
 
-        laptop.press("C-c");
-        let screen = laptop.wait_for_last_line("ready>").await;
+        setup.press("C-c");
+        let screen = setup.wait_for_last_line("ready>").await;
         assert!(!screen.contains("shop/1..2"), "{ending}: {screen}");
-        assert_eq!(laptop.received(), "1 2", "{ending}");
+        assert_eq!(setup.received(), "1 2", "{ending}");
     }
 }

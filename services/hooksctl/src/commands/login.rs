@@ -9,7 +9,7 @@ use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::interrupt::unless_interrupted;
 use crate::output::confirm::confirm;
 use crate::output::fields::{facts, json_line, time};
-use crate::output::words::visible_sources;
+use crate::output::wording::visible_sources;
 use crate::output::{Colour, Hint, Paint, Screen, note, printable, with_commands};
 use anyhow::Result;
 use hooks_core::net::foreign_url;

@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn folder_is_locked_and_its_files_are_private() {
-        let _turn = TURN.blocking_lock();
+        let _permit = TURN.blocking_lock();
         let parent = tempfile::tempdir().expect("a folder");
         let folder = Folder::open(parent.path()).expect("open");
 

@@ -18,7 +18,7 @@ mod screen;
 mod streams;
 mod table;
 mod text;
-pub mod words;
+pub mod wording;
 
 pub use crate::platform::shell::quoted;
 pub use clock::{age, local_time, rfc3339, time_of_day, zoned_time};

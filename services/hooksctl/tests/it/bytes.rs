@@ -1,8 +1,8 @@
 //! `forward` and `replay` send unusual requests exactly as ingest received them.
 
 use crate::support::relay::{SECRET, as_listener, stream_relay};
+use hooks_testkit::edge_cases::EdgeCase;
 use hooks_testkit::http::RawConnection;
-use hooks_testkit::nasty::Nasty;
 use hooks_testkit::receiver::{Receiver, Request};
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, sign};
@@ -16,24 +16,24 @@ async fn forward_and_replay_change_no_byte() {
         .execute("update tokens set scopes = scopes || '{credentials}'", &[])
         .await;
 
-    let requests = Nasty::all("/ingest/demo", |id, body| {
+    let requests = EdgeCase::all("/ingest/demo", |id, body| {
         sign::standard_webhooks(SECRET, id, sign::now(), body)
     });
     assert!(requests.len() >= 40, "{}", requests.len());
 
-    for nasty in &requests {
+    for case in &requests {
         let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
-        let mut response = nasty
+        let mut response = case
             .send(&mut connection)
             .await
-            .unwrap_or_else(|e| panic!("{}: {e}", nasty.name));
+            .unwrap_or_else(|e| panic!("{}: {e}", case.name));
         while response.status == 100 {
             response = connection
                 .recv()
                 .await
                 .expect("the response behind an interim one");
         }
-        assert_eq!(response.status, 202, "{}: {}", nasty.name, response.text());
+        assert_eq!(response.status, 202, "{}: {}", case.name, response.text());
     }
 
     let _forward = as_listener(&relay)
@@ -61,10 +61,10 @@ async fn forward_and_replay_change_no_byte() {
     }
 }
 
-fn assert_unchanged(sent: &[Nasty], received: &[Request]) {
+fn assert_unchanged(sent: &[EdgeCase], received: &[Request]) {
     assert_eq!(sent.len(), received.len());
 
-    for (nasty, request) in sent.iter().zip(received) {
-        nasty.assert_arrived(request);
+    for (case, request) in sent.iter().zip(received) {
+        case.assert_arrived(request);
     }
 }

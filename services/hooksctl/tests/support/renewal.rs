@@ -37,13 +37,13 @@ pub struct Event {
 }
 
 /// A running `dev` and a handler. Only `dev` has the variable with the secret of `stripe`.
-pub struct Laptop {
+pub struct DevSetup {
     pub dev: Service,
     pub project: Project,
     pub handler: Receiver,
 }
 
-impl Laptop {
+impl DevSetup {
     pub async fn start(file_secret: &str) -> Self {
         let project = Project::new();
         std::fs::write(project.path("hooks.yaml"), CONFIG).expect("write");

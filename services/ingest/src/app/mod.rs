@@ -27,7 +27,7 @@ use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::budget::Budget;
 use hooks_core::server::{OnMalformed, Server, ServerOptions};
 use hooks_core::service::dev::is_development;
-use hooks_core::service::{self, Addresses, ReloadOutcome, Skeleton, StartError};
+use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::tasks::EssentialTasks;
 use hooks_core::telemetry::admin;
@@ -60,7 +60,7 @@ const MIN_UNVERIFIED_BYTES: u64 = 128 << 20;
 #[derive(Debug)]
 pub struct Running {
     /// What every service has: its addresses, readiness, metrics and background tasks.
-    pub skeleton: Skeleton,
+    pub runtime: ServiceRuntime,
     sources: CurrentSources,
     live: LiveSources,
     rows: SourceRows,
@@ -142,14 +142,14 @@ pub async fn build(
     let connections = Connections::new(&target, &config.ingest);
     let pool = connections.general;
     let service = config::Service::Ingest;
-    let (mut skeleton, listener) =
-        Skeleton::start(service, &config, addresses, &pool, &ready::CONDITIONS)?;
-    skeleton
+    let (mut runtime, listener) =
+        ServiceRuntime::start(service, &config, addresses, &pool, &ready::CONDITIONS)?;
+    runtime
         .readiness
         .tolerate_outages(dependencies.ready_in_outage_for);
-    let stopping = skeleton.shutdown.clone();
+    let stopping = runtime.shutdown.clone();
 
-    let metrics = Metrics::register(&skeleton.metrics);
+    let metrics = Metrics::register(&runtime.metrics);
     let notifier = Notifier::start(target.clone(), "hooks-ingest notify");
     let live = LiveSources::new(&config, pool.clone(), keys.clone());
     let sources = CurrentSources::new(live.clone(), max_body_size);
@@ -169,26 +169,26 @@ pub async fn build(
         holdable: TaskTracker::new(),
         abandon: CancellationToken::new(),
     };
-    let (lanes, lane_task) = LaneTask::spawn(lane_settings, &skeleton.essential);
+    let (lanes, lane_task) = LaneTask::spawn(lane_settings, &runtime.essential);
 
     let direct = Target::for_listening(&config)?.unwrap_or(target);
     let reporter = Reporter {
         outages: outages.clone(),
-        readiness: skeleton.readiness.clone(),
+        readiness: runtime.readiness.clone(),
         pool: pool.clone(),
         direct: direct.clone(),
         notifier,
         sources: sources.clone(),
-        instance: skeleton.instance.id,
+        instance: runtime.instance.id,
     };
     let reporting = reporter.start(stopping.clone());
-    skeleton.tasks.push(reporting);
+    runtime.tasks.push(reporting);
 
     let rows = SourceRows::new(pool.clone(), sources.clone());
-    let sources_loaded = follow_sources(&mut skeleton, &live, sources.clone(), rows.clone());
+    let sources_loaded = follow_sources(&mut runtime, &live, sources.clone(), rows.clone());
 
     let needed_secrets = NeededSecrets::of_sources(&config);
-    let key_check = KeyCheck::start(&skeleton, pool.clone(), keys.clone(), needed_secrets)?;
+    let key_check = KeyCheck::start(&runtime, pool.clone(), keys.clone(), needed_secrets)?;
     let side_pool = connections.side_tasks;
     let vault = Vault::new(side_pool.clone(), keys, key_check);
     let side_tasks = SideTasks::start(side_pool, vault, &sources, &dependencies, &stopping)?;
@@ -208,7 +208,7 @@ pub async fn build(
         verification_slots: Arc::new(Semaphore::new(sources::MAX_LARGE_VERIFICATIONS)),
     };
 
-    let readiness = skeleton.readiness.clone();
+    let readiness = runtime.readiness.clone();
     ready::start(pool, rows.clone(), readiness, stopping);
 
     let stop_recovery = CancellationToken::new().drop_guard();
@@ -219,12 +219,12 @@ pub async fn build(
     let _ = timeout(FIRST_LOAD_WAIT, sources_loaded.notified()).await;
 
     let probes = web::Data::new(ProxyProbes::default());
-    let server = serve(listener, &skeleton, probes.clone(), ingest)
-        .map_err(|error| skeleton.cannot_serve(error))?;
-    skeleton.essential.spawn("HTTP server", server.ended());
+    let server = serve(listener, &runtime, probes.clone(), ingest)
+        .map_err(|error| runtime.cannot_serve(error))?;
+    runtime.essential.spawn("HTTP server", server.ended());
 
     Ok(Running {
-        skeleton,
+        runtime,
         sources,
         live,
         rows,
@@ -252,15 +252,15 @@ fn duplicates_level() -> Level {
 /// Applies each change of the sources. Its revision is reported only when the heads exist, because
 /// `subscriptions add` needs them. The result is notified when the managed sources are loaded.
 fn follow_sources(
-    skeleton: &mut Skeleton,
+    runtime: &mut ServiceRuntime,
     live: &LiveSources,
     sources: CurrentSources,
     rows: SourceRows,
 ) -> Arc<Notify> {
     let loaded = Arc::new(Notify::new());
     let on_load = loaded.clone();
-    let readiness = skeleton.readiness.clone();
-    skeleton.follow_sources(live, move |snapshot| {
+    let readiness = runtime.readiness.clone();
+    runtime.follow_sources(live, move |snapshot| {
         sources.update();
         if snapshot.is_loaded() {
             readiness.pass(ready::SOURCES);
@@ -276,7 +276,7 @@ fn follow_sources(
 
 fn serve(
     listener: std::net::TcpListener,
-    skeleton: &Skeleton,
+    runtime: &ServiceRuntime,
     probes: web::Data<ProxyProbes>,
     ingest: Ingest,
 ) -> std::io::Result<Server> {
@@ -289,7 +289,7 @@ fn serve(
     let options = ServerOptions {
         on_malformed: Some(on_malformed),
         drain_seconds: DRAIN_SECONDS,
-        ..ServerOptions::public(&skeleton.metrics, unverified_bytes, &data.trusted_proxies)
+        ..ServerOptions::public(&runtime.metrics, unverified_bytes, &data.trusted_proxies)
     };
 
     Server::start(listener, options, move || {
@@ -341,8 +341,8 @@ impl service::RunningService for Running {
         Ok(())
     }
 
-    fn skeleton(&self) -> &Skeleton {
-        &self.skeleton
+    fn runtime(&self) -> &ServiceRuntime {
+        &self.runtime
     }
 
     /// Applies changes to the sources. All other settings need a restart.
@@ -363,7 +363,7 @@ impl service::RunningService for Running {
         }
 
         if let Err(reason) = self.rows.write_changed().await {
-            self.skeleton.readiness.report(ready::HEADS, Err(&reason));
+            self.runtime.readiness.report(ready::HEADS, Err(&reason));
         }
 
         Ok(ReloadOutcome::InPlace)
@@ -371,7 +371,7 @@ impl service::RunningService for Running {
 
     async fn stop(self) {
         let stopping_since = Instant::now();
-        self.skeleton.readiness.stop();
+        self.runtime.readiness.stop();
         self.probes.close().await;
 
         // Recovery and the server own the last clones of `Lanes`.
@@ -380,7 +380,7 @@ impl service::RunningService for Running {
         self.lane_task.stop(stopping_since).await;
 
         self.spans.stop().await;
-        self.skeleton.stop().await;
+        self.runtime.stop().await;
     }
 }
 

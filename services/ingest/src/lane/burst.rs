@@ -55,7 +55,7 @@ pub async fn append_with_locks(
 
 /// Writes an event and rolls it back, but commits the lock on its head. This fails or waits
 /// wherever a batch would: for a full disk, a read-only server or a missing standby.
-pub async fn trial(connection: &Connection, event: &NewEvent) -> Result<(), Error> {
+pub async fn test_write(connection: &Connection, event: &NewEvent) -> Result<(), Error> {
     connection.statement(store::LOCK_HEADS).await?;
     let append = connection.statement(store::APPEND).await?;
 
@@ -69,9 +69,9 @@ pub async fn trial(connection: &Connection, event: &NewEvent) -> Result<(), Erro
     let statements = async {
         let (locked, saved, appended, undone) = join!(
             connection.rows(lock),
-            connection.batch_execute("savepoint trial"),
+            connection.batch_execute("savepoint test_write"),
             connection.query(&append, &parameters),
-            connection.batch_execute("rollback to trial"),
+            connection.batch_execute("rollback to test_write"),
         );
 
         // Return the first error, because it has caused the later ones.

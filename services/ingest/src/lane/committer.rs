@@ -33,13 +33,13 @@ const MAX_REPAIRS: usize = 4;
 /// The longest time from the start of one failed attempt to the next. Within this time, ingest
 /// notices that the database is back.
 const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// The shortest time from the start of one failed trial to the next.
-const MIN_TRIAL_PAUSE: Duration = Duration::from_millis(250);
-/// After this many failed commits, a webhook is sent alone, and only after a trial has shown that
+/// The shortest time from the start of one failed test write to the next.
+const MIN_TEST_WRITE_PAUSE: Duration = Duration::from_millis(250);
+/// After this many failed commits, a webhook is sent alone, and only after a test write has shown that
 /// the database works.
 const SUSPECT_AFTER: u32 = 2;
 /// After this many failed commits, a webhook is set aside. It has then failed twice right after a
-/// successful trial. A single such failure could be a second outage.
+/// successful test write. A single such failure could be a second outage.
 const SET_ASIDE_AFTER: u32 = SUSPECT_AFTER + 2;
 
 /// One lane: a connection, and the logic that commits batches on it.
@@ -115,22 +115,22 @@ impl Committer {
         }
     }
 
-    /// Runs a trial: checks that an event could be stored, without keeping one.
+    /// Runs a test write: checks that an event could be stored, without keeping one.
     pub async fn try_storing(&mut self) {
         self.last_used_at = Instant::now();
-        let event = NewEvent::for_trial(self.settings.clock.now());
+        let event = NewEvent::for_test_write(self.settings.clock.now());
         let trying = async {
             let connection = self.database.connection().await?;
             self.raise_heads_if_needed(&connection).await?;
-            Ok(burst::trial(&connection, &event).await?)
+            Ok(burst::test_write(&connection, &event).await?)
         };
 
         match trying.await {
             Ok(()) => self.record_success(),
             Err(error) => {
                 self.handle_failure(error).await;
-                // Some failures return without a pause. No event waits for a trial, so add one.
-                tokio::time::sleep_until((self.last_used_at + MIN_TRIAL_PAUSE).into()).await;
+                // Some failures return without a pause. No event waits for a test write, so add one.
+                tokio::time::sleep_until((self.last_used_at + MIN_TEST_WRITE_PAUSE).into()).await;
             }
         }
     }
@@ -223,9 +223,9 @@ impl Committer {
     async fn try_source(&self, connection: &Connection, source: &Arc<str>) -> Result<(), Error> {
         let event = NewEvent {
             source: source.clone(),
-            ..NewEvent::for_trial(self.settings.clock.now())
+            ..NewEvent::for_test_write(self.settings.clock.now())
         };
-        burst::trial(connection, &event).await
+        burst::test_write(connection, &event).await
     }
 
     /// Tells the queue to let newer events pass this job.

@@ -26,7 +26,7 @@ enum Work {
     Connect,
     Store(Batch),
     /// Finds out whether events can be stored, while there is none to try it with.
-    Trial,
+    TestWrite,
 }
 
 /// Decides which lane does what, and when.
@@ -76,7 +76,7 @@ pub async fn run(settings: LaneSettings, mut new_jobs: UnboundedReceiver<Job>) {
                 Some(job) => dispatcher.queue.push(job),
                 None => dispatcher.close(),
             },
-            () = outages.trial_requested(), if !is_busy => {}
+            () = outages.test_write_requested(), if !is_busy => {}
             _ = idle_checks.tick() => dispatcher.close_idle_connections(),
         }
 
@@ -108,7 +108,7 @@ async fn perform(
         match &mut work {
             Work::Connect => lane.connect().await,
             Work::Store(batch) => lane.store(&mut batch.jobs).await,
-            Work::Trial => lane.try_storing().await,
+            Work::TestWrite => lane.try_storing().await,
         }
     };
 
@@ -153,8 +153,8 @@ impl Dispatcher {
     fn next_work(&mut self) -> Option<(Committer, Work)> {
         let has_batch = self.awaited_lane.is_none() && self.queue.has_batch();
         let is_quiet = self.queue.is_idle() && self.writing_since.is_empty();
-        let needs_trial = is_quiet && self.settings.outages.needs_trial();
-        if !has_batch && !needs_trial {
+        let needs_test_write = is_quiet && self.settings.outages.needs_test_write();
+        if !has_batch && !needs_test_write {
             return None;
         }
 
@@ -168,7 +168,7 @@ impl Dispatcher {
         let lane = self.idle_lanes.pop()?;
         self.writing_since.insert(lane.number(), Instant::now());
         if !has_batch {
-            return Some((lane, Work::Trial));
+            return Some((lane, Work::TestWrite));
         }
 
         // If the batch could not take everything, the next lane starts without waiting for it.
@@ -195,7 +195,7 @@ impl Dispatcher {
         match work {
             Work::Connect => self.connecting -= 1,
             Work::Store(batch) => self.queue.release(batch),
-            Work::Trial => {}
+            Work::TestWrite => {}
         }
 
         self.writing_since.remove(&lane.number());

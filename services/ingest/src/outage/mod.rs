@@ -1,6 +1,6 @@
 //! Tracks whether this process can store events, and which webhooks an outage has lost (ADR 27).
 //!
-//! Only the lanes' own results count. Other health checks can merely ask a lane for a trial.
+//! Only the lanes' own results count. Other health checks can merely ask a lane for a test write.
 
 pub mod report;
 mod summary;
@@ -24,7 +24,7 @@ const REPORT_AFTER: Duration = Duration::from_secs(2);
 /// An outage ends when nothing is held and nothing has failed for this long. A lane retries more
 /// often.
 const QUIET_FOR: Duration = Duration::from_millis(1500);
-/// Other checks cannot cause a trial this soon after a commit.
+/// Other checks cannot cause a test write this soon after a commit.
 const TRUST_COMMIT_FOR: Duration = Duration::from_secs(5);
 /// A problem is not logged again if it last occurred within this time.
 const REPEAT_LOG_AFTER: Duration = Duration::from_secs(10);
@@ -36,7 +36,7 @@ pub struct Outages(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     state: Mutex<State>,
-    trial_requested: Notify,
+    test_write_requested: Notify,
     target: Target,
     metrics: Metrics,
     clock: Clock,
@@ -49,7 +49,7 @@ struct State {
     /// When the first failure after the last commit happened. Lock timeouts do not count, because
     /// they affect only one source.
     failing_since: Option<Instant>,
-    is_trial_requested: bool,
+    is_test_write_requested: bool,
     /// The current outage. It begins when a sender gets a 503.
     open: Option<Outage>,
     /// An outage that has ended, but is not yet reported on `hooks.system`.
@@ -104,7 +104,7 @@ impl Outages {
 
         Self(Arc::new(Shared {
             state: Mutex::default(),
-            trial_requested: Notify::new(),
+            test_write_requested: Notify::new(),
             target,
             metrics,
             clock,
@@ -116,7 +116,7 @@ impl Outages {
         let mut state = self.0.state.lock();
         state.last_commit = Some(Instant::now());
         state.failing_since = None;
-        state.is_trial_requested = false;
+        state.is_test_write_requested = false;
     }
 
     /// Records that a lane could not connect, or could not store.
@@ -156,7 +156,7 @@ impl Outages {
             outage.problem = problem;
         }
 
-        state.is_trial_requested = false;
+        state.is_test_write_requested = false;
         state.last_failure = Some(LaneFailure {
             at,
             problem,
@@ -164,9 +164,9 @@ impl Outages {
         });
     }
 
-    /// Asks a lane for a trial, because another health check has failed. Does nothing if a lane has
+    /// Asks a lane for a test write, because another health check has failed. Does nothing if a lane has
     /// recently tried to store.
-    fn request_trial(&self) {
+    fn request_test_write(&self) {
         let mut state = self.0.state.lock();
         let last_failed_at = state.last_failure.as_ref().map(|failure| failure.at);
         let last_attempt = state.last_commit.max(last_failed_at);
@@ -174,22 +174,22 @@ impl Outages {
             return;
         }
 
-        state.is_trial_requested = true;
-        self.0.trial_requested.notify_one();
+        state.is_test_write_requested = true;
+        self.0.test_write_requested.notify_one();
     }
 
-    /// Returns when [`Self::needs_trial`] may have become true without a lane's failure.
-    pub async fn trial_requested(&self) {
-        self.0.trial_requested.notified().await;
+    /// Returns when [`Self::needs_test_write`] may have become true without a lane's failure.
+    pub async fn test_write_requested(&self) {
+        self.0.test_write_requested.notified().await;
     }
 
-    /// Whether an idle lane should test the database with a trial event.
+    /// Whether an idle lane should test the database with a test event.
     ///
-    /// Without a trial, a process that gets no requests because it is not ready would never be
+    /// Without a test write, a process that gets no requests because it is not ready would never be
     /// ready again.
-    pub fn needs_trial(&self) -> bool {
+    pub fn needs_test_write(&self) -> bool {
         let state = self.0.state.lock();
-        state.is_trial_requested || state.failing_since.is_some()
+        state.is_test_write_requested || state.failing_since.is_some()
     }
 
     /// Opens an outage, unless one is open. `since` is when the sender that got a 503 began to

@@ -60,7 +60,7 @@ impl Reporter {
         let shared = &self.outages.0;
         loop {
             if self.readiness.fails(db::DATABASE) || shared.target.waits_for_standby() {
-                self.outages.request_trial();
+                self.outages.request_test_write();
             }
 
             let status = self.outages.status();

@@ -14,8 +14,8 @@ use time::OffsetDateTime;
 /// The memory that a held event takes besides its content: a job of 400 bytes in a tree whose nodes
 /// are half full, and its key in an index.
 const OVERHEAD_BYTES: usize = 1024;
-/// The size of a trial event's body: four of PostgreSQL's pages.
-const TRIAL_BODY_BYTES: usize = 32 << 10;
+/// The size of a test event's body: four of PostgreSQL's pages.
+const TEST_WRITE_BODY_BYTES: usize = 32 << 10;
 
 /// An event as a lane stores it.
 #[derive(Debug)]
@@ -80,9 +80,9 @@ impl NewEvent {
 
     /// An event that tests the database, and is never committed. Its body cannot be compressed and
     /// needs several new pages, so a full disk rejects it.
-    pub fn for_trial(now: OffsetDateTime) -> Self {
+    pub fn for_test_write(now: OffsetDateTime) -> Self {
         let event_id = ids::event_id(now);
-        let body: Vec<u8> = rand::random_iter().take(TRIAL_BODY_BYTES).collect();
+        let body: Vec<u8> = rand::random_iter().take(TEST_WRITE_BODY_BYTES).collect();
 
         Self {
             source: SYSTEM_SOURCE.into(),

@@ -1,8 +1,8 @@
 //! Requests are stored byte for byte.
 
 use crate::support::{SECRET, ingest_with, start_ingest, wait_for_metric};
+use hooks_testkit::edge_cases::EdgeCase;
 use hooks_testkit::http::RawConnection;
-use hooks_testkit::nasty::Nasty;
 use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::sign;
 
@@ -14,7 +14,7 @@ fn packed(headers: &[(Vec<u8>, Vec<u8>)]) -> Vec<u8> {
         .collect()
 }
 
-async fn assert_stored(relay: &Relay, nasty: &Nasty, sequence: i64) {
+async fn assert_stored(relay: &Relay, case: &EdgeCase, sequence: i64) {
     let row = relay
         .db
         .query_one(
@@ -24,26 +24,26 @@ async fn assert_stored(relay: &Relay, nasty: &Nasty, sequence: i64) {
         )
         .await;
 
-    let name = nasty.name;
-    assert_eq!(row.get::<_, &str>(6), format!("nasty {name}"));
-    assert_eq!(row.get::<_, &str>(0), nasty.method, "{name}");
+    let name = case.name;
+    assert_eq!(row.get::<_, &str>(6), format!("edge case {name}"));
+    assert_eq!(row.get::<_, &str>(0), case.method, "{name}");
 
     let text = String::from_utf8_lossy;
-    assert_eq!(text(row.get(1)), text(&nasty.target), "{name}");
-    assert_eq!(text(row.get(2)), text(&packed(&nasty.headers)), "{name}");
+    assert_eq!(text(row.get(1)), text(&case.target), "{name}");
+    assert_eq!(text(row.get(2)), text(&packed(&case.headers)), "{name}");
 
-    assert!(row.get::<_, &[u8]>(1) == nasty.target, "{name}: target");
+    assert!(row.get::<_, &[u8]>(1) == case.target, "{name}: target");
     assert!(
-        row.get::<_, &[u8]>(2) == packed(&nasty.headers),
+        row.get::<_, &[u8]>(2) == packed(&case.headers),
         "{name}: headers"
     );
-    assert!(row.get::<_, &[u8]>(3) == nasty.body, "{name}: body");
+    assert!(row.get::<_, &[u8]>(3) == case.body, "{name}: body");
     assert!(row.get::<_, bool>(4), "{name}: the raw head was not used");
     assert!(row.get::<_, bool>(5), "{name}: hash");
 }
 
-fn unusual_requests() -> Vec<Nasty> {
-    Nasty::all("/ingest/hub", |id, body| {
+fn unusual_requests() -> Vec<EdgeCase> {
+    EdgeCase::all("/ingest/hub", |id, body| {
         sign::github(SECRET, id, "push", body)
     })
 }
@@ -54,15 +54,15 @@ async fn unusual_requests_are_stored_byte_for_byte() {
     let requests = unusual_requests();
     assert!(requests.len() >= 60, "{}", requests.len());
 
-    for (nasty, sequence) in requests.iter().zip(1..) {
+    for (case, sequence) in requests.iter().zip(1..) {
         let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
-        let response = nasty
+        let response = case
             .send(&mut connection)
             .await
-            .unwrap_or_else(|error| panic!("{}: {error}", nasty.name));
+            .unwrap_or_else(|error| panic!("{}: {error}", case.name));
 
-        assert_eq!(response.status, 200, "{}: {}", nasty.name, response.text());
-        assert_stored(&relay, nasty, sequence).await;
+        assert_eq!(response.status, 200, "{}: {}", case.name, response.text());
+        assert_stored(&relay, case, sequence).await;
     }
 
     wait_for_metric(&relay, "hooks_ingest_inexact_heads_total", 0.0).await;
@@ -73,14 +73,14 @@ async fn unusual_requests_do_not_affect_the_next_request_on_the_connection() {
     let relay = start_ingest().await;
     let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
 
-    for (nasty, sequence) in unusual_requests().iter().zip(1..) {
-        let response = nasty
+    for (case, sequence) in unusual_requests().iter().zip(1..) {
+        let response = case
             .send(&mut connection)
             .await
-            .unwrap_or_else(|error| panic!("{}: {error}", nasty.name));
+            .unwrap_or_else(|error| panic!("{}: {error}", case.name));
 
-        assert_eq!(response.status, 200, "{}: {}", nasty.name, response.text());
-        assert_stored(&relay, nasty, sequence).await;
+        assert_eq!(response.status, 200, "{}: {}", case.name, response.text());
+        assert_stored(&relay, case, sequence).await;
 
         if response.header("connection") == Some("close") {
             connection = RawConnection::connect(relay.address(Program::Ingest)).await;

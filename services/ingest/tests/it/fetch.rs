@@ -609,7 +609,7 @@ impl SnsIngest {
 
         until(TIMEOUT, "ingest to be ready", async || {
             let response = exchange(
-                running.skeleton.admin_address,
+                running.runtime.admin_address,
                 &request("GET", "/readyz", &[], b""),
             )
             .await;
@@ -627,7 +627,7 @@ impl SnsIngest {
     async fn post(&self, parts: &OwnedRequest) -> RawResponse {
         let headers = [("Content-Type", "text/plain; charset=UTF-8")];
         exchange(
-            self.running.skeleton.address,
+            self.running.runtime.address,
             &request("POST", &parts.target, &headers, &parts.body),
         )
         .await

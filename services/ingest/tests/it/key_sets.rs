@@ -106,10 +106,7 @@ impl Rig {
 
         until(TIMEOUT, "ingest to be ready", async || {
             let ready = request("GET", "/readyz", &[], b"");
-            exchange(running.skeleton.admin_address, &ready)
-                .await
-                .status
-                == 200
+            exchange(running.runtime.admin_address, &ready).await.status == 200
         })
         .await;
 
@@ -148,7 +145,7 @@ impl Rig {
         let authorization = format!("Bearer {token}");
         let headers = [("Authorization", authorization.as_str())];
         let webhook = request("POST", "/ingest/mail", &headers, body);
-        exchange(self.running.skeleton.address, &webhook)
+        exchange(self.running.runtime.address, &webhook)
             .await
             .status
     }

@@ -19,7 +19,7 @@ async fn start(db: &TestDb) -> Running {
         .expect("started");
 
     until(TIMEOUT, "readiness", async || {
-        ingest.skeleton.readiness.is_ready()
+        ingest.runtime.readiness.is_ready()
     })
     .await;
     ingest
@@ -27,7 +27,7 @@ async fn start(db: &TestDb) -> Running {
 
 async fn send_webhook(ingest: &Running) -> u16 {
     let request = post("hub", &hub("one", b"{}"), b"{}");
-    exchange(ingest.skeleton.address, &request).await.status
+    exchange(ingest.runtime.address, &request).await.status
 }
 
 #[tokio::test]
@@ -39,14 +39,14 @@ async fn side_task_restarts_with_its_queue_and_ingest_keeps_running() {
     let body = br#"{"challenge":"x","type":"url_verification"}"#;
     let handshake = post("chat", &sign::slack(SECRET, sign::now(), body), body);
     for _ in 0..2 {
-        exchange(ingest.skeleton.address, &handshake).await;
+        exchange(ingest.runtime.address, &handshake).await;
     }
 
     // The panic loses the record of the first handshake.
     db.wait_for("select count(*) from handshakes", "1").await;
     assert_eq!(send_webhook(&ingest).await, 200);
     db.wait_for("select count(*) from events", "1").await;
-    assert_eq!(ingest.skeleton.essential.ended().now_or_never(), None);
+    assert_eq!(ingest.runtime.essential.ended().now_or_never(), None);
     ingest.stop().await;
 }
 
@@ -60,7 +60,7 @@ async fn panic_of_the_lanes_accepts_nothing_and_stops_ingest() {
 
     assert_eq!(send_webhook(&ingest).await, 503);
 
-    let ended = timeout(TIMEOUT, ingest.skeleton.essential.ended()).await;
+    let ended = timeout(TIMEOUT, ingest.runtime.essential.ended()).await;
     assert_eq!(ended, Ok("lanes"));
     timeout(TIMEOUT, ingest.stop()).await.expect("stopped");
 }

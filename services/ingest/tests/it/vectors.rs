@@ -110,7 +110,7 @@ async fn recorded_requests_get_the_expected_response_over_http() {
 
     until(TIMEOUT, "ingest to be ready", async || {
         let response = exchange(
-            running.skeleton.admin_address,
+            running.runtime.admin_address,
             &request("GET", "/readyz", &[], b""),
         )
         .await;
@@ -125,7 +125,7 @@ async fn recorded_requests_get_the_expected_response_over_http() {
     let mut complaints = Vec::new();
     for sample in &samples {
         hand.set(sample.record.timestamp().expect("a timestamp"));
-        let response = sample.send(running.skeleton.address).await;
+        let response = sample.send(running.runtime.address).await;
         complaints.extend(sample.complaint(&response));
     }
 

@@ -209,7 +209,7 @@ async fn ingest_is_ready_for_the_first_part_of_an_outage_and_again_after_it() {
     let ingest = hooks_ingest::app::build(config, &Addresses::free(), dependencies)
         .await
         .expect("started");
-    let admin = ingest.skeleton.admin_address;
+    let admin = ingest.runtime.admin_address;
     wait_for_readyz(admin, 503, "store: the database is unreachable").await;
 
     proxy.pass().await;
@@ -282,7 +282,7 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
 
     store_plain(&relay, "before").await;
     set("*").await;
-    // The heartbeat waits, then a trial does. So the setting is in effect.
+    // The heartbeat waits, then a test write does. So the setting is in effect.
     wait_for_outage(&relay, "store: commits wait for a synchronous standby").await;
 
     let waiting = "from pg_stat_activity

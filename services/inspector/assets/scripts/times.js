@@ -24,7 +24,7 @@ function duration(seconds, round) {
 }
 
 /**
- * Says how long ago a time is, in the same words as `age_text` in words.rs.
+ * Says how long ago a time is, in the same words as `age_text` in wording.rs.
  * @param {number} at
  */
 function ago(at) {

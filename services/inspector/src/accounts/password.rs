@@ -118,7 +118,7 @@ impl Hasher {
 
         // The thread owns the permit, because it goes on if the client hangs up.
         tokio::task::spawn_blocking(move || {
-            let _turn = permit;
+            let _permit = permit;
             work()
         })
         .await

@@ -4,8 +4,8 @@
 
 use super::kinds::{Alerting, describe};
 use super::step::{Change, Incident, Update};
-use super::words;
-use crate::ui::phrases::{are, counted};
+use super::wording;
+use crate::ui::wording::{are, counted};
 use hooks_core::event::ids;
 use hooks_inspector_api::problems::ProblemKind;
 use serde::Serialize;
@@ -172,15 +172,15 @@ fn describe_subject(data: &mut Value, update: &Update<'_>, text: &str) {
 fn text(update: &Update<'_>, aftermath: Aftermath<'_>) -> String {
     let incident = &update.incident;
     if let Change::Close(reason) = update.change {
-        return words::ended(incident, reason, aftermath(incident));
+        return wording::ended(incident, reason, aftermath(incident));
     }
 
     let own_text = update
         .assessment
         .and_then(|assessment| assessment.alert.text.clone());
-    let text = own_text.unwrap_or_else(|| words::opened(incident));
+    let text = own_text.unwrap_or_else(|| wording::opened(incident));
     match update.change {
-        Change::Repeat(why) => format!("{} {text}", words::repeated(why)),
+        Change::Repeat(why) => format!("{} {text}", wording::repeated(why)),
         _ => text,
     }
 }

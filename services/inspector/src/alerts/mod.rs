@@ -12,7 +12,7 @@ mod step;
 pub mod store;
 #[cfg(test)]
 mod tests;
-mod words;
+mod wording;
 
 use crate::http::error::Error;
 use crate::problems::{Assessment, Presence, Survey, failures, resend};

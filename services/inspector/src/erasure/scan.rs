@@ -136,7 +136,7 @@ impl Scan {
             period.end = period.end.min(until);
         }
 
-        let _turn = body_memory::turn().await;
+        let _permit = body_memory::permit().await;
         let batch = store::contents(db, source, after, period).await?;
 
         let needle = self.needle.clone();

@@ -7,4 +7,4 @@ pub mod position;
 pub mod preview_row;
 pub mod titles;
 
-pub use hooks_actions::event_log::{filter_input, schemes, store};
+pub use hooks_inspector_domain::event_log::{filter_input, schemes, store};

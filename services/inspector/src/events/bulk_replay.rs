@@ -6,11 +6,6 @@ use crate::event_log::store::events::{self, EventRow, SearchHit};
 use crate::http::error::Error;
 use crate::http::{Json, RequestContext, paging};
 use crate::push::rights::IGNORE_FILTER_NEEDS_ADMIN;
-use hooks_actions::push::batch_replay::{
-    Candidate, backlogs, batch_results, find_recipients, lagging_positions, replay_batch,
-};
-use hooks_actions::push::listener_replay::require_replayable;
-use hooks_actions::push::recipients::Recipient;
 use hooks_core::db::{Connection, StoreError};
 use hooks_core::event::{body_memory, decode_headers};
 use hooks_filter::Document;
@@ -19,6 +14,11 @@ use hooks_inspector_api::bulk_replay::{
     ReplayedEvents, SubscriptionBatch,
 };
 use hooks_inspector_api::events::ReplayTargets;
+use hooks_inspector_domain::push::batch_replay::{
+    Candidate, backlogs, batch_results, find_recipients, lagging_positions, replay_batch,
+};
+use hooks_inspector_domain::push::listener_replay::require_replayable;
+use hooks_inspector_domain::push::recipients::Recipient;
 use hooks_subscribe_api::event_days::day_after;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -351,8 +351,8 @@ async fn read(
 
     let has_filter_or_key = recipients.iter().any(Recipient::reads_events);
     let with_content = has_filter_or_key || filter.search.needs_event();
-    let _turn = if with_content {
-        Some(body_memory::turn().await)
+    let _permit = if with_content {
+        Some(body_memory::permit().await)
     } else {
         None
     };

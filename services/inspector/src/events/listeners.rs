@@ -10,7 +10,7 @@ pub fn may_replay(context: &RequestContext) -> bool {
     context.caller.is_operator() || context.caller.acts_as_user()
 }
 
-/// Replays the event in the path to all listeners, or `only` to a `forward` of the caller.
+/// Replays the event in the path to all listeners, or `only` to a forwarder of the caller.
 pub(crate) async fn replay(context: &RequestContext, only: Option<&Listener>) -> Result<(), Error> {
     let source = context.param("source");
     let sequence = context.sequence()?;

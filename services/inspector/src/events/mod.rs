@@ -489,8 +489,8 @@ async fn read_matches(
 
     // The wait for other searches does not shorten this one.
     let waiting_since = Instant::now();
-    let _turn = if needs_body {
-        Some(body_memory::turn().await)
+    let _permit = if needs_body {
+        Some(body_memory::permit().await)
     } else {
         None
     };

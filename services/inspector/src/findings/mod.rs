@@ -59,7 +59,7 @@ pub(crate) async fn of(
     // The task keeps its turn and its result if the reader leaves, so reloading adds no work.
     let (state, subscription) = (state.clone(), subscription.clone());
     let task = tokio::spawn(async move {
-        let _turn = turn;
+        let _permit = turn;
         examine_and_keep(state, subscription).await
     });
     task.await.map_err(|_| Error::Internal)?

@@ -2,8 +2,8 @@
 
 use super::caller::Caller;
 use super::error::Error;
-use hooks_actions::push::rights::NEEDS_OPERATOR;
 use hooks_inspector_api::accounts::User;
+use hooks_inspector_domain::push::rights::NEEDS_OPERATOR;
 
 /// Who may use a route. There is no default: every row of the table names one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,13 +1,13 @@
 //! A problem as a rule describes it, before it has a subject.
 
-use crate::ui::phrases::counted;
-use hooks_actions::push::cause::Cause;
+use crate::ui::wording::counted;
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_inspector_api::problems::{
     NextAction, NextStep, Problem, ProblemKind, Severity, Subject,
 };
 use hooks_inspector_api::push::StateWord;
+use hooks_inspector_domain::push::cause::Cause;
 use time::macros::format_description;
 use time::{Duration, OffsetDateTime, UtcOffset};
 

@@ -4,13 +4,13 @@
 //! Nothing here reads a handler's response. `push::failure_groups` adds it to a list on request.
 
 use super::draft::{Draft, span};
-use super::store::{LastTry, SubscriptionFacts};
+use super::store::{LastFailure, SubscriptionFacts};
 use super::subscription::{BRIEF_FAILURE, OVERLOAD_ADVICE, Rules};
-use crate::ui::phrases::{self, are, capped, counted, were};
-use hooks_actions::push::cause::Cause;
+use crate::ui::wording::{self, are, capped, counted, were};
 use hooks_inspector_api::problems::{ProblemKind, Severity};
 use hooks_inspector_api::push::{LastOutcome, MAX_COUNTED, REDIRECT_ADVICE, capped_count};
 use hooks_inspector_api::shell::name_or_id;
+use hooks_inspector_domain::push::cause::Cause;
 use hooks_push_api::rejection::signature_advice;
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{
@@ -34,11 +34,11 @@ struct Diagnosis<'a> {
     /// Whether a recorded response names the handler's error.
     names_error: bool,
     /// A delivery that shows the problem.
-    example: Option<&'a LastTry>,
+    example: Option<&'a LastFailure>,
 }
 
 impl<'a> Diagnosis<'a> {
-    fn of_example(example: Option<&'a Json<LastTry>>) -> Self {
+    fn of_example(example: Option<&'a Json<LastFailure>>) -> Self {
         let example = example.map(|Json(last)| last);
         Self {
             cause: example.and_then(|last| last.cause),
@@ -142,7 +142,7 @@ impl Rules<'_> {
         let cost = cost(facts, kind);
         let details = blocked_keys(facts);
 
-        let age = phrases::age(elapsed);
+        let age = wording::age(elapsed);
         let message = format!("{failures}{cost}. {history} for {age}.{details}");
         let alert = format!(
             "{failures} at subscription {}{cost}. {history} for {}.{details} {}",
@@ -175,7 +175,7 @@ impl Rules<'_> {
         }
 
         let diagnosis = Diagnosis::of_example(facts.failed_example.as_ref());
-        let mut message = phrases::given_up(facts.failed);
+        let mut message = wording::given_up(facts.failed);
         if let Some(error) = diagnosis.example.and_then(|last| last.error.as_ref()) {
             message += &format!(" The last failure was: {}.", error.trim_end_matches('.'));
         }
@@ -210,7 +210,7 @@ impl Rules<'_> {
         // Only attempts show that a push-worker has other keys than ingest.
         let signature = diagnosis.example.and_then(|last| last.signature);
         if let Some(renewal @ SignatureRenewal::SecretUnreadable) = signature {
-            return phrases::signature(renewal).to_owned();
+            return wording::signature(renewal).to_owned();
         }
 
         match diagnosis.cause {
@@ -328,7 +328,7 @@ fn cost(facts: &SubscriptionFacts, kind: ProblemKind) -> String {
     let waiting = waiting(facts, kind);
     if facts.retrying > MAX_COUNTED {
         // The retries that were not counted can't be told from waiting events.
-        let backlog = phrases::pending_count(&facts.lag);
+        let backlog = wording::pending_count(&facts.lag);
         clauses.push(format!("{backlog} are in the backlog"));
     } else if waiting.events > 0 {
         let verb = if waiting.events == 1 { "waits" } else { "wait" };
@@ -337,7 +337,7 @@ fn cost(facts: &SubscriptionFacts, kind: ProblemKind) -> String {
         } else {
             "them"
         };
-        let count = phrases::pending_count(&waiting);
+        let count = wording::pending_count(&waiting);
         clauses.push(format!("{count} more {verb} behind {them}"));
     }
     if facts.failed > 0 {

@@ -5,7 +5,7 @@ use super::resend;
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::state::State;
-use crate::ui::phrases::counted;
+use crate::ui::wording::counted;
 use hooks_core::db::{Connection, FromRow, StoreError, transaction};
 use hooks_core::{Timestamp, query};
 use hooks_inspector_api::audit::AuditAction;

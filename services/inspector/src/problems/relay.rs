@@ -4,7 +4,7 @@ use super::draft::{Assessment, Draft, span, with_cause};
 use super::resend;
 use super::store::{MaintenanceFacts, ServiceFacts, UnknownSource};
 use crate::state::State;
-use crate::ui::words::{grouped, sentence_case};
+use crate::ui::wording::{grouped, sentence_case};
 use hooks_ingest_api::store_problems::StoreProblem;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
 use std::collections::BTreeSet;

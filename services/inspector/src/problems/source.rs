@@ -4,8 +4,8 @@ use super::draft::{Draft, span, with_cause};
 use super::resend;
 use super::store::SourceFacts;
 use crate::state::State;
-use crate::ui::phrases::{self, counted};
-use crate::ui::words::sentence_case;
+use crate::ui::wording::sentence_case;
+use crate::ui::wording::{self, counted};
 use hooks_core::config;
 use hooks_ingest_api::HANDSHAKE_WINDOW;
 use hooks_ingest_api::config::MAX_BODY_SIZE_ADVICE;
@@ -115,7 +115,7 @@ fn missed_handshake(facts: &SourceFacts) -> Option<Draft> {
 /// Reports rejected requests that seem to be the provider's.
 fn rejecting(source: &Source, facts: &SourceFacts) -> Option<Draft> {
     let verdict = source.rejecting.as_ref()?;
-    let last_age = phrases::age(OffsetDateTime::now_utc() - facts.last_rejected_at?);
+    let last_age = wording::age(OffsetDateTime::now_utc() - facts.last_rejected_at?);
     let requests = counted(facts.rejected_requests, "request");
     let circumstance = if facts.rejects_provider {
         "The sender seems to be the provider."
@@ -124,7 +124,7 @@ fn rejecting(source: &Source, facts: &SourceFacts) -> Option<Draft> {
     };
 
     let reason = verdict.replace('_', " ");
-    let were = phrases::were(facts.rejected_requests);
+    let were = wording::were(facts.rejected_requests);
     let label = format!("Rejecting: {reason}");
     let message = format!(
         "{requests} {were} rejected: {reason}. {circumstance} The last rejection was {last_age} ago."
@@ -258,7 +258,7 @@ fn silent(source: &Source, facts: &SourceFacts) -> Option<Draft> {
     let since = facts.silent_since?;
     let silence = OffsetDateTime::now_utc() - since;
 
-    let message = format!("No event has arrived for {}.", phrases::age(silence));
+    let message = format!("No event has arrived for {}.", wording::age(silence));
     let alert = format!(
         "Source {} has received no event for {}, which is longer than you expect. Check that its \
          webhook is still active at the provider, and has the right URL.",

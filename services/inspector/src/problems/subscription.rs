@@ -3,7 +3,7 @@
 
 use super::draft::{Draft, span, with_cause};
 use super::store::SubscriptionFacts;
-use crate::ui::phrases::{self, counted, state_cause};
+use crate::ui::wording::{self, counted, state_cause};
 use hooks_core::config::{SYSTEM_SOURCE, Source};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_filter::Filter;
@@ -143,7 +143,7 @@ impl Rules<'_> {
 
     /// The first sentence of a problem that holds up all events.
     fn backlog_because(&self, reason: &str) -> String {
-        with_cause(&phrases::pending(&self.facts.lag), Some(reason))
+        with_cause(&wording::pending(&self.facts.lag), Some(reason))
     }
 
     /// Reports why alerts do not arrive here. No alert can report that.
@@ -194,7 +194,7 @@ impl Rules<'_> {
         let mut backlog = String::new();
         if facts.lag.events != 0 {
             severity = Severity::Warning;
-            backlog = format!(" {}.", phrases::pending(&facts.lag));
+            backlog = format!(" {}.", wording::pending(&facts.lag));
         }
 
         let stopped = |label: &str| {
@@ -222,7 +222,7 @@ impl Rules<'_> {
                     "Source {} is paused, so its events are stored but not delivered. {} for {} \
                      alone. Resume the source to send them.",
                     facts.source,
-                    phrases::pending(&facts.lag),
+                    wording::pending(&facts.lag),
                     facts.name
                 );
                 let draft = Draft::new(ProblemKind::SourcePaused, severity, message).alert(alert);
@@ -278,7 +278,7 @@ impl Rules<'_> {
         let keeps_up = facts.untried().events <= i64::from(facts.window_size);
 
         let pace = match (facts.backoff_until, facts.window_reason) {
-            (Some(until), reason) => phrases::backing_off(reason, until - facts.read_at),
+            (Some(until), reason) => wording::backing_off(reason, until - facts.read_at),
             (None, None | Some(WindowReason::Slow)) => return None,
             (None, Some(WindowReason::ServerErrors | WindowReason::Recovering)) if keeps_up => {
                 return None;
@@ -287,7 +287,7 @@ impl Rules<'_> {
         };
         let message = format!("{} {pace}", self.backlog_because("hooks is backing off"));
 
-        let pending = phrases::pending(&facts.lag);
+        let pending = wording::pending(&facts.lag);
         let draft = Draft::new(ProblemKind::BackingOff, Severity::Warning, message).alert(format!(
             "The receiver of subscription {} is overloaded, so hooks sends it less. {pending}. \
              {OVERLOAD_ADVICE}",
@@ -298,10 +298,10 @@ impl Rules<'_> {
 
     fn lagging(&self) -> Option<Draft> {
         let cause = self.facts.lag.limited_by?;
-        let waiting = phrases::events_are(StateWord::Waiting, &self.facts.lag);
+        let waiting = wording::events_are(StateWord::Waiting, &self.facts.lag);
         let mut message = format!("{waiting}. It is lagging, because {}.", cause.reason());
         if let Some(seconds) = self.facts.lag.oldest_seconds {
-            message += &format!(" The longest wait is {}.", phrases::duration(seconds));
+            message += &format!(" The longest wait is {}.", wording::duration(seconds));
         }
 
         let since = self.facts.lagging_since.unwrap_or(self.facts.read_at);

@@ -1,8 +1,8 @@
 //! The responses to operators' actions that have failed.
 
 use crate::http::error::Error;
-use hooks_actions::push::OperatorError;
 use hooks_inspector_api::ErrorCode;
+use hooks_inspector_domain::push::OperatorError;
 
 impl From<OperatorError> for Error {
     fn from(error: OperatorError) -> Self {

@@ -2,7 +2,7 @@
 
 use super::store::status::Activity;
 use crate::problems::Problems;
-use crate::ui::phrases::{self, counted, time_left};
+use crate::ui::wording::{self, counted, time_left};
 use hooks_inspector_api::problems::ProblemKind;
 use hooks_inspector_api::push::{Subscription, window};
 use hooks_push_api::SubscriptionState;
@@ -60,7 +60,7 @@ pub fn status_message(
 /// Describes an active subscription that has nothing to send.
 fn idle_message(subscription: &Subscription) -> String {
     if subscription.failed > 0 {
-        phrases::given_up(subscription.failed)
+        wording::given_up(subscription.failed)
     } else if subscription.settings.r#where.is_some() {
         "Waiting for events that match its filter.".to_owned()
     } else {

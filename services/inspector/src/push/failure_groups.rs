@@ -6,7 +6,7 @@ use super::cause::{Cause, ErrorKeys, FailureGroup, MAX_ERROR_GROUPS};
 use super::store::deliveries::{FailureRow, failures, group_by_cause};
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::ui::phrases::status_name;
+use crate::ui::wording::status_name;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_inspector_api::problems::{FrequentError, MAX_WITH_ERRORS, Problem};

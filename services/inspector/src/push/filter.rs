@@ -66,7 +66,7 @@ pub(crate) async fn stored_exclusions(
         return Ok(HashMap::new());
     }
 
-    let _turn = body_memory::turn().await;
+    let _permit = body_memory::permit().await;
     let lacks_body = body_bytes > event.body.len() as i64;
     if !lacks_body {
         return Ok(exclusions(event.clone(), all).await);
@@ -144,7 +144,7 @@ pub(super) async fn fold_newest<T: Send + 'static>(
     for day in days {
         let mut before = i64::MAX;
         while count < last && bytes < MAX_BYTES {
-            let _turn = body_memory::turn().await;
+            let _permit = body_memory::permit().await;
             let limit = BATCH.min(last - count);
             let max_bytes = (MAX_BYTES - bytes) as i64;
             let batch = events::newest(&db, source, day, before, limit, max_bytes).await?;
@@ -174,7 +174,7 @@ pub(super) async fn fold_newest<T: Send + 'static>(
 
 /// What a filter does with the newest events of a source.
 #[derive(Debug, Default)]
-pub struct Trial {
+pub struct DryRun {
     pub preview: FilterPreview,
     /// How many of the events have each type, whether they match or not.
     pub types: BTreeMap<String, i64>,
@@ -195,54 +195,54 @@ pub(crate) async fn try_filter(
     source: &str,
     filter: Filter,
     last: i64,
-) -> Result<Trial, Error> {
+) -> Result<DryRun, Error> {
     let schemes = context.state.schemes.clone();
     let applied = filter.clone();
     let lenient = filter.allowing_missing_fields();
     let recent = RecentEvents::new(encoding_advice(&schemes, source));
-    let visit = move |(trial, recent): &mut (Trial, RecentEvents), event: Event| {
+    let visit = move |(dry_run, recent): &mut (DryRun, RecentEvents), event: Event| {
         let document = Document::event(&filter_input(&event));
-        let is_match = count_event(&mut trial.preview, &applied, &event, &document);
+        let is_match = count_event(&mut dry_run.preview, &applied, &event, &document);
         if let Some(lenient) = &lenient {
             match (is_match, lenient.matches(&document)) {
-                (false, true) => trial.lacking_field += 1,
-                (true, false) => trial.loses_with_not = true,
+                (false, true) => dry_run.lacking_field += 1,
+                (true, false) => dry_run.loses_with_not = true,
                 _ => {}
             }
         }
-        if is_match && trial.rows.len() < MAX_ROWS {
-            trial.rows.push(PreviewRow::of(&schemes, &event));
+        if is_match && dry_run.rows.len() < MAX_ROWS {
+            dry_run.rows.push(PreviewRow::of(&schemes, &event));
         }
 
-        let known_types = trial.types.len();
+        let known_types = dry_run.types.len();
         for name in event.event_type.iter().flat_map(|text| split_types(text)) {
-            *trial.types.entry(name.to_owned()).or_default() += 1;
+            *dry_run.types.entry(name.to_owned()).or_default() += 1;
         }
-        trial.oldest_at = Some(event.received_at);
+        dry_run.oldest_at = Some(event.received_at);
 
         recent.add_type(event.event_type.as_deref());
         let is_sample =
-            trial.preview.checked <= NEWEST_SAMPLES as i64 || trial.types.len() > known_types;
+            dry_run.preview.checked <= NEWEST_SAMPLES as i64 || dry_run.types.len() > known_types;
         if is_sample && event.body.len() <= MAX_SAMPLE_BODY {
             recent.add_sample(sample(&schemes, &event.source, &filter_input(&event)));
         }
         ControlFlow::Continue(())
     };
-    let start = (Trial::default(), recent);
-    let (mut trial, recent) = fold_newest(context, source, last, start, visit).await?;
-    trial.preview.excluded.sort_by_key(|group| -group.events);
+    let start = (DryRun::default(), recent);
+    let (mut dry_run, recent) = fold_newest(context, source, last, start, visit).await?;
+    dry_run.preview.excluded.sort_by_key(|group| -group.events);
 
     // Hints parse the bodies of their samples, which must not hold up other requests.
     let task = tokio::task::spawn_blocking(move || {
-        trial.preview.hint = hint(&filter, &trial, &recent);
-        trial
+        dry_run.preview.hint = hint(&filter, &dry_run, &recent);
+        dry_run
     });
     task.await.map_err(|_| Error::Internal)
 }
 
 /// Advice on the likely mistakes in a filter that has excluded events.
-fn hint(filter: &Filter, trial: &Trial, recent: &RecentEvents) -> Option<String> {
-    let preview = &trial.preview;
+fn hint(filter: &Filter, dry_run: &DryRun, recent: &RecentEvents) -> Option<String> {
+    let preview = &dry_run.preview;
     if preview.matching == preview.checked {
         return None;
     }
@@ -254,10 +254,10 @@ fn hint(filter: &Filter, trial: &Trial, recent: &RecentEvents) -> Option<String>
     };
     let mut texts: Vec<String> = hints.into_iter().map(|hint| hint.text).collect();
 
-    if trial.lacking_field > 0
+    if dry_run.lacking_field > 0
         && let Some(lenient) = filter.allowing_missing_fields()
     {
-        let replacement = if trial.loses_with_not {
+        let replacement = if dry_run.loses_with_not {
             format!(r#"{{"$or":[{filter},{lenient}]}}"#)
         } else {
             lenient.to_string()
@@ -265,7 +265,7 @@ fn hint(filter: &Filter, trial: &Trial, recent: &RecentEvents) -> Option<String>
         texts.push(format!(
             "`!=` matches only events that have the field, so the filter also leaves out {} \
              without it. To keep those, use this filter instead: `{replacement}`",
-            counted(trial.lacking_field, "event")
+            counted(dry_run.lacking_field, "event")
         ));
     }
     (!texts.is_empty()).then(|| texts.join(" "))

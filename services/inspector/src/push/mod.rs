@@ -1,5 +1,5 @@
 //! The API of subscriptions and deliveries. The actions behind it are in the crate
-//! `hooks-actions`.
+//! `hooks-inspector-domain`.
 
 pub mod api;
 pub mod credential;
@@ -13,7 +13,7 @@ pub mod script_preview;
 pub mod status;
 pub mod timeout;
 
-pub use hooks_actions::push::{
+pub use hooks_inspector_domain::push::{
     OperatorError, SettingsContext, cause, deliveries, encrypted, listener_replay, secrets, store,
     subscriptions, test_requests,
 };

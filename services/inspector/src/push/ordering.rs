@@ -3,12 +3,12 @@
 use super::filter::{DEFAULT_EVENTS, fold_newest};
 use crate::event_log::filter_input;
 use crate::http::RequestContext;
-use hooks_actions::push::ordering::{fit_into_sentence, visible_key};
-use hooks_actions::push::subscriptions::MAX_REKEYED;
 use hooks_core::event::Event;
 use hooks_filter::{Document, Filter};
 use hooks_inspector_api::push::Subscription;
 use hooks_inspector_api::quantity::grouped;
+use hooks_inspector_domain::push::ordering::{fit_into_sentence, visible_key};
+use hooks_inspector_domain::push::subscriptions::MAX_REKEYED;
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{KeyPreview, KeyRule, OrderingKey};
 use hooks_verify::{Locations, OrderingSetup};

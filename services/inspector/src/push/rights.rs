@@ -1,6 +1,8 @@
 //! Which actions a caller is offered (ADR 39). Each action checks the rights again when it runs.
 
-pub use hooks_actions::push::rights::{IGNORE_FILTER_NEEDS_ADMIN, SKIP_BACKLOG_NEEDS_ADMIN};
+pub use hooks_inspector_domain::push::rights::{
+    IGNORE_FILTER_NEEDS_ADMIN, SKIP_BACKLOG_NEEDS_ADMIN,
+};
 
 use crate::http::caller::Caller;
 use hooks_inspector_api::push::{Delivery, Subscription};

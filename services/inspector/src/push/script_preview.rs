@@ -30,10 +30,10 @@ const TURN_WAIT: Duration = Duration::from_secs(5);
 /// How much of each body is shown. Twenty of them keep the response near one megabyte.
 const MAX_SHOWN_BYTES: usize = 64 * 1024;
 /// Saving tries a script on this many events, so that it meets several types.
-const TRIAL_EVENTS: usize = 10;
+const DRY_RUN_EVENTS: usize = 10;
 /// How long saving tries a script. The response must not time out, because it can have the only
 /// copy of a new secret.
-const TRIAL_TIME: Duration = Duration::from_secs(8);
+const DRY_RUN_TIME: Duration = Duration::from_secs(8);
 
 /// Runs the request's script, or else the subscription's, on the newest events that match the
 /// subscription's filter.
@@ -110,7 +110,7 @@ pub(crate) async fn warnings(context: &RequestContext, subscription: &Subscripti
         return Vec::new();
     };
 
-    match tokio::time::timeout(TRIAL_TIME, first_failure(context, subscription, script)).await {
+    match tokio::time::timeout(DRY_RUN_TIME, first_failure(context, subscription, script)).await {
         Ok(Ok(failure)) => failure.into_iter().collect(),
         _ => vec![
             "the script could not be tried on recent events; check it with `subscriptions preview`"
@@ -126,7 +126,7 @@ async fn first_failure(
     script: &str,
 ) -> Result<Option<String>, Error> {
     let source = subscription.source.as_str();
-    let events = newest(context, subscription, TRIAL_EVENTS).await?;
+    let events = newest(context, subscription, DRY_RUN_EVENTS).await?;
 
     if events.is_empty()
         && let ScriptResult::Error { message } = run(context, subscription, script, &sample(source))

@@ -1,7 +1,7 @@
 //! Sources with their listeners, rejected requests and rates.
 
 pub mod api;
-pub mod laptops;
+pub mod forwarders;
 pub mod managed;
 pub mod series;
 pub mod store;

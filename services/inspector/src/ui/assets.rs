@@ -62,7 +62,7 @@ const SCRIPTS: &[(&str, &str)] = scripts![
     "forms.js",
     "fresh.js",
     "keys.js",
-    "laptop.js",
+    "forward-results.js",
     "list.js",
     "live.js",
     "load.js",

@@ -3,7 +3,7 @@
 use super::form_errors::{FormErrors, error_id};
 use super::icons::icon;
 use super::layout::csrf;
-use super::words::prose;
+use super::wording::prose;
 use crate::http::RequestContext;
 use maud::{Markup, html};
 use serde_json::Value;

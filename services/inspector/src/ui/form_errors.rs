@@ -4,7 +4,7 @@
 //! error is lost.
 
 use super::layout::{error_note, sentence};
-use super::words::prose;
+use super::wording::prose;
 use crate::http::error::Error;
 use hooks_core::FieldError;
 use maud::{Markup, html};

@@ -3,8 +3,8 @@
 use super::assets;
 use super::icons::{icon, sprite, styled_icon};
 use super::list_address::ListAddress;
-use super::phrases::counted;
-use super::words::{Tone, prose, sentence_case, sign};
+use super::wording::counted;
+use super::wording::{Tone, prose, sentence_case, sign};
 use crate::http::caller::Caller;
 use crate::http::error::Error;
 use crate::http::{Incoming, RequestContext, Response};

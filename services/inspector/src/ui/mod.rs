@@ -14,6 +14,4 @@ pub mod list_address;
 pub mod period;
 pub mod plot;
 pub mod task;
-pub mod words;
-
-pub use hooks_actions::phrases;
+pub mod wording;

@@ -3,7 +3,7 @@
 //! links to its list.
 
 use super::list_address::ListAddress;
-use super::words::{duration, grouped};
+use super::wording::{duration, grouped};
 use hooks_core::Timestamp;
 use hooks_inspector_api::overview::Point;
 use maud::{Markup, PreEscaped, Render, html};

@@ -30,7 +30,7 @@ pub const KINDS: [&str; 8] = [
 pub const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 
 /// Creates the results of three laptops.
-pub const LAPTOPS: &str = include_str!("laptops.sql");
+pub const LAPTOPS: &str = include_str!("forward_results.sql");
 /// Gives one of those laptops to the administrator, who must have signed up.
 pub const ASSIGN_LAPTOP: &str = "update tokens
     set owner_id = (select id from users where role = 'admin') where name = 'laptop 1'";

@@ -13,7 +13,7 @@ mod test_app;
 mod walk;
 
 use crate::test_app::{As, Browser, TestApp};
-use hooks_actions::push::subscriptions::MAX_REKEYED;
+use hooks_inspector_domain::push::subscriptions::MAX_REKEYED;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::relay::replay_request;
 use hooks_testkit::until;

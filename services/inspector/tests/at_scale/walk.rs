@@ -192,11 +192,11 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
         "/audit/{id}" => once("77"),
         // For a whole list, it repeats `POST /api/events/replay`.
         "/events/replay" => Some(vec!["/events/replay?id=alpha/300000&id=alpha/5".to_owned()]),
-        "/events/laptop" => {
+        "/events/forward-results" => {
             // As many events as a page may name. The first half has results.
             let ids =
                 Vec::from_iter((49_969..=50_032).map(|number| format!("id=epsilon/{number}")));
-            Some(vec![format!("/events/laptop?{}", ids.join("&"))])
+            Some(vec![format!("/events/forward-results?{}", ids.join("&"))])
         }
         "/events/compare" => Some(vec![
             "/events/compare?id=alpha/300000&id=alpha/5".to_owned(),
@@ -254,8 +254,8 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
                 .replace("{id}", "sub_busy")
                 .replace("{test}", "none"),
         ]),
-        "/subscriptions/{id}/trial" => Some(vec![format!(
-            "/subscriptions/sub_down/trial?delivery={}",
+        "/subscriptions/{id}/test-delivery" => Some(vec![format!(
+            "/subscriptions/sub_down/test-delivery?delivery={}",
             places.failed_delivery
         )]),
         _ if path.starts_with("/sources/") => paths_to_sources(route, path),

@@ -2,7 +2,7 @@
 
 use crate::support::debounce_setting::{RANGE, Site};
 use crate::support::test_app::{As, Stored};
-use hooks_actions::push::subscriptions::MAX_REKEYED;
+use hooks_inspector_domain::push::subscriptions::MAX_REKEYED;
 use serde_json::json;
 
 #[tokio::test]

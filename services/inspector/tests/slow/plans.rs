@@ -103,7 +103,7 @@ async fn each_statement_on_the_log_reads_one_day() {
     // The push-worker's growth test checks the plans of operators' actions.
     let log_statements: Vec<_> = statements()
         .into_iter()
-        .filter(|sql| !hooks_actions::push::STATEMENTS.contains(sql))
+        .filter(|sql| !hooks_inspector_domain::push::STATEMENTS.contains(sql))
         .filter(|sql| {
             sql.text.contains("from hooks_relay.events")
                 || sql.text.contains("join hooks_relay.events")

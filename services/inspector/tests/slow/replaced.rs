@@ -29,13 +29,13 @@ async fn only_a_retry_of_the_delivery_itself_ends_its_period() {
 #[tokio::test]
 async fn retry_behind_another_delivery_ends_the_period_and_keeps_the_order() {
     let burst = Burst::start().await;
-    for pass_turn in [
+    for advance_key in [
         "update deliveries set next_attempt_at = null where id = 'dlv_2'",
         "update deliveries
          set state = 'pending', completed_at = null, next_attempt_at = now(), replayed = true
          where id = 'dlv_1'",
     ] {
-        burst.app.db.execute(pass_turn, &[]).await;
+        burst.app.db.execute(advance_key, &[]).await;
     }
 
     burst

@@ -35,7 +35,7 @@ impl InspectorProcess {
         // At this level, the driver logs the parameters of every statement.
         let launch = launch.env("HOOKS_LOG_LEVEL", "trace,tokio_postgres::query=debug");
         let inspector = launch.start_ready(TIMEOUT).await;
-        app.running.skeleton.address = inspector.address().await;
+        app.running.runtime.address = inspector.address().await;
 
         let token = app.admin_token().await;
         Self {

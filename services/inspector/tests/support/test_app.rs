@@ -105,7 +105,7 @@ impl TestApp {
     }
 
     pub fn address(&self) -> SocketAddr {
-        self.running.skeleton.address
+        self.running.runtime.address
     }
 
     fn headers(&self, caller: &As<'_>) -> Vec<(String, String)> {

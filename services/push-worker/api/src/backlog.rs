@@ -58,7 +58,7 @@ pub enum Outage {
 #[derive(Clone, Copy)]
 enum Change {
     NewCycle,
-    ExtraTry,
+    ExtraAttempt,
 }
 
 /// Gives every pending delivery that has been tried a new retry cycle, due now. Failed deliveries
@@ -97,7 +97,7 @@ pub async fn end_outage(
                 max_extra_attempts
             });
             let rows = connection.rows(query).await?;
-            make_due(connection, subscription, &rows, Change::ExtraTry).await
+            make_due(connection, subscription, &rows, Change::ExtraAttempt).await
         }
         Outage::Long => {
             let query = query!(WAITING {
@@ -125,7 +125,7 @@ async fn make_due(
             connection.run(query!(LOCK_CURSOR { subscription })).await?;
             match change {
                 Change::NewCycle => connection.run(query!(RESTART { delivery_ids })).await,
-                Change::ExtraTry => connection.run(query!(RETRY_EARLY { delivery_ids })).await,
+                Change::ExtraAttempt => connection.run(query!(RETRY_EARLY { delivery_ids })).await,
             }
         };
         count += transaction(connection, batch).await?;

@@ -98,7 +98,11 @@ fn finish(
     result.admin_error = None;
 
     // A try without a request says nothing about the receiver, so it leaves the window's round.
-    let ticket = if result.sent { job.ticket } else { None };
+    let pending_sample = if result.sent {
+        job.pending_sample
+    } else {
+        None
+    };
 
     FinishedAttempt {
         record: AttemptRecord {
@@ -115,7 +119,7 @@ fn finish(
         claim: job.claim,
         subscription: job.subscription,
         was_healthy: job.was_healthy,
-        ticket,
+        pending_sample,
         slot: job.slot,
     }
 }

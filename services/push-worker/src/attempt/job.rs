@@ -4,7 +4,7 @@ use crate::attempt::recheck::Recheck;
 use crate::attempt::subscription::PreparedSubscription;
 use crate::limits::script_queue::Reservation;
 use crate::limits::slots::Slot;
-use crate::limits::window::{Sample, Ticket};
+use crate::limits::window::{PendingSample, Sample};
 use crate::store::{AttemptRecord, ClaimedDelivery, FetchedEvent};
 use crate::work::result::AttemptResult;
 use hooks_core::event::delivery::SubscriptionId;
@@ -27,7 +27,7 @@ pub struct Job {
     pub lease_until: Instant,
     pub recheck: Arc<Recheck>,
     /// The request's place in the window. An ordered subscription has none.
-    pub ticket: Option<Ticket>,
+    pub pending_sample: Option<PendingSample>,
     /// The delivery's place in the queue of scripts, if the subscription has a script.
     pub reservation: Option<Reservation>,
     pub slot: Slot,
@@ -104,14 +104,14 @@ pub struct FinishedAttempt {
     /// Whether there were no recent failures at the time of the claim.
     pub was_healthy: bool,
     /// The request's place in the window. None if no request was sent.
-    pub ticket: Option<Ticket>,
+    pub pending_sample: Option<PendingSample>,
     pub slot: Slot,
 }
 
 impl FinishedAttempt {
     /// Lets the subscription's window adapt to this result.
     pub fn update_window(&mut self) {
-        let Some(ticket) = self.ticket.take() else {
+        let Some(pending_sample) = self.pending_sample.take() else {
             return;
         };
 
@@ -123,7 +123,7 @@ impl FinishedAttempt {
             result.status
         };
 
-        ticket.finish(Sample {
+        pending_sample.finish(Sample {
             status,
             response_time: result.response_time,
             retry_after: result.retry_after,

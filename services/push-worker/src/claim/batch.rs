@@ -13,14 +13,15 @@
 //! given up. An event that kills workers therefore neither loops forever nor takes other deliveries
 //! with it.
 
-use crate::claim::isolation::group_by_place;
+use crate::claim::isolation::group_by_position;
 use crate::claim::plan::{self, MAX_PER_SUBSCRIPTION, Quota, Revisit, SEARCH_LIMITS, Taken};
 use crate::limits::script_queue::ScriptQueue;
 use crate::limits::slots::Capacity;
 use crate::limits::window::Windows;
 use crate::store::{
-    self, ClaimedDelivery, EventKey, FetchedEvent, Lease, LockRequest, LockedSubscription, Plan,
-    ReclaimOutcome, Replacements, Selection, StoredSubscription, TakeRequest, TurnPass,
+    self, ClaimedDelivery, EventKey, FetchedEvent, KeyAdvance, Lease, LockRequest,
+    LockedSubscription, Plan, ReclaimOutcome, Replacements, Selection, StoredSubscription,
+    TakeRequest,
 };
 use hooks_core::db::{self, Connection, Transaction};
 use hooks_core::event::delivery::SubscriptionId;
@@ -91,7 +92,7 @@ pub struct Batch {
 #[derive(Debug)]
 pub struct ClaimError {
     pub error: tokio_postgres::Error,
-    /// The subscriptions that the claim had locked, grouped by their place in the log.
+    /// The subscriptions that the claim had locked, grouped by their position in the log.
     pub suspects: Vec<Vec<SubscriptionId>>,
     /// The claims that may exist all the same, because the commit may have been sent.
     pub interrupted_commit: Option<InterruptedCommit>,
@@ -197,11 +198,11 @@ impl OpenClaim<'_> {
     ) -> Result<(), tokio_postgres::Error> {
         let connection = self.connection;
         let protocol = self.request.lease.protocol;
-        let turn_pass = TurnPass::prepare(connection, &self.locked).await?;
+        let key_advance = KeyAdvance::prepare(connection, &self.locked).await?;
 
-        let pass_turns = async {
-            match &turn_pass {
-                Some(turn_pass) => turn_pass.run(connection, protocol).await,
+        let advance_keys = async {
+            match &key_advance {
+                Some(key_advance) => key_advance.run(connection, protocol).await,
                 None => Ok(Vec::new()),
             }
         };
@@ -214,7 +215,7 @@ impl OpenClaim<'_> {
         // Both share a round trip. `biased` sends the turns first, so the claim sees them
         // (invariant "one request per key"). If passing them fails, so does the rest of the
         // transaction.
-        let (passed, claimed) = tokio::join!(biased; pass_turns, claim);
+        let (passed, claimed) = tokio::join!(biased; advance_keys, claim);
         self.batch.replacements = passed?;
         claimed?;
 
@@ -379,10 +380,10 @@ impl OpenClaim<'_> {
     }
 
     fn into_error(self, error: tokio_postgres::Error) -> ClaimError {
-        let suspects = group_by_place(self.locked.iter().map(|subscription| {
+        let suspects = group_by_position(self.locked.iter().map(|subscription| {
             // The events of due deliveries can be from any day.
-            let place = (!plan::may_have_due(subscription), subscription.day);
-            (place, subscription.id.clone())
+            let position = (!plan::may_have_due(subscription), subscription.day);
+            (position, subscription.id.clone())
         }));
 
         let ids = self.locked.into_iter().map(|subscription| subscription.id);

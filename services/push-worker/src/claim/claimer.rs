@@ -5,7 +5,7 @@ use crate::claim::batch::{
     Batch, ClaimError, ClaimRequest, InterruptedCommit, MAX_SUBSCRIPTIONS, claim,
 };
 use crate::claim::cache::SubscriptionCache;
-use crate::claim::isolation::{Isolation, Trial, can_isolate};
+use crate::claim::isolation::{IsolatedBatch, Isolation, can_isolate};
 use crate::claim::plan::Revisit;
 use crate::claim::start::Starter;
 use crate::limits::{Limits, bodies};
@@ -61,7 +61,7 @@ impl Claimer {
                 Ok(true) => {}
                 Ok(false) => tokio::select! {
                     () = self.work.wait(self.limits.slots.has_capacity()) => {}
-                    () = self.state.isolation.trial_due(), if self.limits.slots.has_capacity() => {}
+                    () = self.state.isolation.batch_due(), if self.limits.slots.has_capacity() => {}
                     () = shutdown.cancelled() => {}
                 },
                 Err(error) => {
@@ -78,15 +78,15 @@ impl Claimer {
         let _ = tokio::time::timeout(LAST_GIVE_BACK_TIMEOUT, self.give_back_interrupted()).await;
     }
 
-    /// Makes a regular claim, and then one for a trial that is due. Returns false if the regular
+    /// Makes a regular claim, and then one for an isolated batch that is due. Returns false if the regular
     /// claim had nothing to do.
     async fn round(&mut self) -> Result<bool, StoreError> {
         let has_claimed = self.try_claim(None).await?;
 
         if self.limits.slots.has_capacity()
-            && let Some(trial) = self.state.isolation.take_trial()
+            && let Some(isolated) = self.state.isolation.take_batch()
         {
-            self.try_claim(Some(trial)).await?;
+            self.try_claim(Some(isolated)).await?;
             self.give_back_interrupted().await?;
         }
         Ok(has_claimed)
@@ -94,10 +94,10 @@ impl Claimer {
 
     /// Claims once and starts the deliveries. Returns false if there is nothing to look at or no
     /// capacity.
-    async fn try_claim(&mut self, trial: Option<Trial>) -> Result<bool, StoreError> {
+    async fn try_claim(&mut self, isolated: Option<IsolatedBatch>) -> Result<bool, StoreError> {
         self.give_back_interrupted().await?;
         self.subscriptions.adopt_config();
-        let Some(request) = self.next_request(trial.as_ref()) else {
+        let Some(request) = self.next_request(isolated.as_ref()) else {
             return Ok(false);
         };
 
@@ -107,7 +107,7 @@ impl Claimer {
         let batch = match claim(&connection, &request, is_cached).await {
             Ok(batch) => batch,
             Err(failure) => {
-                self.isolate(failure, trial.as_ref(), began.elapsed())?;
+                self.isolate(failure, isolated.as_ref(), began.elapsed())?;
                 return Ok(true);
             }
         };
@@ -118,8 +118,8 @@ impl Claimer {
         let has_deliveries = !batch.claims.is_empty();
         self.start_attempts(&connection, batch).await?;
 
-        if let Some(trial) = trial {
-            self.state.isolation.release(trial);
+        if let Some(isolated) = isolated {
+            self.state.isolation.readmit(isolated);
         }
         self.state.isolation.report(&connection).await;
 
@@ -143,7 +143,7 @@ impl Claimer {
     fn isolate(
         &mut self,
         failure: ClaimError,
-        trial: Option<&Trial>,
+        isolated: Option<&IsolatedBatch>,
         duration: Duration,
     ) -> Result<(), StoreError> {
         let ClaimError {
@@ -162,14 +162,14 @@ impl Claimer {
             self.database.close();
 
             // A known failure does not count again, because other claims may have succeeded since.
-            if trial.is_none_or(|trial| trial.last_failure != kind) {
+            if isolated.is_none_or(|isolated| isolated.last_failure != kind) {
                 let reason = format!("claiming failed: {}", db::describe(&error));
                 self.readiness.fail(CLAIMS, reason);
             }
         }
         self.state
             .isolation
-            .note_failure(trial, suspects, &error, duration);
+            .note_failure(isolated, suspects, &error, duration);
         Ok(())
     }
 
@@ -199,18 +199,18 @@ impl Claimer {
         reload_result
     }
 
-    /// Takes the next part of the work list, unless there is a trial. Returns None if no claim is
+    /// Takes the next part of the work list, unless there is an isolated batch. Returns None if no claim is
     /// possible or needed now.
-    fn next_request(&self, trial: Option<&Trial>) -> Option<ClaimRequest> {
+    fn next_request(&self, isolated: Option<&IsolatedBatch>) -> Option<ClaimRequest> {
         if !self.limits.slots.has_capacity() {
             return None;
         }
 
         let capacity = self.limits.slots.capacity();
-        let work = match trial {
-            Some(trial) => ReadyWork {
+        let work = match isolated {
+            Some(isolated) => ReadyWork {
                 sources: Vec::new(),
-                subscriptions: trial.subscriptions.clone(),
+                subscriptions: isolated.subscriptions.clone(),
             },
             None => self.work.take(capacity.budget.min(MAX_SUBSCRIPTIONS)),
         };
@@ -271,7 +271,7 @@ impl Claimer {
         // After a failover, the server may have other versions of the subscriptions.
         self.subscriptions.clear();
         self.state.last_success = None;
-        self.state.isolation.release_all();
+        self.state.isolation.readmit_all();
 
         if error.failure() != FailureKind::Contended {
             self.database.close();

@@ -1,8 +1,8 @@
 //! Keeps a subscription whose statements fail from stopping the others.
 //!
-//! The subscriptions of a failed batch are left out of the regular batches. Between those, a *trial*
-//! runs a group of them. A group that succeeds is released, and one that fails is split. A
-//! subscription that fails its trial alone is *set aside*: it is reported, and its trials back off.
+//! The subscriptions of a failed batch are left out of the regular batches. Between those, an *isolated batch*
+//! runs a group of them. A group that succeeds is readmitted, and one that fails is split. A
+//! subscription that fails its isolated batch alone is *set aside*: it is reported, and its isolated batches back off.
 //!
 //! # Invariant: subscriptions are isolated
 //!
@@ -28,8 +28,8 @@ const FIRST_BACKOFF: Duration = Duration::from_millis(250);
 const MAX_BACKOFF: Duration = Duration::from_secs(2);
 /// After a slow failure, such as a statement timeout, the wait is this many times as long as that.
 const SLOW_FAILURE_FACTOR: u32 = 4;
-/// After a failed trial, regular batches get as much time as it took, up to this limit.
-const MAX_TRIAL_GAP: Duration = Duration::from_secs(1);
+/// After a failed isolated batch, regular batches get as much time as it took, up to this limit.
+const MAX_BATCH_GAP: Duration = Duration::from_secs(1);
 /// How long after a failure all batches use a short lock timeout. More subscriptions may be about
 /// to reach the same lock.
 const CAUTION_PERIOD: Duration = Duration::from_secs(60);
@@ -44,25 +44,25 @@ pub fn can_isolate(error: &Error) -> bool {
     )
 }
 
-/// Groups subscriptions by their place in the log, because those at one place tend to fail
-/// together. The latest place comes first: it is the least likely to be locked.
-pub fn group_by_place<Place: Ord>(
-    subscriptions: impl Iterator<Item = (Place, SubscriptionId)>,
+/// Groups subscriptions by their position in the log, because those at one position tend to fail
+/// together. The latest position comes first: it is the least likely to be locked.
+pub fn group_by_position<Position: Ord>(
+    subscriptions: impl Iterator<Item = (Position, SubscriptionId)>,
 ) -> Vec<Vec<SubscriptionId>> {
-    let mut groups: BTreeMap<Place, Vec<SubscriptionId>> = BTreeMap::new();
-    for (place, id) in subscriptions {
-        groups.entry(place).or_default().push(id);
+    let mut groups: BTreeMap<Position, Vec<SubscriptionId>> = BTreeMap::new();
+    for (position, id) in subscriptions {
+        groups.entry(position).or_default().push(id);
     }
     groups.into_values().rev().collect()
 }
 
 /// Subscriptions that are tried together, without any others.
 #[derive(Debug)]
-pub struct Trial {
+pub struct IsolatedBatch {
     pub subscriptions: Vec<SubscriptionId>,
-    /// How many trials in a row they have failed.
+    /// How many isolated batches in a row they have failed.
     failures: u32,
-    /// How the last batch or trial with them has failed.
+    /// How the last batch or isolated batch with them has failed.
     pub last_failure: FailureKind,
     due_at: Instant,
     /// The error of a subscription that is set aside.
@@ -72,8 +72,8 @@ pub struct Trial {
 /// The subscriptions that one task leaves out of its regular batches.
 #[derive(Debug, Default)]
 pub struct Isolation {
-    trials: Vec<Trial>,
-    no_trial_before: Option<Instant>,
+    batches: Vec<IsolatedBatch>,
+    no_batch_before: Option<Instant>,
     failed_at: Option<Instant>,
     reported_at: Option<Instant>,
     /// The subscriptions that are no longer set aside, until that is reported.
@@ -81,16 +81,18 @@ pub struct Isolation {
 }
 
 impl Isolation {
-    /// Returns the subscriptions that wait for a trial.
+    /// Returns the subscriptions that wait for an isolated batch.
     pub fn excluded(&self) -> impl Iterator<Item = &SubscriptionId> {
-        self.trials.iter().flat_map(|trial| &trial.subscriptions)
+        self.batches
+            .iter()
+            .flat_map(|isolated| &isolated.subscriptions)
     }
 
-    /// Whether a subscription waits for a trial for any other reason than a lock.
+    /// Whether a subscription waits for an isolated batch for any other reason than a lock.
     pub fn has_errors(&self) -> bool {
-        self.trials
+        self.batches
             .iter()
-            .any(|trial| trial.last_failure != FailureKind::Contended)
+            .any(|isolated| isolated.last_failure != FailureKind::Contended)
     }
 
     /// Whether a batch has failed recently, so that none should wait long for a lock.
@@ -99,51 +101,51 @@ impl Isolation {
             .is_some_and(|at| at.elapsed() < CAUTION_PERIOD)
     }
 
-    /// Waits until a trial is due, or forever if there is none.
-    pub async fn trial_due(&self) {
-        let Some(due_at) = self.trials.iter().map(|trial| trial.due_at).min() else {
+    /// Waits until an isolated batch is due, or forever if there is none.
+    pub async fn batch_due(&self) {
+        let Some(due_at) = self.batches.iter().map(|isolated| isolated.due_at).min() else {
             return std::future::pending().await;
         };
-        let start = due_at.max(self.no_trial_before.unwrap_or(due_at));
+        let start = due_at.max(self.no_batch_before.unwrap_or(due_at));
         tokio::time::sleep_until(start.into()).await;
     }
 
-    /// Removes the due trial that has failed least often. Its subscriptions are no longer excluded,
+    /// Removes the due isolated batch that has failed least often. Its subscriptions are no longer excluded,
     /// unless they fail again.
-    pub fn take_trial(&mut self) -> Option<Trial> {
+    pub fn take_batch(&mut self) -> Option<IsolatedBatch> {
         let now = Instant::now();
-        if self.no_trial_before.is_some_and(|at| now < at) {
+        if self.no_batch_before.is_some_and(|at| now < at) {
             return None;
         }
 
         let (index, _) = self
-            .trials
+            .batches
             .iter()
             .enumerate()
-            .filter(|(_, trial)| trial.due_at <= now)
-            .min_by_key(|(_, trial)| trial.failures)?;
-        Some(self.trials.remove(index))
+            .filter(|(_, isolated)| isolated.due_at <= now)
+            .min_by_key(|(_, isolated)| isolated.failures)?;
+        Some(self.batches.remove(index))
     }
 
-    /// Notes that a trial has succeeded.
-    pub fn release(&mut self, trial: Trial) {
-        if trial.error.is_some() {
-            self.recovered.extend(trial.subscriptions);
+    /// Notes that an isolated batch has succeeded.
+    pub fn readmit(&mut self, isolated: IsolatedBatch) {
+        if isolated.error.is_some() {
+            self.recovered.extend(isolated.subscriptions);
         }
     }
 
-    /// Ends all trials, so that none delays the recovery from an outage.
-    pub fn release_all(&mut self) {
-        for trial in std::mem::take(&mut self.trials) {
-            self.release(trial);
+    /// Ends all isolated batches, so that none delays the recovery from an outage.
+    pub fn readmit_all(&mut self) {
+        for isolated in std::mem::take(&mut self.batches) {
+            self.readmit(isolated);
         }
     }
 
-    /// Notes that a regular batch or a trial has failed after `duration`. `groups` has its
-    /// subscriptions, from [`group_by_place`].
+    /// Notes that a regular batch or an isolated batch has failed after `duration`. `groups` has its
+    /// subscriptions, from [`group_by_position`].
     pub fn note_failure(
         &mut self,
-        trial: Option<&Trial>,
+        isolated: Option<&IsolatedBatch>,
         groups: Vec<Vec<SubscriptionId>>,
         error: &Error,
         duration: Duration,
@@ -153,25 +155,25 @@ impl Isolation {
         let error = db::describe(error);
         self.failed_at = Some(now);
 
-        let Some(trial) = trial else {
+        let Some(isolated) = isolated else {
             log::warn!("a batch failed, trying its subscriptions separately: {error}");
             self.split(groups, 0, last_failure);
             return;
         };
-        self.no_trial_before = Some(now + duration.min(MAX_TRIAL_GAP));
-        let failures = trial.failures.saturating_add(1);
+        self.no_batch_before = Some(now + duration.min(MAX_BATCH_GAP));
+        let failures = isolated.failures.saturating_add(1);
 
-        let [id] = trial.subscriptions.as_slice() else {
+        let [id] = isolated.subscriptions.as_slice() else {
             self.split(groups, failures, last_failure);
             return;
         };
-        if trial.error.is_none() {
+        if isolated.error.is_none() {
             log::warn!(subscription:% = id; "set a subscription aside, trying it again later: {error}");
         }
 
-        let backoff = FIRST_BACKOFF.saturating_mul(2_u32.saturating_pow(trial.failures));
+        let backoff = FIRST_BACKOFF.saturating_mul(2_u32.saturating_pow(isolated.failures));
         let wait = backoff.min(MAX_BACKOFF).max(duration * SLOW_FAILURE_FACTOR);
-        self.trials.push(Trial {
+        self.batches.push(IsolatedBatch {
             subscriptions: vec![id.clone()],
             failures,
             last_failure,
@@ -180,7 +182,7 @@ impl Isolation {
         });
     }
 
-    /// Schedules a trial for each group, or for each half of the only one.
+    /// Schedules an isolated batch for each group, or for each half of the only one.
     fn split(
         &mut self,
         mut groups: Vec<Vec<SubscriptionId>>,
@@ -196,7 +198,7 @@ impl Isolation {
         }
 
         for subscriptions in groups {
-            self.trials.push(Trial {
+            self.batches.push(IsolatedBatch {
                 subscriptions,
                 failures,
                 last_failure,
@@ -219,9 +221,9 @@ impl Isolation {
         let recovered = std::mem::take(&mut self.recovered);
         let mut errors = BTreeMap::new();
         errors.extend(recovered.iter().map(|id| (id, None)));
-        for trial in &self.trials {
-            if let Some(error) = trial.error.as_deref() {
-                errors.extend(trial.subscriptions.iter().map(|id| (id, Some(error))));
+        for isolated in &self.batches {
+            if let Some(error) = isolated.error.as_deref() {
+                errors.extend(isolated.subscriptions.iter().map(|id| (id, Some(error))));
             }
         }
         if errors.is_empty() {

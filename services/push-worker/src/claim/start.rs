@@ -106,7 +106,7 @@ fn build_job(
         return Err(skip(SkipReason::Expired, claim, slot));
     };
 
-    let ticket = if state.ordered {
+    let pending_sample = if state.ordered {
         None
     } else {
         let in_flight = state.in_flight as usize + taken.deliveries;
@@ -125,7 +125,7 @@ fn build_job(
         claimed_at: state.read_at,
         lease_until: batch.started_at + subscriptions.config().push.limits.lease,
         recheck,
-        ticket,
+        pending_sample,
         reservation,
         slot,
         claim,

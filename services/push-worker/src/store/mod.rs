@@ -14,6 +14,7 @@ mod claimed;
 mod events;
 mod filters;
 mod health;
+mod key_heads;
 mod lock;
 mod probes;
 mod results;
@@ -21,7 +22,6 @@ mod subscriptions;
 mod take;
 mod test_requests;
 mod totals;
-mod turns;
 mod unsent;
 
 pub use claimed::{ClaimedDelivery, EventKey};
@@ -34,6 +34,7 @@ pub use health::{
     FailingSubscription, Health, LastFailure, list_longest_failing, report_stopped_evaluation,
     save_windows, update_health,
 };
+pub use key_heads::{KeyAdvance, Replacements};
 pub use lock::{LockRequest, LockedSubscription, SearchLimits, Selection, lock, measure};
 pub use probes::{Probe, finish_probe, start_probes};
 pub use results::{AttemptRecord, Receipt, record};
@@ -46,7 +47,6 @@ pub use take::{
 };
 pub use test_requests::{Test, finish_test, postpone_test, start_tests};
 pub use totals::{Tally, TallyKey, add_totals};
-pub use turns::{Replacements, TurnPass};
 pub use unsent::{cancel, cancel_erased, fail_unsent, give_back, give_back_unknown};
 
 use hooks_core::db::{Connection, DaySql, FromRow, transaction};
@@ -90,7 +90,7 @@ hooks_core::statements! {
     WITH_WORK = include_str!("with_work.sql");
     REPORT_SET_ASIDE = include_str!("report_set_aside.sql");
     LOAD_SUBSCRIPTIONS = include_str!("load_subscriptions.sql");
-    PASS_TURNS = include_str!("pass_turns.sql");
+    ADVANCE_KEYS = include_str!("advance_keys.sql");
     CLAIM_DUE = include_str!("claim_due.sql");
     CLAIM_OLDEST = include_str!("claim_oldest.sql");
     NEWEST_UNTRIED = include_str!("newest_untried.sql");

@@ -29,7 +29,7 @@ async fn every_statement_prepares_for_its_role() {
             .await
             .unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     }
-    for sql in hooks_actions::push::STATEMENTS {
+    for sql in hooks_inspector_domain::push::STATEMENTS {
         operator
             .statement(*sql)
             .await

@@ -5,7 +5,7 @@ use crate::support::credentials::{
     unsent_reason,
 };
 use crate::support::rig::{LONG_WAIT, Rig, settings_context};
-use hooks_actions::push::subscriptions;
+use hooks_inspector_domain::push::subscriptions;
 use hooks_push_api::Outcome;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};

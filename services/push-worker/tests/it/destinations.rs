@@ -3,8 +3,8 @@
 
 use crate::support::rig::{LONG_WAIT, Rig, SOURCE, settings_context};
 use futures_util::future::BoxFuture;
-use hooks_actions::push::{OperatorError, SettingsContext, subscriptions};
 use hooks_http1::destination::{Policy, Resolver};
+use hooks_inspector_domain::push::{OperatorError, SettingsContext, subscriptions};
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_worker::attempt::sender::{OutgoingRequest, Response, SendError, Sender};
 use hooks_push_worker::dependencies::Dependencies;

@@ -6,8 +6,8 @@ use crate::support::rig::{
     Delivery, Rig, blocked, claim_one, final_failure, record, record_all, retryable, success,
     tester,
 };
-use hooks_actions::push::deliveries;
 use hooks_core::db::{Connection, PROTOCOL_VERSION};
+use hooks_inspector_domain::push::deliveries;
 use hooks_push_api::{DueReason, RetrySchedule};
 use hooks_push_worker::store::{self, AttemptRecord, ClaimedDelivery};
 use hooks_push_worker::work::verdict::Verdict;
@@ -312,7 +312,7 @@ async fn wrong_token_never_changes_the_state() {
             "failed" => drop(contest.owns(final_failure(&contest.owner)).await),
             "cancelled" => {
                 contest.owns(retryable(&contest.owner)).await;
-                hooks_actions::push::deliveries::cancel(
+                hooks_inspector_domain::push::deliveries::cancel(
                     &operator,
                     &tester(),
                     &contest.late.id.as_str().into(),

@@ -4,9 +4,9 @@
 use crate::support::again;
 use crate::support::filters::{delivered, set_filter, settle, subscribe};
 use crate::support::rig::{Rig, SOURCE, settings_context, tester};
-use hooks_actions::push::subscriptions;
 use hooks_core::db::PROTOCOL_VERSION;
 use hooks_inspector_api::events::ReplayTargets;
+use hooks_inspector_domain::push::subscriptions;
 use hooks_push_worker::store::{self, CursorMove};
 use hooks_testkit::http::get;
 use hooks_testkit::receiver::Receiver;
@@ -39,7 +39,7 @@ async fn only_matching_events_get_a_delivery() {
     assert_eq!(requests("/none"), 0);
     assert_eq!(requests("/all"), 10);
 
-    let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[])
+    let metrics = get(worker.0.runtime.admin_address, "/metrics", &[])
         .await
         .text();
     for line in ["{subscription=\"few\"} 8\n", "{subscription=\"none\"} 10\n"] {

@@ -3,8 +3,8 @@
 use crate::support::again;
 use crate::support::maintenance::{count, open, run, store};
 use crate::support::rig::{Rig, claim_up_to, record, success, tester};
-use hooks_actions::push::subscriptions;
 use hooks_inspector_api::events::ReplayTargets;
+use hooks_inspector_domain::push::subscriptions;
 use hooks_push_api::settings::NewSubscription;
 
 #[tokio::test]

@@ -92,7 +92,7 @@ async fn stuck_key_holds_up_neither_other_keys_nor_events_without_one() {
         1_199
     );
 
-    let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[])
+    let metrics = get(worker.0.runtime.admin_address, "/metrics", &[])
         .await
         .text();
     assert!(

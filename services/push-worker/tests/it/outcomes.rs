@@ -3,7 +3,7 @@
 
 use crate::support::rig::{Delivery, LONG_WAIT, Rig, tester};
 use futures_util::future::BoxFuture;
-use hooks_actions::push::subscriptions;
+use hooks_inspector_domain::push::subscriptions;
 use hooks_push_api::{ErrorKind, RetrySchedule, SubscriptionState};
 use hooks_push_worker::attempt::sender::{OutgoingRequest, Response, SendError, Sender};
 use hooks_push_worker::dependencies::Dependencies;
@@ -405,7 +405,7 @@ async fn header_that_cannot_be_encoded_affects_only_one_delivery() {
     .await;
     assert_eq!(rig.delivery(&id).await.counts(), ("pending", 0, 0));
 
-    let shown = hooks_actions::push::deliveries::show(
+    let shown = hooks_inspector_domain::push::deliveries::show(
         &rig.operator().await,
         &id.as_str().into(),
         &RetrySchedule::default(),

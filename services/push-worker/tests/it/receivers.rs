@@ -4,7 +4,7 @@ use crate::support::rig::{
     ALERT_TEXTS, Rig, SOURCE, claim_one, claim_up_to, final_failure, give_back, record, retryable,
     tester,
 };
-use hooks_actions::push::{deliveries, subscriptions};
+use hooks_inspector_domain::push::{deliveries, subscriptions};
 use hooks_push_api::RetrySchedule;
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_worker::store::{self, Health};
@@ -337,7 +337,7 @@ async fn delivery_is_counted_in_the_metrics() {
     let subscription = rig.subscribe("one", &receiver.url("/")).await;
     let worker = rig.worker("").await;
     until(TIMEOUT, "the worker to be ready", async || {
-        worker.0.skeleton.readiness.is_ready()
+        worker.0.runtime.readiness.is_ready()
     })
     .await;
 
@@ -349,7 +349,7 @@ async fn delivery_is_counted_in_the_metrics() {
 
     let get = hooks_testkit::http::request("GET", "/metrics", &[("Connection", "close")], b"");
     until(TIMEOUT, "the metrics to count the delivery", async || {
-        let page = hooks_testkit::http::exchange(worker.0.skeleton.admin_address, &get)
+        let page = hooks_testkit::http::exchange(worker.0.runtime.admin_address, &get)
             .await
             .text();
         let expected = [

@@ -6,14 +6,14 @@ use crate::support::rig::{
     Rig, SOURCE, claim_one, claim_up_to, final_failure, record, result, retryable,
     settings_context, success, tester,
 };
-use hooks_actions::push::deliveries::{self, BulkFilter};
-use hooks_actions::push::error::OperatorError;
-use hooks_actions::push::{secrets, subscriptions};
 use hooks_core::ExposeSecret as _;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::store::audit::Actor;
+use hooks_inspector_domain::push::deliveries::{self, BulkFilter};
+use hooks_inspector_domain::push::error::OperatorError;
+use hooks_inspector_domain::push::{secrets, subscriptions};
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_api::{Outcome, RetrySchedule};
 use hooks_push_worker::attempt::outcome::judge;

@@ -3,7 +3,7 @@
 
 use crate::support::rig::{LONG_WAIT, Rig, claim_up_to, settings_context};
 use crate::support::scripts::{WRAP, handler, start, unsent_reason, wait_for, with_script};
-use hooks_actions::push::subscriptions;
+use hooks_inspector_domain::push::subscriptions;
 use hooks_push_worker::store;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::receiver::Receiver;

@@ -223,6 +223,7 @@ async fn subscription_that_cannot_be_read_fails_alone() {
         "their events wait"
     );
 
-    let listed = hooks_actions::push::subscriptions::list(&rig.operator().await, None).await;
+    let listed =
+        hooks_inspector_domain::push::subscriptions::list(&rig.operator().await, None).await;
     assert_eq!(listed.expect("operators can still list them").len(), 5);
 }

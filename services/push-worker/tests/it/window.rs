@@ -2,7 +2,7 @@
 
 use crate::support::rig::{Rig, SOURCE, claim_up_to, settings_context};
 use crate::support::window::{wait_for, waiting};
-use hooks_actions::push::subscriptions;
+use hooks_inspector_domain::push::subscriptions;
 use hooks_push_api::settings::NewSubscription;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};

@@ -3,7 +3,7 @@
 
 use crate::support::filters::{delivered, set_filter, settle, subscribe};
 use crate::support::rig::{Rig, backlog_size};
-use hooks_actions::push::subscriptions;
+use hooks_inspector_domain::push::subscriptions;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::http::get;
 use hooks_testkit::process::Signal;
@@ -190,7 +190,7 @@ async fn every_body_is_decided() {
         BTreeSet::from([1, 2, 3, 4])
     );
 
-    let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[])
+    let metrics = get(worker.0.runtime.admin_address, "/metrics", &[])
         .await
         .text();
     assert!(

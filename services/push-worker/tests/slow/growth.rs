@@ -115,7 +115,7 @@ async fn statements_use_only_one_of_400_partitions() {
         let seen = partitions_in_plan(
             &client,
             name,
-            named(hooks_actions::push::STATEMENTS, name).text,
+            named(hooks_inspector_domain::push::STATEMENTS, name).text,
             args,
         )
         .await;

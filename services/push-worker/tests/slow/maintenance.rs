@@ -302,13 +302,13 @@ async fn worker_runs_maintenance_at_startup_or_reports_missing_privileges() {
             .expect("starts");
         until(Duration::from_secs(20), "the first round", async || {
             let gone = count(&db, "short").await == 0;
-            let notes = running.skeleton.readiness.notes().join("; ");
+            let notes = running.runtime.readiness.notes().join("; ");
             let done = if note.is_empty() {
                 gone
             } else {
                 !gone && notes.contains(note)
             };
-            if done && running.skeleton.readiness.is_ready() {
+            if done && running.runtime.readiness.is_ready() {
                 Ok(())
             } else {
                 Err(notes)

@@ -7,11 +7,11 @@ use crate::support::rig::{
     retryable, success, tester,
 };
 use futures_util::future::join_all;
-use hooks_actions::push::error::OperatorError;
-use hooks_actions::push::{deliveries, subscriptions};
 use hooks_core::db::{ConnectionOptions, Target, connect};
 use hooks_core::event::delivery::DeliveryId;
 use hooks_inspector_api::events::ReplayTargets;
+use hooks_inspector_domain::push::error::OperatorError;
+use hooks_inspector_domain::push::{deliveries, subscriptions};
 use hooks_push_api::LagCause;
 use hooks_push_worker::claim::batch::{self, ClaimRequest};
 use hooks_push_worker::claim::plan::Revisit;

@@ -3,8 +3,8 @@
 
 use crate::support::processes::{faulty, real_worker};
 use crate::support::rig::{Rig, SOURCE, claim_request, claim_up_to, tester};
-use hooks_actions::push::subscriptions;
 use hooks_core::Clock;
+use hooks_inspector_domain::push::subscriptions;
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_worker::dependencies::Dependencies;
 use hooks_testkit::config::ConfigFile;

@@ -1,16 +1,16 @@
 //! Retries one delivery, or replays one event, as the inspector does.
 
 use super::rig::tester;
-use hooks_actions::event_log::filter_input;
-use hooks_actions::event_log::store::events;
-use hooks_actions::push::OperatorError;
-use hooks_actions::push::batch_replay::{Candidate, find_recipients, replay_batch};
-use hooks_actions::push::deliveries::{BATCH_SIZE, BulkFilter, retry_where};
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_filter::Document;
 use hooks_inspector_api::bulk_replay::{BulkReplay, SubscriptionBatch};
 use hooks_inspector_api::events::ReplayTargets;
+use hooks_inspector_domain::event_log::filter_input;
+use hooks_inspector_domain::event_log::store::events;
+use hooks_inspector_domain::push::OperatorError;
+use hooks_inspector_domain::push::batch_replay::{Candidate, find_recipients, replay_batch};
+use hooks_inspector_domain::push::deliveries::{BATCH_SIZE, BulkFilter, retry_where};
 
 /// Returns whether the delivery was retried.
 pub async fn try_retry(db: &Connection, id: &DeliveryId) -> Result<bool, OperatorError> {

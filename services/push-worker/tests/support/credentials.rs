@@ -1,9 +1,9 @@
 //! Subscriptions with credentials, a token server, and the results of their deliveries.
 
 use super::rig::{Rig, SOURCE, tester};
-use hooks_actions::push::test_requests;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::push::SubscriptionTest;
+use hooks_inspector_domain::push::test_requests;
 use hooks_push_api::settings::NewSubscription;
 use hooks_testkit::receiver::{Receiver, Request, Script};
 use hooks_testkit::{TIMEOUT, until};

@@ -83,7 +83,7 @@ pub async fn wait_for_replaced(keyed: &KeyedSubscription, worker: &Worker, count
     let line = format!("hooks_push_replaced_total{{subscription=\"one\"}} {count}\n");
     until(TIMEOUT, &line, async || {
         let cancelled = keyed.rig.count("cancelled").await;
-        let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[]).await;
+        let metrics = get(worker.0.runtime.admin_address, "/metrics", &[]).await;
         if cancelled == count && metrics.text().contains(&line) {
             Ok(())
         } else {

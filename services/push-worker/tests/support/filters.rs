@@ -1,8 +1,8 @@
 //! Subscriptions with filters, and the events that they get.
 
 use super::rig::{Rig, SOURCE, settings_context};
-use hooks_actions::push::subscriptions;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_inspector_domain::push::subscriptions;
 use hooks_push_api::settings::NewSubscription;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

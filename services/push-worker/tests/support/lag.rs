@@ -1,8 +1,8 @@
 //! Subscriptions that are behind, and their lag.
 
 use super::rig::{Rig, SOURCE};
-use hooks_actions::push::subscriptions;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_inspector_domain::push::subscriptions;
 use hooks_push_api::Lag;
 
 /// A subscription of an hour ago with 100 events of 20 minutes ago, and a worker that claims

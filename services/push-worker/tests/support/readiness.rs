@@ -8,7 +8,7 @@ pub const SET_ASIDE: &str =
 pub const DELIVERED: &str = "select count(*) from deliveries where state = 'delivered'";
 
 pub fn is_ready(worker: &Worker) -> bool {
-    worker.0.skeleton.readiness.is_ready()
+    worker.0.runtime.readiness.is_ready()
 }
 
 pub async fn until_ready(worker: &Worker) {

@@ -2,7 +2,6 @@
 //! test process.
 
 use futures_util::future::BoxFuture;
-use hooks_actions::push::{SettingsContext, subscriptions};
 use hooks_core::Secret;
 use hooks_core::config::{Service, parse};
 use hooks_core::db::{Connection, ConnectionOptions, PROTOCOL_VERSION, Target, connect};
@@ -12,6 +11,7 @@ use hooks_core::secrets::sealed::Keyring;
 use hooks_core::service::{Addresses, RunningService as _};
 use hooks_http1::destination::{Policy, Resolver};
 use hooks_inspector_api::store::audit::Actor;
+use hooks_inspector_domain::push::{SettingsContext, subscriptions};
 use hooks_push_api::settings::{NewSubscription, StartPosition};
 use hooks_push_api::{DueReason, Outcome};
 use hooks_push_worker::app::{self, Running};

@@ -343,7 +343,7 @@ async fn load_and_check(
     let mut pause = ReconnectBackoff::default();
 
     let (body, permit) = loop {
-        let permit = body_memory::turn().await;
+        let permit = body_memory::permit().await;
 
         // Another listener may have checked the event while this one waited for the permit.
         if entry.verdicts.get(&selector).is_some() {

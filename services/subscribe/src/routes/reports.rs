@@ -58,7 +58,7 @@ impl Reports {
         }
     }
 
-    /// Tells a `forward` in the head of its stream what to report.
+    /// Tells a forwarder in the head of its stream what to report.
     pub(super) fn invite(&self, headers: &mut HeaderMap) {
         let wanted = HeaderValue::from_static(self.wanted().as_str());
         headers.insert(HeaderName::from_static(WANTED_HEADER), wanted);
@@ -80,7 +80,7 @@ impl Reports {
     }
 }
 
-/// The target that a `forward` names when it opens its stream. None for any other client.
+/// The target that a forwarder names when it opens its stream. None for any other client.
 pub(super) fn forward_target(request: &HttpRequest) -> Result<Option<String>, FieldError> {
     let Some(value) = request.headers().get(TARGET_HEADER) else {
         return Ok(None);

@@ -72,7 +72,7 @@ async fn only_tokens_that_may_read_the_source_are_accepted() {
             &[]
         };
         let stream = hooks_testkit::sse::Stream::connect(
-            relay.running.skeleton.address,
+            relay.running.runtime.address,
             "/subscribe/render",
             headers,
         )
@@ -174,7 +174,7 @@ async fn other_methods_get_405_even_without_a_token() {
             "/subscribe/render/events/1/body",
         ] {
             let response = exchange(
-                relay.running.skeleton.address,
+                relay.running.runtime.address,
                 &request(method, path, &[], b""),
             )
             .await;
@@ -187,7 +187,7 @@ async fn other_methods_get_405_even_without_a_token() {
         }
     }
 
-    let mut connection = RawConnection::connect(relay.running.skeleton.address).await;
+    let mut connection = RawConnection::connect(relay.running.runtime.address).await;
     connection
         .send(&request("HEAD", "/subscribe/render", &[], b""))
         .await
@@ -217,7 +217,7 @@ async fn request_id_is_echoed_or_generated() {
         &[("X-Request-Id", "mine-1")],
         b"",
     );
-    let response = exchange(relay.running.skeleton.address, &get).await;
+    let response = exchange(relay.running.runtime.address, &get).await;
     assert_eq!(response.header("x-request-id"), Some("mine-1"));
 
     let generated = relay.get("/healthz").await;
@@ -228,7 +228,7 @@ async fn request_id_is_echoed_or_generated() {
     );
 
     let get = request("GET", "/healthz", &[("X-Request-Id", "two words")], b"");
-    let generated = exchange(relay.running.skeleton.address, &get).await;
+    let generated = exchange(relay.running.runtime.address, &get).await;
     assert!(
         generated
             .header("x-request-id")
@@ -252,7 +252,7 @@ async fn system_source_can_be_streamed() {
     let bearer = format!("Bearer {token}");
     let headers = [("Authorization", &*bearer)];
     let stream = hooks_testkit::sse::Stream::connect(
-        relay.running.skeleton.address,
+        relay.running.runtime.address,
         "/subscribe/hooks.system",
         &headers,
     )

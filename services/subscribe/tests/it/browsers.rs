@@ -28,7 +28,7 @@ async fn preflight(relay: &TestApp, origin: &str, headers: &str) -> RawResponse 
         ("Access-Control-Request-Headers", headers),
     ];
     exchange(
-        relay.running.skeleton.address,
+        relay.running.runtime.address,
         &request("OPTIONS", "/subscribe/render", &preflight_headers, b""),
     )
     .await
@@ -86,7 +86,7 @@ async fn page_of_an_allowed_origin_can_read_streams_and_errors() {
         ("/subscribe/render/events", 401),
     ] {
         let get = request("GET", path, &[("Origin", PAGE)], b"");
-        let response = exchange(relay.running.skeleton.address, &get).await;
+        let response = exchange(relay.running.runtime.address, &get).await;
         assert_eq!(response.status, status, "{path}");
         assert_eq!(
             response.header("access-control-allow-origin"),

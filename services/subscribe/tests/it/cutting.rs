@@ -34,7 +34,7 @@ async fn shutdown_cuts_every_stream_without_waiting_for_it() {
         streams.push(stream);
     }
 
-    let address = relay.running.skeleton.address;
+    let address = relay.running.runtime.address;
     let running = relay.running;
     let stopping = tokio::spawn(running.stop());
     for stream in &mut streams {
@@ -66,7 +66,7 @@ async fn panic_of_the_token_check_stops_subscribe() {
         .await;
     relay.writer.notify("!tokens").await;
 
-    let ended = relay.running.skeleton.essential.ended();
+    let ended = relay.running.runtime.essential.ended();
     assert_eq!(tokio::time::timeout(TIMEOUT, ended).await, Ok("tokens"));
 }
 
@@ -83,7 +83,7 @@ async fn revoked_or_expired_token_cuts_its_streams() {
     for change in ["revoked_at = now()", "expires_at = now()"] {
         let token = mint(&relay.db, "listener", &["render"]).await;
         let mut stream =
-            Stream::open(relay.running.skeleton.address, "/subscribe/render", &token).await;
+            Stream::open(relay.running.runtime.address, "/subscribe/render", &token).await;
 
         change_token(&relay, &token, change).await;
         let began = Instant::now();

@@ -18,7 +18,7 @@ fn result(sequence: i64, status: i32, response: &str) -> Value {
 async fn post(relay: &TestApp, token: &str, path: &str, body: &Value) -> RawResponse {
     let headers = [("Authorization", &*format!("Bearer {token}"))];
     let post = request("POST", path, &headers, body.to_string().as_bytes());
-    exchange(relay.running.skeleton.address, &post).await
+    exchange(relay.running.runtime.address, &post).await
 }
 
 async fn report(relay: &TestApp, results: &[Value]) -> u16 {
@@ -100,7 +100,7 @@ async fn token_is_checked_before_the_body_is_read() {
         let head = format!(
             "POST {PATH} HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {token}\r\nContent-Length: 1000\r\n\r\n"
         );
-        let mut connection = RawConnection::connect(relay.running.skeleton.address).await;
+        let mut connection = RawConnection::connect(relay.running.runtime.address).await;
         connection.send(head.as_bytes()).await.expect("send");
 
         let response = connection

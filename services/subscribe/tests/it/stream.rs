@@ -148,7 +148,7 @@ async fn comments_come_after_the_messages_of_the_first_drain() {
 async fn comment_is_not_followed_by_an_empty_line() {
     let relay = TestApp::start().await;
     let bearer = format!("Bearer {}", relay.token);
-    let mut connection = RawConnection::connect(relay.running.skeleton.address).await;
+    let mut connection = RawConnection::connect(relay.running.runtime.address).await;
     let get = request(
         "GET",
         "/subscribe/render?since=9",

@@ -104,7 +104,7 @@ async fn service_starts_without_database_and_recovers() {
         writer,
     };
 
-    let (status, text) = readyz(relay.running.skeleton.admin_address).await;
+    let (status, text) = readyz(relay.running.runtime.admin_address).await;
     assert_eq!(status, 503, "{text}");
     assert_eq!(relay.get("/healthz").await.status, 200);
 
@@ -119,7 +119,7 @@ async fn service_starts_without_database_and_recovers() {
     assert_eq!(relay.get("/subscribe/nowhere").await.status, 503);
 
     until(TIMEOUT, "a reason in /readyz", async || {
-        let (status, text) = readyz(relay.running.skeleton.admin_address).await;
+        let (status, text) = readyz(relay.running.runtime.admin_address).await;
         if status == 503 && text.contains("database: cannot connect") {
             Ok(())
         } else {
@@ -130,7 +130,7 @@ async fn service_starts_without_database_and_recovers() {
 
     proxy.pass().await;
     until(TIMEOUT, "readiness", async || {
-        let seen = readyz(relay.running.skeleton.admin_address).await;
+        let seen = readyz(relay.running.runtime.admin_address).await;
         if seen == (200, "ready\n".to_owned()) {
             Ok(())
         } else {
@@ -168,7 +168,7 @@ async fn stream_requested_during_an_outage_starts_afterwards() {
 
     proxy.refuse().await;
     proxy.cut().await;
-    let address = relay.running.skeleton.address;
+    let address = relay.running.runtime.address;
     let token = relay.token.clone();
     let good = tokio::spawn(async move { connect(address, &token).await });
     let unknown = tokio::spawn(async move { connect(address, "hk_stranger").await });
@@ -214,7 +214,7 @@ async fn stream_held_too_long_is_cut_instead_of_getting_503() {
     proxy.refuse().await;
     proxy.cut().await;
 
-    let mut stream = connect(relay.running.skeleton.address, &relay.token)
+    let mut stream = connect(relay.running.runtime.address, &relay.token)
         .await
         .expect("the head of a stream");
     let before_the_default = Dependencies::default().max_stream_wait * 3 / 4;
@@ -222,12 +222,8 @@ async fn stream_held_too_long_is_cut_instead_of_getting_503() {
 
     // A request without a token is rejected without the database.
     let headers = [("Accept", "text/event-stream")];
-    let rejected = Stream::connect(
-        relay.running.skeleton.address,
-        "/subscribe/render",
-        &headers,
-    )
-    .await;
+    let rejected =
+        Stream::connect(relay.running.runtime.address, "/subscribe/render", &headers).await;
     assert_eq!(rejected.expect_err("rejected").status, 401);
 }
 
@@ -244,7 +240,7 @@ async fn hanging_database_connections_are_replaced() {
     silent.blackhole().await;
     relay.writer.append(&fresh_event()).await;
     until(TIMEOUT, "readiness to go", async || {
-        let (status, text) = readyz(relay.running.skeleton.admin_address).await;
+        let (status, text) = readyz(relay.running.runtime.admin_address).await;
         if status == 503 { Ok(()) } else { Err(text) }
     })
     .await;
@@ -266,7 +262,7 @@ async fn readyz_reports_a_missing_schema() {
         .await
         .expect("build");
     until(TIMEOUT, "the missing schema in /readyz", async || {
-        let (status, text) = readyz(running.skeleton.admin_address).await;
+        let (status, text) = readyz(running.runtime.admin_address).await;
         if status == 503 && text.contains("hooksctl migrate") {
             Ok(())
         } else {

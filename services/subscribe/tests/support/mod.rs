@@ -138,7 +138,7 @@ impl TestApp {
 
     /// Opens a stream with the relay's own token.
     pub async fn listen(&self, path: &str) -> Stream {
-        Stream::open(self.running.skeleton.address, path, &self.token).await
+        Stream::open(self.running.runtime.address, path, &self.token).await
     }
 
     pub async fn get(&self, path: &str) -> RawResponse {
@@ -152,13 +152,13 @@ impl TestApp {
         } else {
             &[]
         };
-        http::get(self.running.skeleton.address, path, headers).await
+        http::get(self.running.runtime.address, path, headers).await
     }
 
     /// The value of a metric on the admin port, or zero if it is missing. `name` includes the
     /// labels.
     pub async fn metric(&self, name: &str) -> f64 {
-        let text = http::get(self.running.skeleton.admin_address, "/metrics", &[])
+        let text = http::get(self.running.runtime.admin_address, "/metrics", &[])
             .await
             .text();
 
@@ -188,7 +188,7 @@ pub async fn listen_with(
     let bearer = format!("Bearer {}", relay.token);
     let mut all = vec![("Authorization", &*bearer)];
     all.extend_from_slice(headers);
-    Stream::connect(relay.running.skeleton.address, path, &all).await
+    Stream::connect(relay.running.runtime.address, path, &all).await
 }
 
 /// The sequences of the next `n` messages.

@@ -79,7 +79,7 @@ impl StandbyApp {
         let reason = format!("read_database_url: not used: {reason}");
         until(TIMEOUT, &reason, async || {
             let response =
-                http::get(self.relay.running.skeleton.admin_address, "/readyz", &[]).await;
+                http::get(self.relay.running.runtime.admin_address, "/readyz", &[]).await;
             if response.status == 200 && response.text().contains(&reason) {
                 Ok(())
             } else {

@@ -124,7 +124,7 @@ pub fn chunks(body: Bytes) -> impl Iterator<Item = Bytes> {
 
 /// Waits until nothing else in this process examines bodies that may be large. Reading and parsing
 /// one takes several times its size. Never keep the guard while waiting for a client.
-pub async fn turn() -> MutexGuard<'static, ()> {
-    static TURN: Mutex<()> = Mutex::const_new(());
-    TURN.lock().await
+pub async fn permit() -> MutexGuard<'static, ()> {
+    static LOCK: Mutex<()> = Mutex::const_new(());
+    LOCK.lock().await
 }

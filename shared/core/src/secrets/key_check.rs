@@ -7,7 +7,7 @@
 use super::sealed::{KEYS_VARIABLE, Keyring, Location, OpenError};
 use crate::config::{Config, Env};
 use crate::db::{Connection, FromRow, Pool, StoreError};
-use crate::service::Skeleton;
+use crate::service::ServiceRuntime;
 use crate::sources::{Binding, SecretField};
 use crate::tasks::restarting;
 use crate::{FieldError, Secret, query};
@@ -199,17 +199,17 @@ pub struct KeyCheck {
 
 impl KeyCheck {
     /// Repeats the check in the background until it passes. Until then, the condition
-    /// [`SECRET_KEYS`] fails, which `skeleton` must have been started with.
+    /// [`SECRET_KEYS`] fails, which `runtime` must have been started with.
     ///
     /// # Errors
     /// As [`accepts_new_key`].
     pub fn start(
-        skeleton: &Skeleton,
+        runtime: &ServiceRuntime,
         pool: Pool,
         keys: Option<Keyring>,
         needed: NeededSecrets,
     ) -> Result<Self, FieldError> {
-        let readiness = skeleton.readiness.clone();
+        let readiness = runtime.readiness.clone();
         if accepts_new_key(&|name| std::env::var(name).ok())? {
             log::warn!(
                 "{ACCEPT_VARIABLE} is set, so a wrong key goes unnoticed; remove it when you have \
@@ -227,7 +227,7 @@ impl KeyCheck {
             verdict: verdict.clone(),
             is_overridden: false,
         };
-        let instance = skeleton.instance.clone();
+        let instance = runtime.instance.clone();
         let task = restarting("check of the keys", async move || {
             loop {
                 match check_once(&pool, keys.as_ref(), &needed).await {
@@ -247,7 +247,7 @@ impl KeyCheck {
             readiness.pass(SECRET_KEYS);
         });
 
-        tokio::spawn(skeleton.shutdown.clone().run_until_cancelled_owned(task));
+        tokio::spawn(runtime.shutdown.clone().run_until_cancelled_owned(task));
         Ok(check)
     }
 

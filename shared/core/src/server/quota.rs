@@ -97,7 +97,7 @@ impl Quota {
     /// Keep polling this future, because the client's later calls wait behind it.
     pub async fn take(&self, client: Uuid, amount: usize) -> Share {
         let queue = self.0.usage.lock().join_queue(client);
-        let _turn = queue.turn.lock().await;
+        let _permit = queue.turn.lock().await;
 
         loop {
             // This comes before the check, so that no release is missed.

@@ -6,13 +6,13 @@ mod error;
 mod healthcheck;
 mod instance;
 pub mod production;
+mod runtime;
 mod settings;
 mod signals;
-mod skeleton;
 
 pub use error::StartError;
+pub use runtime::{Addresses, ServiceRuntime};
 pub use settings::{RetentionSettings, ServiceConfig};
-pub use skeleton::{Addresses, Skeleton};
 
 use crate::config::{self, Service};
 use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
@@ -136,7 +136,7 @@ pub trait RunningService: Sized {
     fn check(config: &Self::Config) -> Result<(), StartError>;
 
     /// The parts that all services have.
-    fn skeleton(&self) -> &Skeleton;
+    fn runtime(&self) -> &ServiceRuntime;
 
     /// Applies a changed configuration, if the service can do that while it runs.
     ///
@@ -254,7 +254,7 @@ async fn serve_until_stopped<R: RunningService>(
     announce(&running);
 
     loop {
-        let essential = running.skeleton().essential.clone();
+        let essential = running.runtime().essential.clone();
         tokio::select! {
             () = stopping.cancelled() => break,
             _ = essential.ended() => return Err(stop_after_failure(running).await),
@@ -277,7 +277,7 @@ async fn serve_until_stopped<R: RunningService>(
         };
         match reloaded {
             Ok(ReloadOutcome::InPlace) => {
-                running.skeleton().instance.reconfigured(&config);
+                running.runtime().instance.reconfigured(&config);
                 log::info!(config_hash = config.hash; "configuration read again");
             }
             Ok(ReloadOutcome::NeedsStart) => {
@@ -288,8 +288,8 @@ async fn serve_until_stopped<R: RunningService>(
 
                 // Keep the ports, even if the system has chosen them.
                 let bound_addresses = Addresses {
-                    listen: running.skeleton().address.to_string(),
-                    admin: running.skeleton().admin_address.to_string(),
+                    listen: running.runtime().address.to_string(),
+                    admin: running.runtime().admin_address.to_string(),
                 };
                 running.stop().await;
                 running = start(config, &bound_addresses).await?;
@@ -306,7 +306,7 @@ async fn serve_until_stopped<R: RunningService>(
 /// Stops a service whose essential task has ended, and returns the error with which it exits.
 async fn stop_after_failure(running: impl RunningService) -> StartError {
     log::error!("an essential task has ended, stopping");
-    let essential = running.skeleton().essential.clone();
+    let essential = running.runtime().essential.clone();
     running.stop().await;
 
     StartError::TaskEnded(essential.ended().await)
@@ -342,10 +342,10 @@ pub fn cancel_on_signals() -> std::io::Result<CancellationToken> {
 
 /// Logs the addresses of the service. Scripts read this line.
 fn announce(running: &impl RunningService) {
-    let Skeleton {
+    let ServiceRuntime {
         address,
         admin_address,
         ..
-    } = running.skeleton();
+    } = running.runtime();
     log::info!(address:%, admin:% = admin_address; "listening");
 }

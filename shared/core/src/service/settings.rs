@@ -1,4 +1,4 @@
-//! What the skeleton needs to know of a service's own settings.
+//! What the runtime needs to know of a service's own settings.
 
 use crate::config::{Config, ReadConfig, Retention};
 use std::ops::Deref;

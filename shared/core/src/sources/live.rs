@@ -33,7 +33,7 @@ pub struct LiveSources {
 }
 
 impl LiveSources {
-    /// Begins with the sources of the file. `Skeleton::follow_sources` loads the others. Only
+    /// Begins with the sources of the file. `ServiceRuntime::follow_sources` loads the others. Only
     /// ingest decrypts their secrets, and hooksctl if it has `keys`.
     pub fn new(config: &Config, pool: Pool, keys: Option<Keyring>) -> Self {
         Self {

@@ -5,7 +5,7 @@ use super::{Binding, Entry, LiveSources, MAX_SECRETS, SecretField, Snapshot};
 use crate::config::{self, Config, ReadConfig, Retention, Service, Table};
 use crate::db::{self, ConnectionOptions, Pool, Target};
 use crate::secrets::sealed::Keyring;
-use crate::service::{Addresses, RetentionSettings, ServiceConfig, Skeleton};
+use crate::service::{Addresses, RetentionSettings, ServiceConfig, ServiceRuntime};
 use crate::{ExposeSecret as _, Secret};
 use hooks_testkit::db::TestDb;
 use std::path::Path;
@@ -355,7 +355,7 @@ async fn revision_is_reported_only_after_it_was_applied() {
     let config = fixture.config(Service::Subscribe, "{}");
     let pool = pool(&config);
     let live = LiveSources::new(&config, pool.clone(), None);
-    let (mut skeleton, _port) = Skeleton::start(
+    let (mut runtime, _port) = ServiceRuntime::start(
         Service::Subscribe,
         &NoSection(config.clone()),
         &Addresses::free(),
@@ -366,7 +366,7 @@ async fn revision_is_reported_only_after_it_was_applied() {
 
     let (attempts, mut attempted) = tokio::sync::watch::channel(0);
     let (allow, allowed) = tokio::sync::watch::channel(false);
-    skeleton.follow_sources(&live, move |snapshot| {
+    runtime.follow_sources(&live, move |snapshot| {
         attempts.send_modify(|count| *count += u32::from(snapshot.is_loaded()));
         let result = if *allowed.borrow() {
             Ok(())
@@ -393,7 +393,7 @@ async fn revision_is_reported_only_after_it_was_applied() {
         .await
         .expect("reported");
 
-    skeleton.stop().await;
+    runtime.stop().await;
 }
 
 /// The configuration of a service without keys of its own.

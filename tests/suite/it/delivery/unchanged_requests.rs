@@ -7,8 +7,8 @@ use crate::support::{
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hooks_testkit::TIMEOUT;
+use hooks_testkit::edge_cases::EdgeCase;
 use hooks_testkit::http::{self, RawConnection, exchange, get};
-use hooks_testkit::nasty::Nasty;
 use hooks_testkit::receiver::Request;
 use hooks_testkit::relay::{Program, Relay};
 use serde_json::Value;
@@ -37,26 +37,26 @@ fn header_value(value: &Value) -> Vec<u8> {
     STANDARD.decode(encoded).expect("base64")
 }
 
-fn assert_same(nasty: &Nasty, data: &Value, body: &[u8]) {
-    let name = nasty.name;
-    assert_eq!(data["provider_id"], format!("nasty {name}"));
-    assert_eq!(data["method"], nasty.method, "{name}");
+fn assert_same(case: &EdgeCase, data: &Value, body: &[u8]) {
+    let name = case.name;
+    assert_eq!(data["provider_id"], format!("edge case {name}"));
+    assert_eq!(data["method"], case.method, "{name}");
     assert_eq!(
         data["path"].as_str().map(str::as_bytes),
-        Some(&nasty.target[..]),
+        Some(&case.target[..]),
         "{name}"
     );
-    assert!(header_list(data) == nasty.headers, "{name}: {data}");
-    assert!(body == nasty.body, "{name}: body");
+    assert!(header_list(data) == case.headers, "{name}: {data}");
+    assert!(body == case.body, "{name}: body");
     assert_eq!(
         data["body_sha256"],
-        hex::encode(Sha256::digest(&nasty.body)),
+        hex::encode(Sha256::digest(&case.body)),
         "{name}"
     );
 }
 
 #[tokio::test]
-async fn nasty_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
+async fn edge_case_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
     let relay = Relay::builder(SOURCES).start(&STREAMING).await;
     relay
         .db
@@ -65,68 +65,66 @@ async fn nasty_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
     let ingest = relay.address(Program::Ingest);
     let subscribe = relay.address(Program::Subscribe);
 
-    let nasty_requests = Nasty::all("/ingest/one", signed);
-    assert!(nasty_requests.len() >= 60, "{}", nasty_requests.len());
+    let edge_cases = EdgeCase::all("/ingest/one", signed);
+    assert!(edge_cases.len() >= 60, "{}", edge_cases.len());
     let mut live = listen(subscribe, "one", 0).await;
     let authorization = format!("Bearer {TOKEN}");
     let bearer = [("Authorization", authorization.as_str())];
 
-    for nasty in &nasty_requests {
+    for case in &edge_cases {
         let mut connection = RawConnection::connect(ingest).await;
-        let response = nasty
+        let response = case
             .send(&mut connection)
             .await
-            .unwrap_or_else(|error| panic!("{}: {error}", nasty.name));
-        assert_eq!(response.status, 200, "{}: {}", nasty.name, response.text());
+            .unwrap_or_else(|error| panic!("{}: {error}", case.name));
+        assert_eq!(response.status, 200, "{}: {}", case.name, response.text());
 
         let message = live.next_message(TIMEOUT).await;
         let data = message.json();
         let path = format!("/subscribe/one/events/{}", message.sequence());
         let fetched = get(subscribe, &format!("{path}/body"), &bearer).await;
-        assert_eq!(fetched.status, 200, "{}", nasty.name);
+        assert_eq!(fetched.status, 200, "{}", case.name);
         let body = match data["body"].as_str().expect("a body") {
             "@ref" => {
-                assert_eq!(data["body_ref"], format!("{path}/body"), "{}", nasty.name);
-                assert_eq!(data["body_bytes"], nasty.body.len(), "{}", nasty.name);
+                assert_eq!(data["body_ref"], format!("{path}/body"), "{}", case.name);
+                assert_eq!(data["body_bytes"], case.body.len(), "{}", case.name);
                 fetched.body.clone()
             }
             inline => STANDARD.decode(inline).expect("base64"),
         };
 
-        assert_same(nasty, &data, &body);
-        assert!(fetched.body == nasty.body, "{}: the body route", nasty.name);
+        assert_same(case, &data, &body);
+        assert!(fetched.body == case.body, "{}: the body route", case.name);
         assert_eq!(
             fetched.header("content-encoding"),
             None,
             "{}: clients must not decode the body",
-            nasty.name
+            case.name
         );
 
         let mut item = get(subscribe, &path, &bearer).await.json();
         let members = item.as_object_mut().expect("an object");
         members.retain(|name, _| name != "deliveries" && name != "duplicates");
-        assert_eq!(item, data, "{}: the fetch route", nasty.name);
+        assert_eq!(item, data, "{}: the fetch route", case.name);
     }
 
     // Read the events again, now from the database instead of the ring in memory.
     let mut second_stream = listen(subscribe, "one", 0).await;
-    let messages = second_stream
-        .collect_until(nasty_requests.len(), TIMEOUT)
-        .await;
-    for (nasty, message) in nasty_requests.iter().zip(messages) {
+    let messages = second_stream.collect_until(edge_cases.len(), TIMEOUT).await;
+    for (case, message) in edge_cases.iter().zip(messages) {
         let inline = message.json()["body"]
             .as_str()
             .and_then(|body| STANDARD.decode(body).ok());
         assert_same(
-            nasty,
+            case,
             &message.json(),
-            inline.as_deref().unwrap_or(&nasty.body),
+            inline.as_deref().unwrap_or(&case.body),
         );
     }
 }
 
 #[tokio::test]
-async fn nasty_requests_are_pushed_unchanged() {
+async fn edge_case_requests_are_pushed_unchanged() {
     let relay = github_relay("").start(&PUSHING).await;
     relay
         .add_subscription(
@@ -135,19 +133,19 @@ async fn nasty_requests_are_pushed_unchanged() {
             &["--preserve-method", "--forward-credentials"],
         )
         .await;
-    let nasty_requests = Nasty::all("/ingest/one", signed);
+    let edge_cases = EdgeCase::all("/ingest/one", signed);
 
-    for nasty in &nasty_requests {
+    for case in &edge_cases {
         let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
-        let response = nasty
+        let response = case
             .send(&mut connection)
             .await
-            .unwrap_or_else(|e| panic!("{}: {e}", nasty.name));
-        assert_eq!(response.status, 200, "{}: {}", nasty.name, response.text());
+            .unwrap_or_else(|e| panic!("{}: {e}", case.name));
+        assert_eq!(response.status, 200, "{}: {}", case.name, response.text());
     }
 
-    let mut requests = relay.receiver.wait_for(nasty_requests.len(), TIMEOUT).await;
-    assert_eq!(requests.len(), nasty_requests.len());
+    let mut requests = relay.receiver.wait_for(edge_cases.len(), TIMEOUT).await;
+    assert_eq!(requests.len(), edge_cases.len());
 
     // Requests are pushed concurrently, so they can arrive out of order.
     requests.sort_by_key(|request| {
@@ -156,14 +154,14 @@ async fn nasty_requests_are_pushed_unchanged() {
             .and_then(|text| text.parse::<u64>().ok())
     });
 
-    for (nasty, request) in nasty_requests.iter().zip(&mut requests) {
+    for (case, request) in edge_cases.iter().zip(&mut requests) {
         // The push worker adds a User-Agent if the provider sent none.
         request
             .head
             .headers
             .retain(|(name, value)| name != "User-Agent" || !value.starts_with(b"hooks/"));
 
-        nasty.assert_arrived(request);
+        case.assert_arrived(request);
         assert!(
             request
                 .head
@@ -171,7 +169,7 @@ async fn nasty_requests_are_pushed_unchanged() {
                 .iter()
                 .any(|(name, _)| name == "X-Hooks-Event-Id"),
             "{}",
-            nasty.name
+            case.name
         );
     }
 }
@@ -188,7 +186,7 @@ fn names_without_the_relays(request: &Request) -> String {
     names.join(" ")
 }
 
-/// `Nasty::assert_arrived` ignores most of these headers, so it would not notice if one stayed.
+/// `EdgeCase::assert_arrived` ignores most of these headers, so it would not notice if one stayed.
 #[tokio::test]
 async fn headers_of_the_connection_and_forged_ones_are_removed() {
     let relay = shop_relay().start(&Program::ALL).await;

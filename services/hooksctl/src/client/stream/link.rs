@@ -62,7 +62,7 @@ pub struct Link {
     response: reqwest::Response,
     parser: Parser,
     silence: Duration,
-    /// What the service wants a `forward` to report, if anything.
+    /// What the service wants a forwarder to report, if anything.
     pub wanted_reports: Option<Wanted>,
 }
 

@@ -32,7 +32,7 @@ pub struct ReaderOptions {
     pub filter: Option<Filter>,
     /// Fetch missed events separately, so that the server does not skip stale ones.
     pub include_stale: bool,
-    /// The origin of the target, for a `forward` that reports its results.
+    /// The origin of the target, for a forwarder that reports its results.
     pub forward_target: Option<String>,
 }
 

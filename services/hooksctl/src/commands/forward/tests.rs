@@ -20,7 +20,7 @@ use support::{SECRET, TOKEN, store_demo, stream_relay_from};
 #[allow(dead_code, reason = "the other tests use the rest of it")]
 mod support;
 
-/// Builds a `forward` whose target has been unreachable for a long time.
+/// Builds a forwarder whose target has been unreachable for a long time.
 fn run(relay: &Relay, port: u16) -> Run {
     let url = relay.url(Program::Subscribe).parse().expect("a URL");
     let endpoint =

@@ -13,7 +13,7 @@ use crate::database;
 use crate::database::sources::{SourceSummary, summaries};
 use crate::output::fields::{List, facts, json_line, optional, time};
 use crate::output::problems::{Adviser, Health, WithProblems};
-use crate::output::words::describe_remaining_subscriptions;
+use crate::output::wording::describe_remaining_subscriptions;
 use crate::output::{Colour, Column, Paint, hooksctl, note, printable, role};
 use anyhow::{Result, ensure};
 use hooks_core::config::{self, SYSTEM_SOURCE, Service};

@@ -7,7 +7,7 @@ use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
 use crate::output::fields::{List, facts, json_line, names, time, warn_of_credential_in_body};
-use crate::output::words::visible_sources;
+use crate::output::wording::visible_sources;
 use crate::output::{Colour, Column, Paint, done, hooksctl, line, note, printable};
 use anyhow::{Context, Result};
 use base64::Engine as _;

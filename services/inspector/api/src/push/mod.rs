@@ -8,7 +8,7 @@ mod script_preview;
 mod short_url;
 mod subscriptions;
 pub mod window;
-mod words;
+mod wording;
 
 pub use changes::{CreateSubscriptionRequest, SettingsChange};
 pub use deliveries::*;
@@ -17,4 +17,4 @@ pub use preview::*;
 pub use script_preview::*;
 pub use short_url::complete_url;
 pub use subscriptions::*;
-pub use words::{StateWord, capped_count};
+pub use wording::{StateWord, capped_count};

@@ -11,7 +11,7 @@ use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::{Field, button};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{csrf, error_note, page_with};
-use crate::ui::words::time_ago;
+use crate::ui::wording::time_ago;
 use hooks_inspector_api::accounts::{TokenOwner, TokenQuery, User};
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};

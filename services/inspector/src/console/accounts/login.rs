@@ -9,7 +9,7 @@ use crate::http::{RequestContext, Response, encode, shares_cookies};
 use crate::ui::fields::{Field, check, copyable};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{anonymous_page, csrf, error_note, page};
-use crate::ui::words::time_ago;
+use crate::ui::wording::time_ago;
 use hooks_inspector_api::shell::quoted;
 use maud::{Markup, html};
 

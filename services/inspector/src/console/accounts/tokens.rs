@@ -10,7 +10,7 @@ use crate::ui::confirm::Confirmation;
 use crate::ui::fields::{Field, check, copyable, paging};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{csrf, detail, page_with};
-use crate::ui::words::{Tone, status, time_ago, time_ago_or};
+use crate::ui::wording::{Tone, status, time_ago, time_ago_or};
 use hooks_core::secrets::token::{
     ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, OPERATOR_SCOPE, is_special,
 };

@@ -9,7 +9,7 @@ use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::{Field, check, copyable};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{csrf, detail, page_with};
-use crate::ui::words::{Tone, date_and_age, status, time_ago};
+use crate::ui::wording::{Tone, date_and_age, status, time_ago};
 use hooks_inspector_api::Role;
 use hooks_inspector_api::accounts::{
     CreatedInvite, Invite, NewInvite, Token, UpdateUserRequest, User,

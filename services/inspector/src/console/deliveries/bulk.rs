@@ -15,7 +15,7 @@ use crate::push::{OperatorError, rights, store};
 use crate::ui::confirm::{self, Confirmation};
 use crate::ui::links::with_query;
 use crate::ui::list_address::{ListAddress, Param, Tab};
-use crate::ui::words::{count, date_time, time_ago};
+use crate::ui::wording::{count, date_time, time_ago};
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};

@@ -10,8 +10,8 @@ use crate::ui::confirm::Confirmation;
 use crate::ui::fields::copyable;
 use crate::ui::links::{event_path, with_query};
 use crate::ui::list_address::ListAddress;
-use crate::ui::phrases::capped;
-use crate::ui::words::{Tone, date_and_age, date_and_age_or, sentence_case, status};
+use crate::ui::wording::capped;
+use crate::ui::wording::{Tone, date_and_age, date_and_age_or, sentence_case, status};
 use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_inspector_api::push::{Delivery, DeliveryDetail};
@@ -67,9 +67,9 @@ pub fn facts(detail: &DeliveryDetail) -> Markup {
 }
 
 /// The path of the page that shows how the test of a new subscription has ended.
-pub fn trial_path(subscription: &SubscriptionId, delivery: &DeliveryId) -> String {
+pub fn test_delivery_path(subscription: &SubscriptionId, delivery: &DeliveryId) -> String {
     format!(
-        "/subscriptions/{subscription}/trial?delivery={}",
+        "/subscriptions/{subscription}/test-delivery?delivery={}",
         encode(delivery)
     )
 }
@@ -81,7 +81,7 @@ fn path_back(context: &RequestContext, delivery: &Delivery, done: Option<&str>) 
 
     match context.query.get("back") {
         Some("event") => event_path(&delivery.source, delivery.sequence, &query),
-        Some("trial") => trial_path(&delivery.subscription_id, &delivery.id),
+        Some("test-delivery") => test_delivery_path(&delivery.subscription_id, &delivery.id),
         _ => with_query(&format!("/deliveries/{}", encode(&delivery.id)), query),
     }
 }

@@ -5,7 +5,7 @@ use super::event_tab::Tab;
 use super::pane::{Pane, Surroundings};
 use super::payload::Payload;
 use super::timeline::{Timeline, recording_offer};
-use super::{laptop, payload, replay, result};
+use super::{forwarder, payload, replay, result};
 use crate::console::deliveries::delivery;
 use crate::console::parts::facts::readable_fact;
 use crate::event_log::store::events::ListPosition;
@@ -18,7 +18,7 @@ use crate::ui::fields::{copy_icon, copyable};
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::links::{event_path, with_query};
 use crate::ui::list_address::ListAddress;
-use crate::ui::words::{date_and_age, date_and_age_or, recent_time, sentence_case};
+use crate::ui::wording::{date_and_age, date_and_age_or, recent_time, sentence_case};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_filter::BodyFormat;
 use maud::{Markup, html};
@@ -65,7 +65,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
 
     let pane = Pane {
         buttons: html! {
-            (laptop::button(&context, &data, &here)) (replay::link(&context, &here))
+            (forwarder::button(&context, &data, &here)) (replay::link(&context, &here))
         },
         menu: menu(&context, &data, &here),
         facts: about(&context, &data, &title),

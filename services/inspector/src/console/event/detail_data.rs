@@ -1,6 +1,6 @@
 //! Reads everything that the page of an event shows.
 
-use super::laptop_data::Laptops;
+use super::forward_results::ForwardResults;
 use crate::audit::store::entries::AuditRow;
 use crate::events::api::find;
 use crate::http::RequestContext;
@@ -23,7 +23,7 @@ use time::{Duration, OffsetDateTime};
 
 /// The largest body that a page shows. Larger ones can only be downloaded.
 pub const MAX_BODY_BYTES: i64 = 1 << 20;
-/// Within this time, a `forward` has usually made all its attempts for a new event.
+/// Within this time, a forwarder has usually made all its attempts for a new event.
 const FORWARD_TIME: Duration = Duration::seconds(15);
 /// How often the page refreshes the event's status while the user waits for their laptop.
 const WAITING_REFRESH_SECONDS: i32 = 1;
@@ -53,7 +53,7 @@ pub struct EventData {
     pub listeners: Vec<Listener>,
     /// Whether the source had a listener within a minute of the event.
     pub had_listener: bool,
-    pub laptops: Laptops,
+    pub forward_results: ForwardResults,
     pub duplicates: Duplicates,
     /// What operators did with it. Only for administrators.
     pub actions: Vec<AuditRow>,
@@ -71,7 +71,7 @@ impl EventData {
         let listeners = sources::store::listeners::listeners(&db, Some(source)).await?;
         let had_listener =
             sources::store::listeners::had_listener(&db, source, event.received_at).await?;
-        let laptops = Laptops::read(context, &db, &event).await?;
+        let forward_results = ForwardResults::read(context, &db, &event).await?;
         let duplicates = event_log::store::events::duplicates(&db, source, sequence).await?;
         let actions = operator_actions(context, &db, &event).await?;
         let deliveries = details(context, &db, &ids).await?;
@@ -118,7 +118,7 @@ impl EventData {
             excluding_ids,
             listeners,
             had_listener,
-            laptops,
+            forward_results,
             duplicates,
             actions,
         })
@@ -133,12 +133,12 @@ impl EventData {
         })
     }
 
-    /// The listeners of which only their position says whether they got the event. A `forward`
+    /// The listeners of which only their position says whether they got the event. A forwarder
     /// reports that itself once it has reached the event.
     pub fn silent_listeners(&self) -> impl Iterator<Item = &Listener> {
         self.listeners.iter().filter(|listener| {
-            let is_behind =
-                listener.cursor < self.event.sequence && !self.laptops.has_result_of(listener);
+            let is_behind = listener.cursor < self.event.sequence
+                && !self.forward_results.has_result_of(listener);
             listener.forward_target.is_none() || is_behind
         })
     }
@@ -152,9 +152,9 @@ impl EventData {
             .any(|listener| listener.forward_target.is_some());
         let is_new = OffsetDateTime::now_utc() - self.event.received_at < FORWARD_TIME;
         // The caller can send the event again from the terminal at any time.
-        let may_get_result = has_forward && (is_new || self.laptops.has_own());
+        let may_get_result = has_forward && (is_new || self.forward_results.has_own());
 
-        if self.laptops.is_awaited() {
+        if self.forward_results.is_awaited() {
             WAITING_REFRESH_SECONDS
         } else if !self.pending_subscriptions.is_empty()
             || self.deliveries.iter().any(is_open)

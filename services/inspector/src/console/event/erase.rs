@@ -5,7 +5,7 @@ use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::ui::confirm::Confirmation;
 use crate::ui::links::event_path;
-use crate::ui::words::prose;
+use crate::ui::wording::prose;
 use hooks_inspector_api::erasure::{EventKey, NewErasure};
 use maud::html;
 

@@ -13,7 +13,7 @@ use crate::push::api::deliveries::details;
 use crate::push::store::deliveries::ids_by_event;
 use crate::ui::fields::copyable;
 use crate::ui::links::event_name;
-use crate::ui::words::{Tone, date_and_age, date_and_age_or, recent_time, time_ago};
+use crate::ui::wording::{Tone, date_and_age, date_and_age_or, recent_time, time_ago};
 use maud::html;
 
 pub(crate) async fn show(

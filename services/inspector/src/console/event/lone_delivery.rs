@@ -10,7 +10,7 @@ use crate::http::{RequestContext, Response};
 use crate::push::api::deliveries::find;
 use crate::ui::links::event_path;
 use crate::ui::list_address::Param;
-use crate::ui::words::date_time;
+use crate::ui::wording::date_time;
 use maud::html;
 
 pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {

@@ -11,7 +11,7 @@ use crate::ui::fields::copy_icon;
 use crate::ui::icons::icon;
 use crate::ui::links::{event_path, with_query};
 use crate::ui::list_address::{ListAddress, Param};
-use crate::ui::words::size;
+use crate::ui::wording::size;
 use bytes::Bytes;
 use hooks_core::event::{Event, body_memory};
 use hooks_filter::BodyFormat;
@@ -229,7 +229,7 @@ async fn decompress(context: &RequestContext, event: &Event) -> Result<Option<By
         return Ok(None);
     }
 
-    let _turn = body_memory::turn().await;
+    let _permit = body_memory::permit().await;
     let body = event.body.clone();
     let task = tokio::task::spawn_blocking(move || format.decompress(&body).ok());
     let content = task.await.map_err(|_| Error::Internal)?;

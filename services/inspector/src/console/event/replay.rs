@@ -1,7 +1,7 @@
 //! Replays the event of a page: to subscriptions, to all listeners, or to the caller's laptop.
 
 use super::detail_data::EventData;
-use super::laptop;
+use super::forwarder;
 use crate::console::replay::plan;
 use crate::console::replay::targets::parse_subscriptions;
 use crate::events::bulk_replay::replay_one;
@@ -46,7 +46,7 @@ pub(crate) async fn replay(context: RequestContext) -> Result<Response, Error> {
     let done = match form.get("to") {
         // The page shows the laptop's result, which needs no notice.
         Some("laptop") => {
-            let listener = laptop::chosen(&context, &form).await?;
+            let listener = forwarder::chosen(&context, &form).await?;
             listeners::replay(&context, Some(&listener)).await?;
             None
         }

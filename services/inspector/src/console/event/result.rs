@@ -2,7 +2,7 @@
 
 use super::detail_data::EventData;
 use super::event_tab::Tab;
-use super::laptop;
+use super::forwarder;
 use crate::console::parts::guide::forward_command;
 use crate::console::parts::outcome::{Card, buttons, card, has_failed, resume_hint, success};
 use crate::console::subscriptions::status::blocker;
@@ -13,8 +13,8 @@ use crate::ui::icons::styled_icon;
 use crate::ui::layout::csrf;
 use crate::ui::links::{event_path, new_subscription_path};
 use crate::ui::list_address::{ListAddress, Param};
-use crate::ui::phrases::counted;
-use crate::ui::words::{Tone, prose, took};
+use crate::ui::wording::counted;
+use crate::ui::wording::{Tone, prose, took};
 use hooks_core::event::Event;
 use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
 use hooks_filter::Exclusion;
@@ -45,7 +45,7 @@ pub fn show(context: &RequestContext, data: &EventData) -> Markup {
     let folded_cards = cards.split_off(cards.len().min(MAX_CARDS));
 
     html! {
-        (laptop::results(context, data))
+        (forwarder::results(context, data))
         @for card in &cards { (card) }
         @if !folded_cards.is_empty() { details {
             summary { (folded_cards.len()) " more" }
@@ -193,12 +193,12 @@ fn subscription_link(subscription: &Subscription) -> Markup {
 fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<Card> {
     // Other listeners would bury the caller's own result, and the timeline has them too.
     let mut cards = Vec::new();
-    if !data.laptops.has_own() {
+    if !data.forward_results.has_own() {
         let listeners = data.silent_listeners();
         cards.extend(listeners.map(|listener| listener_card(listener, &data.event)));
     }
 
-    if data.listeners.is_empty() && data.laptops.results.is_empty() && data.had_listener {
+    if data.listeners.is_empty() && data.forward_results.results.is_empty() && data.had_listener {
         let title = html! { "A listener was connected at that time" };
         let text =
             html! { "It has disconnected. The relay does not record which events it received." };
@@ -206,8 +206,8 @@ fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<C
     }
 
     // A developer needs no subscription.
-    let is_only_for_laptop = data.subscriptions.is_empty() && data.laptops.has_own();
-    if data.exclusions.is_empty() && !is_only_for_laptop {
+    let is_only_forwarded = data.subscriptions.is_empty() && data.forward_results.has_own();
+    if data.exclusions.is_empty() && !is_only_forwarded {
         cards.push(no_receivers(context, data));
     }
     cards.extend(exclusion_cards(data));
@@ -253,7 +253,7 @@ fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId)
 /// Whether a connected listener has received the event. Whether its application accepted the event
 /// is not known.
 fn listener_card(listener: &Listener, event: &Event) -> Card {
-    let name = laptop::listener_name(listener).unwrap_or("A listener");
+    let name = forwarder::listener_name(listener).unwrap_or("A listener");
 
     match listener.events_until(event.sequence) {
         ..=0 if listener.since.0 > event.received_at => Card::new(
@@ -262,7 +262,7 @@ fn listener_card(listener: &Listener, event: &Event) -> Card {
             html! { "It connected later, and received the event unless it started at a newer one." },
         ),
         ..=0 => {
-            let name = laptop::listener_name(listener).unwrap_or("a listener");
+            let name = forwarder::listener_name(listener).unwrap_or("a listener");
             Card::new(Tone::Idle, html! { "Sent to " (name) }, html! {})
         }
         1 => Card::new(Tone::Busy, html! { (name) " receives it next" }, html! {}),
@@ -323,7 +323,7 @@ fn no_receivers(context: &RequestContext, data: &EventData) -> Card {
         return Card::new(Tone::Idle, title, html! { "Replay it to send it now." });
     }
 
-    let text = html! { @if data.listeners.is_empty() && data.laptops.results.is_empty() && !data.had_listener {
+    let text = html! { @if data.listeners.is_empty() && data.forward_results.results.is_empty() && !data.had_listener {
         "The event is stored, and listeners can read it. To get events while you develop: "
         code { (forward_command(source)) }
     } };

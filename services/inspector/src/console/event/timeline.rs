@@ -1,18 +1,18 @@
 //! What happened to an event, in order.
 
 use super::detail_data::EventData;
-use super::laptop;
-use super::laptop_data::LaptopResult;
+use super::forward_results::VisibleResult;
+use super::forwarder;
 use crate::audit::store::entries::AuditRow;
 use crate::console::parts::outcome::{
     full_text, offer_to_record, replaced_by, response, response_preview, short_response,
 };
 use crate::http::RequestContext;
 use crate::push::failure_groups::text_of;
-use crate::sources::laptops::short_outcome;
+use crate::sources::forwarders::short_outcome;
 use crate::ui::icons::styled_icon;
-use crate::ui::phrases::{counted, signature, status_text};
-use crate::ui::words::{
+use crate::ui::wording::{counted, signature, status_text};
+use crate::ui::wording::{
     date_time, duration, short_time, time_ago, to_the_second, took, without_scheme,
 };
 use hooks_core::Timestamp;
@@ -108,8 +108,8 @@ impl Timeline {
         let duplicates = data.duplicates.latest.iter();
         let duplicates =
             duplicates.map(|at| Step::new(Some(at.0), "inbox", "Duplicate received", html! {}));
-        let laptops = data.laptops.results.iter().map(laptop_step);
-        let other_steps = actions.chain(duplicates).chain(laptops).collect();
+        let forward_results = data.forward_results.results.iter().map(forward_result_step);
+        let other_steps = actions.chain(duplicates).chain(forward_results).collect();
 
         let mut timeline = Self::new(
             event.received_at,
@@ -190,7 +190,7 @@ fn time_since(received: OffsetDateTime, at: Option<OffsetDateTime>) -> Markup {
 }
 
 fn listener_step(listener: &Listener, sequence: i64) -> Step {
-    let name = laptop::listener_name(listener);
+    let name = forwarder::listener_name(listener);
     if listener.cursor >= sequence {
         let words = format!("Sent to {}", name.unwrap_or("a listener"));
         return Step::new(None, "laptop", &words, html! {});
@@ -200,8 +200,8 @@ fn listener_step(listener: &Listener, sequence: i64) -> Step {
     Step::new(None, "clock", name.unwrap_or("A listener"), note)
 }
 
-/// What a `forward` says about one of its requests.
-fn laptop_step(result: &LaptopResult) -> Step {
+/// What a forwarder says about one of its requests.
+fn forward_result_step(result: &VisibleResult) -> Step {
     let reported = &result.reported;
     let is_success = reported.is_success();
 
@@ -213,7 +213,7 @@ fn laptop_step(result: &LaptopResult) -> Step {
         div {
             dt { "Response" }
             dd {
-                (laptop::outcome(reported))
+                (forwarder::outcome(reported))
                 @if let Some(text) = &reported.response {
                     @let preview = response_preview(reported.status, text);
                     pre { (preview) } (full_text(text, &preview))
@@ -448,8 +448,8 @@ fn operator_step(row: &AuditRow) -> Option<Step> {
     }
 
     let details = row.details.as_ref();
-    let is_for_laptop = details.is_some_and(|details| details["own_laptop"] == true);
-    let recipient = if is_for_laptop {
+    let is_for_forwarder = details.is_some_and(|details| details["own_laptop"] == true);
+    let recipient = if is_for_forwarder {
         "a laptop"
     } else {
         "listeners"

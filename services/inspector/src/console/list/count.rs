@@ -3,7 +3,7 @@
 use super::view::View;
 use crate::events::undelivered::{Entries, Part};
 use crate::http::error::Error;
-use crate::ui::words::grouped;
+use crate::ui::wording::grouped;
 use hooks_core::db::Connection;
 use maud::{Markup, Render, html};
 

@@ -10,7 +10,7 @@ use crate::event_log::hint_samples::encoding_advice;
 use crate::event_log::store::events::ListPosition;
 use crate::http::error::Error;
 use crate::ui::list_address::{ListAddress, Param, Tab};
-use crate::ui::words::{prose, sentence_case, time_ago};
+use crate::ui::wording::{prose, sentence_case, time_ago};
 use hooks_core::api::SearchHint;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::Connection;
@@ -41,7 +41,7 @@ pub(super) fn message(view: &View<'_>, next: Option<&str>) -> Markup {
         } @else if is_filtered {
             h2 { "No events match" }
             p { a href=(ListAddress::PATH) { "Clear filters" } }
-            @if view.tab == Tab::Failed { (laptop_note(view)) }
+            @if view.tab == Tab::Failed { (forwarder_note(view)) }
         } @else if view.tab == Tab::All {
             h2 { "No events yet" }
             @match &view.chosen {
@@ -97,7 +97,7 @@ fn empty_tab(view: &View<'_>) -> Markup {
                     a href="/subscriptions/new" { "New subscription" }
                 }
             }
-            @if view.tab == Tab::Failed { (laptop_note(view)) }
+            @if view.tab == Tab::Failed { (forwarder_note(view)) }
         };
     }
 
@@ -105,7 +105,7 @@ fn empty_tab(view: &View<'_>) -> Markup {
         Tab::Failed => {
             h2 { "No subscription has failures" }
             p { "No delivery is retrying or was given up." }
-            (laptop_note(view))
+            (forwarder_note(view))
         },
         Tab::Pending => {
             h2 { "Nothing is waiting" }
@@ -119,7 +119,7 @@ fn empty_tab(view: &View<'_>) -> Markup {
 }
 
 /// The tab Failures lists deliveries, and `forward` creates none.
-fn laptop_note(view: &View<'_>) -> Markup {
+fn forwarder_note(view: &View<'_>) -> Markup {
     html! { p {
         "Failures on your laptop aren’t listed here. To see one, open its event in "
         a href=(view.tab_path(Tab::All)) { "All" } "."

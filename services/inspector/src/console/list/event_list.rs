@@ -3,7 +3,7 @@
 use super::page::{ListPage, PAGE_ROWS};
 use super::view::View;
 use super::{empty, live};
-use crate::console::parts::own_laptop::OwnLaptop;
+use crate::console::parts::own_forward_results::OwnForwardResults;
 use crate::console::parts::rows::EventRows;
 use crate::event_log::store::events::{self as store, EventRow, ListPosition, SequenceRange};
 use crate::event_log::titles::Titles;
@@ -24,7 +24,7 @@ use time::macros::format_description;
 /// One page of events.
 pub(super) struct EventList {
     pub page: ListPage,
-    pub laptop: OwnLaptop,
+    pub own_results: OwnForwardResults,
     events: EventPage,
 }
 
@@ -55,7 +55,7 @@ pub(super) async fn read(
         .map(|(event, _)| event.position())
         .collect();
     let titles = Titles::read(db, &context.state.schemes, &positions).await?;
-    let laptop = OwnLaptop::of_rows(context, db, &events.rows).await?;
+    let own_results = OwnForwardResults::of_rows(context, db, &events.rows).await?;
     let next = events
         .next
         .as_ref()
@@ -70,7 +70,7 @@ pub(super) async fn read(
     };
     Ok(EventList {
         page,
-        laptop,
+        own_results,
         events,
     })
 }
@@ -79,7 +79,7 @@ pub(super) async fn read(
 pub(super) fn render(view: &View<'_>, list: &EventList, open: Option<&ListPosition>) -> Markup {
     let EventList {
         page,
-        laptop,
+        own_results,
         events,
     } = list;
     let context = view.context;
@@ -88,7 +88,7 @@ pub(super) fn render(view: &View<'_>, list: &EventList, open: Option<&ListPositi
     let rows = EventRows {
         schemes: &context.state.schemes,
         titles: &page.titles,
-        laptop,
+        own_results,
         query: &query,
         has_checkboxes: true,
         open,
@@ -158,7 +158,7 @@ pub(super) fn select_all(class: &str) -> Markup {
 pub(super) struct OwnRow {
     event: EventRow,
     deliveries: DeliverySummary,
-    laptop: OwnLaptop,
+    own_results: OwnForwardResults,
 }
 
 impl OwnRow {
@@ -184,12 +184,12 @@ impl OwnRow {
         };
 
         let rows = [(event, deliveries)];
-        let laptop = OwnLaptop::of_rows(context, &db, &rows).await?;
+        let own_results = OwnForwardResults::of_rows(context, &db, &rows).await?;
         let [(event, deliveries)] = rows;
         Ok(Some(Self {
             event,
             deliveries,
-            laptop,
+            own_results,
         }))
     }
 
@@ -197,7 +197,7 @@ impl OwnRow {
         let rows = EventRows {
             schemes: &context.state.schemes,
             titles: &Titles::default(),
-            laptop: &self.laptop,
+            own_results: &self.own_results,
             query: "",
             has_checkboxes: false,
             open: None,

@@ -156,7 +156,7 @@ impl Export {
             }
         };
         let db = self.context.reader().await?;
-        let _turn = body_memory::turn().await;
+        let _permit = body_memory::permit().await;
 
         let mut reads = Vec::new();
         for row in &rows {

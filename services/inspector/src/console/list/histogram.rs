@@ -10,7 +10,7 @@ use crate::push::store::totals::{self, Subject};
 use crate::ui::list_address::Tab;
 use crate::ui::period;
 use crate::ui::plot::Axis;
-use crate::ui::words::{grouped, time_ago};
+use crate::ui::wording::{grouped, time_ago};
 use hooks_core::db::Connection;
 use hooks_inspector_api::overview::Period;
 use hooks_inspector_api::quantity::noun;

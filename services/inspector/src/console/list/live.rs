@@ -1,9 +1,9 @@
-//! Keeps an open list current: the stream of new rows for `live.js`, and the results for `laptop.js`.
+//! Keeps an open list current: the stream of new rows for `live.js`, and the results for `forward-results.js`.
 
 use super::filter::parse_filter;
 use super::view::View;
-use crate::console::parts::own_laptop::OwnLaptop;
-use crate::console::parts::rows::{EventRows, laptop_update};
+use crate::console::parts::own_forward_results::OwnForwardResults;
+use crate::console::parts::rows::{EventRows, forward_result_update};
 use crate::event_log::position::Position;
 use crate::event_log::store::events::EventRow;
 use crate::event_log::titles::Titles;
@@ -18,7 +18,7 @@ use maud::html;
 
 /// For how many events a page may ask for the laptop's results. That fills a tall screen, and with
 /// the longest names of sources, the address still passes a proxy.
-const MAX_LAPTOP_EVENTS: usize = 64;
+const MAX_RESULT_EVENTS: usize = 64;
 
 /// Where a page finds its new events. The stream has the same filter, except for the state of their
 /// deliveries, which new events do not have yet.
@@ -76,7 +76,7 @@ fn message(
     let rows = EventRows {
         schemes: &context.state.schemes,
         titles,
-        laptop: &OwnLaptop::default(),
+        own_results: &OwnForwardResults::default(),
         query: &query,
         has_checkboxes: true,
         open: None,
@@ -88,7 +88,7 @@ fn message(
 }
 
 /// The results of the caller's own `forward` for the events that the parameters `id` name.
-pub(crate) async fn laptop_results(context: RequestContext) -> Result<Response, Error> {
+pub(crate) async fn forward_results(context: RequestContext) -> Result<Response, Error> {
     let mut events = Vec::new();
     for id in context.query.all("id") {
         let Some(event) = parse_event_number(id) else {
@@ -96,9 +96,9 @@ pub(crate) async fn laptop_results(context: RequestContext) -> Result<Response, 
         };
         events.push(event);
     }
-    if events.len() > MAX_LAPTOP_EVENTS {
+    if events.len() > MAX_RESULT_EVENTS {
         return Err(Error::invalid(format!(
-            "id: name at most {MAX_LAPTOP_EVENTS} events"
+            "id: name at most {MAX_RESULT_EVENTS} events"
         )));
     }
 
@@ -106,10 +106,10 @@ pub(crate) async fn laptop_results(context: RequestContext) -> Result<Response, 
     events.retain(|(source, _)| visible.covers(source) && !source.contains('\0'));
 
     let db = context.connection().await?;
-    let laptop = OwnLaptop::read(&context, &db, &events).await?;
+    let own_results = OwnForwardResults::read(&context, &db, &events).await?;
 
-    let list = html! { ol id="laptop-results" {
-        @for result in &laptop.results { (laptop_update(result)) }
+    let list = html! { ol id="forward-results" {
+        @for result in &own_results.results { (forward_result_update(result)) }
     } };
     Ok(Response::html(200, list))
 }

@@ -12,7 +12,7 @@ use crate::sources::api::sources::count_received;
 use crate::ui::fields::{text, timestamp_field};
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::list_address::{ListAddress, Param, Tab};
-use crate::ui::words::{grouped, short_time};
+use crate::ui::wording::{grouped, short_time};
 use hooks_core::db::Connection;
 use hooks_inspector_api::push::Subscription;
 use hooks_inspector_api::quantity::noun;

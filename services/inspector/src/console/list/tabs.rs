@@ -5,7 +5,7 @@ use super::histogram::Histogram;
 use super::page::ListPage;
 use super::view::View;
 use crate::console::deliveries::retried::{RETRIED, RetryOutcome};
-use crate::console::parts::own_laptop::OwnLaptop;
+use crate::console::parts::own_forward_results::OwnForwardResults;
 use crate::events::undelivered::Entries;
 use crate::events::{self, EventFilter};
 use crate::http::error::Error;
@@ -151,7 +151,7 @@ impl Summary {
         }
     }
 
-    pub fn render(&self, view: &View<'_>, laptop: Option<&OwnLaptop>) -> Markup {
+    pub fn render(&self, view: &View<'_>, own_results: Option<&OwnForwardResults>) -> Markup {
         let counts_query = view.address.query().with(COUNTS, Some("1"));
         let counts_path = with_query(ListAddress::PATH, counts_query);
 
@@ -159,7 +159,7 @@ impl Summary {
             div id="summary" data-deferred[self.is_deferred] data-search[view.has_search()]
                 data-retried=[view.context.query.get(RETRIED)]
             {
-                (tabs(view, Some(view.tab), &self.counts, laptop))
+                (tabs(view, Some(view.tab), &self.counts, own_results))
                 @match (&self.outcome, &self.histogram) {
                     (Some(outcome), _) => (outcome.card(view.context, &view.address)),
                     (None, Some(histogram)) => (histogram.render(view)),
@@ -184,7 +184,7 @@ fn tabs(
     view: &View<'_>,
     current: Option<Tab>,
     counts: &Counts,
-    laptop: Option<&OwnLaptop>,
+    own_results: Option<&OwnForwardResults>,
 ) -> Markup {
     let shown: &[Tab] = if shows_deliveries(view, counts) {
         &USUAL_TABS
@@ -207,7 +207,7 @@ fn tabs(
                 "Rejected" (badge(counts.rejected, false))
             }
         }
-        @if let Some(laptop) = laptop { (laptop.caption()) }
+        @if let Some(own_results) = own_results { (own_results.caption()) }
     } }
 }
 

@@ -11,7 +11,7 @@ use super::query_bar::{self, Menus};
 use super::tabs::{self, Summary};
 use super::view::View;
 use crate::console::deliveries::retried::RetryOutcome;
-use crate::console::parts::own_laptop::OwnLaptop;
+use crate::console::parts::own_forward_results::OwnForwardResults;
 use crate::event_log::store::events::ListPosition;
 use crate::events::EventFilter;
 use crate::http::error::Error;
@@ -19,7 +19,7 @@ use crate::http::{RequestContext, Response};
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::{full_page, notice};
 use crate::ui::list_address::{ListAddress, Tab};
-use crate::ui::words::{grouped, prose};
+use crate::ui::wording::{grouped, prose};
 use hooks_core::db::Connection;
 use maud::{Markup, html};
 
@@ -177,9 +177,9 @@ impl Rows {
         }
     }
 
-    fn laptop(&self) -> Option<&OwnLaptop> {
+    fn own_results(&self) -> Option<&OwnForwardResults> {
         match self {
-            Self::Events(list) => Some(&list.laptop),
+            Self::Events(list) => Some(&list.own_results),
             Self::Deliveries(_) => None,
         }
     }
@@ -219,7 +219,7 @@ impl<'a> List<'a> {
     fn render(&self, open: Option<&ListPosition>) -> Markup {
         let view = &self.view;
         let page = self.rows.page();
-        let laptop = self.rows.laptop();
+        let own_results = self.rows.own_results();
         let rows = match &self.rows {
             Rows::Events(list) => event_list::render(view, list, open),
             Rows::Deliveries(list) => delivery_list::render(
@@ -237,10 +237,10 @@ impl<'a> List<'a> {
             section.list id="list" aria-label="Events" {
                 @if open.is_none() { (notice(view.context)) }
                 (phrase::notice(view))
-                (self.summary.render(view, laptop))
+                (self.summary.render(view, own_results))
                 (self.causes.card(view, &self.undelivered))
                 (rows)
-                (foot(view, page, self.summary.total, laptop))
+                (foot(view, page, self.summary.total, own_results))
             }
         }
     }
@@ -250,7 +250,7 @@ fn foot(
     view: &View<'_>,
     page: &ListPage,
     total: Option<Count>,
-    laptop: Option<&OwnLaptop>,
+    own_results: Option<&OwnForwardResults>,
 ) -> Markup {
     let shown = grouped(page.times.len() as i64);
 
@@ -259,7 +259,7 @@ fn foot(
         span.keys data-script hidden { kbd { "X" } "Select" }
         @if view.tab == Tab::Failed && view.context.caller.is_operator() {
             span.keys data-script hidden { kbd { "T" } "Retry" }
-        } @else if laptop.is_some_and(OwnLaptop::is_connected) {
+        } @else if own_results.is_some_and(OwnForwardResults::is_connected) {
             span.keys data-script hidden { kbd { "L" } "Replay to my laptop" }
         } @else {
             button.keys type="button" data-shortcuts data-script hidden { kbd { "?" } "All keys" }

@@ -20,7 +20,7 @@ use crate::ui::layout::{csrf, full_page};
 use crate::ui::links::{event_path, new_subscription_path};
 use crate::ui::plot::Axis;
 use crate::ui::task::{self, FlowEnd, Step, command, flow, heading};
-use crate::ui::words::{grouped, short_time, without_scheme};
+use crate::ui::wording::{grouped, short_time, without_scheme};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::Connection;
 use hooks_inspector_api::problems::{ProblemKind, Severity};

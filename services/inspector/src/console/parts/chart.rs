@@ -6,7 +6,7 @@ use crate::http::error::Error;
 use crate::push::store::totals::{self, Subject, Total};
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::plot::{self, Attempts, Axis, Bar, Plot};
-use crate::ui::words::{duration, grouped, percent};
+use crate::ui::wording::{duration, grouped, percent};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::overview::Period;
 use maud::{Markup, html};

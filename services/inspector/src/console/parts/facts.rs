@@ -1,6 +1,6 @@
 //! How pages show the facts of an event's title, such as `cus_123` and `25.99 EUR`.
 
-use crate::ui::words::grouped;
+use crate::ui::wording::grouped;
 use maud::{Markup, html};
 
 /// A fact of a title as pages show it, with the digits of an amount in groups.

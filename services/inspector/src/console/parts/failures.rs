@@ -4,7 +4,7 @@ use crate::http::RequestContext;
 use crate::push::cause::{ErrorKeys, FailureGroup};
 use crate::push::failure_groups::{CountedGroup, FailureGroups};
 use crate::ui::list_address::{ListAddress, Param};
-use crate::ui::words::grouped;
+use crate::ui::wording::grouped;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_push_api::SubscriptionState;

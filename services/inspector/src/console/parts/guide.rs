@@ -4,7 +4,7 @@ use crate::http::RequestContext;
 use crate::ui::fields::{Field, copyable};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::task::{FlowEnd, section};
-use crate::ui::words::prose;
+use crate::ui::wording::prose;
 use hooks_core::net::remote::is_loopback;
 use hooks_inspector_api::shell::quoted;
 use hooks_inspector_api::sources::Source;

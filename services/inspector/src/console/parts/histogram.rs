@@ -9,7 +9,7 @@ use crate::sources::store::sources::Head;
 use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::period;
 use crate::ui::plot::Axis;
-use crate::ui::words::{grouped, to_the_second};
+use crate::ui::wording::{grouped, to_the_second};
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_inspector_api::overview::Period;

@@ -8,7 +8,7 @@ pub mod guide;
 pub mod histogram;
 pub mod newest;
 pub mod outcome;
-pub mod own_laptop;
+pub mod own_forward_results;
 pub mod preview_row;
 pub mod problem_view;
 pub mod results;

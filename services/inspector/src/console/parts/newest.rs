@@ -1,6 +1,6 @@
 //! The newest events of a source or a subscription, in the rows of the workspace.
 
-use super::own_laptop::OwnLaptop;
+use super::own_forward_results::OwnForwardResults;
 use super::rows::EventRows;
 use crate::event_log::titles::Titles;
 use crate::events::{self, EventFilter, EventPage};
@@ -17,7 +17,7 @@ pub struct NewestEvents {
     pub events: EventPage,
     is_unavailable: bool,
     titles: Titles,
-    laptop: OwnLaptop,
+    own_results: OwnForwardResults,
     list: ListAddress,
 }
 
@@ -50,7 +50,7 @@ impl NewestEvents {
 
         let positions = Vec::from_iter(events.rows.iter().map(|(event, _)| event.position()));
         let titles = Titles::read(&db, &context.state.schemes, &positions).await?;
-        let laptop = OwnLaptop::of_rows(context, &db, &events.rows).await?;
+        let own_results = OwnForwardResults::of_rows(context, &db, &events.rows).await?;
 
         let list = match subscription {
             Some(id) => ListAddress::of_subscription(id),
@@ -60,7 +60,7 @@ impl NewestEvents {
             events,
             is_unavailable,
             titles,
-            laptop,
+            own_results,
             list,
         })
     }
@@ -71,7 +71,7 @@ impl NewestEvents {
         let rows = EventRows {
             schemes: &context.state.schemes,
             titles: &self.titles,
-            laptop: &self.laptop,
+            own_results: &self.own_results,
             query: &query,
             has_checkboxes: false,
             open: None,

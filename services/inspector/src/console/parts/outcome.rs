@@ -9,7 +9,7 @@ use crate::ui::icons::styled_icon;
 use crate::ui::layout::csrf;
 use crate::ui::links::event_path;
 use crate::ui::list_address::ListAddress;
-use crate::ui::words::{Tone, prose, took};
+use crate::ui::wording::{Tone, prose, took};
 use hooks_core::event::delivery::{DeliveryState, FailureReason};
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, LastOutcome, Subscription};
 use hooks_outgoing::handler_error::{headline, is_error, without_markup};
@@ -189,7 +189,7 @@ fn undelivered_card(detail: &DeliveryDetail, name: &Markup) -> Card {
     let is_active = delivery.subscription_state == SubscriptionState::Active;
 
     let text = html! {
-        @if let Some(sentence) = last_try(detail) { (sentence) " " }
+        @if let Some(sentence) = last_failure(detail) { (sentence) " " }
         (prose(&detail.status_message))
         @if let Some(id) = &detail.queue.blocked_by {
             " " a href=(format!("/deliveries/{id}")) { "See the delivery that blocks it" } "."
@@ -209,7 +209,7 @@ fn undelivered_card(detail: &DeliveryDetail, name: &Markup) -> Card {
 }
 
 /// Says in a sentence how the last try of a delivery ended.
-fn last_try(detail: &DeliveryDetail) -> Option<String> {
+fn last_failure(detail: &DeliveryDetail) -> Option<String> {
     let delivery = &detail.delivery;
 
     if let Some(reason) = &detail.queue.unsent_reason {

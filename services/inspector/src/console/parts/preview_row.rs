@@ -5,7 +5,7 @@ use super::source_tile::source_tile;
 use crate::event_log::preview_row::PreviewRow;
 use crate::event_log::schemes::Schemes;
 use crate::ui::links::event_path;
-use crate::ui::words::short_time;
+use crate::ui::wording::short_time;
 use maud::{Markup, html};
 
 /// Renders the row. It opens its event in another tab, so that the form keeps its input.

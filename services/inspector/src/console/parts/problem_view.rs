@@ -5,8 +5,8 @@ use crate::ui::confirm;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::finding;
 use crate::ui::list_address::{ListAddress, Tab};
-use crate::ui::phrases::counted;
-use crate::ui::words::{Tone, grouped, prose, time_ago};
+use crate::ui::wording::counted;
+use crate::ui::wording::{Tone, grouped, prose, time_ago};
 use hooks_inspector_api::problems::{
     NextAction, Problem, ProblemKind, Severity, Subject, SubjectKind,
 };

@@ -4,8 +4,8 @@ use crate::events::bulk_replay::results;
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::ui::icons::{icon, styled_icon};
-use crate::ui::phrases::counted;
-use crate::ui::words::grouped;
+use crate::ui::wording::counted;
+use crate::ui::wording::grouped;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BatchResults, BusySubscription, ReplayedEvents, ResultCounts,

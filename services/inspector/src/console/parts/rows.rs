@@ -2,17 +2,17 @@
 
 use super::facts::Columns;
 use super::outcome::short_response;
-use super::own_laptop::OwnLaptop;
+use super::own_forward_results::OwnForwardResults;
 use super::source_tile::source_tile;
 use crate::event_log::schemes::Schemes;
 use crate::event_log::store::events::{EventRow, ListPosition};
 use crate::event_log::titles::{Title, Titles};
 use crate::http::encode;
-use crate::sources::laptops::short_outcome;
-use crate::sources::store::forwards::{OwnResult, is_success};
+use crate::sources::forwarders::short_outcome;
+use crate::sources::store::forward_results::{OwnResult, is_success};
 use crate::ui::icons::styled_icon;
 use crate::ui::links::{event_name, event_path};
-use crate::ui::words::{Tone, short_time, size, took};
+use crate::ui::wording::{Tone, short_time, size, took};
 use hooks_inspector_api::events::DeliverySummary;
 use hooks_inspector_api::push::StateWord;
 use hooks_subscribe_api::forward::ForwardError;
@@ -73,7 +73,7 @@ impl RowResult {
         }
     }
 
-    /// The event has no delivery. `laptop.js` finds such rows by their class.
+    /// The event has no delivery. `forward-results.js` finds such rows by their class.
     fn stored(state: &str) -> Self {
         Self {
             class: "sr stored",
@@ -82,7 +82,7 @@ impl RowResult {
     }
 
     /// What the caller's own `forward` has reported.
-    fn of_laptop(result: &OwnResult) -> Self {
+    fn of_forwarder(result: &OwnResult) -> Self {
         let local = |icon: (&'static str, &'static str), words: &str| Self {
             icon,
             state: "Your laptop".to_owned(),
@@ -201,7 +201,7 @@ impl Row<'_> {
 pub struct EventRows<'a> {
     pub schemes: &'a Schemes,
     pub titles: &'a Titles,
-    pub laptop: &'a OwnLaptop,
+    pub own_results: &'a OwnForwardResults,
     /// The list's filter, which the link to each event keeps.
     pub query: &'a str,
     pub has_checkboxes: bool,
@@ -241,8 +241,8 @@ impl EventRows<'_> {
                 facts_of(title)
             },
             recipient: None,
-            result: match self.laptop.result_of(event) {
-                Some(result) => RowResult::of_laptop(result),
+            result: match self.own_results.result_of(event) {
+                Some(result) => RowResult::of_forwarder(result),
                 None => RowResult::of_event(event, deliveries),
             },
         };
@@ -251,8 +251,8 @@ impl EventRows<'_> {
 }
 
 /// Renders only those parts of a row from which the browser updates the laptop's result.
-pub fn laptop_update(own: &OwnResult) -> Markup {
-    let result = RowResult::of_laptop(own);
+pub fn forward_result_update(own: &OwnResult) -> Markup {
+    let result = RowResult::of_forwarder(own);
     let (icon, icon_class) = result.icon;
 
     html! { li.row.troubled[result.words.is_some()] id=(id_of(&own.source, own.sequence)) {

@@ -11,14 +11,14 @@ use crate::problems::Problems;
 use crate::push::api::subscriptions::url_for_caller;
 use crate::sources::api::sources::{count_received, visible_listeners};
 use crate::sources::store::sources::select_heads;
-use crate::sources::{laptops, series};
+use crate::sources::{forwarders, series};
 use crate::ui::fields::filter_text;
 use crate::ui::icons::styled_icon;
 use crate::ui::links::{new_subscription_path, with_query};
 use crate::ui::period;
-use crate::ui::phrases::counted;
 use crate::ui::plot::{Span, spark_line};
-use crate::ui::words::{Tone, duration, grouped, time_ago, to_the_second, without_scheme};
+use crate::ui::wording::counted;
+use crate::ui::wording::{Tone, duration, grouped, time_ago, to_the_second, without_scheme};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::overview::{Period, Point};
 use hooks_inspector_api::problems::Problem;
@@ -150,7 +150,7 @@ impl<'a> Wiring<'a> {
         if source.listeners > 0 {
             self.listeners = visible_listeners(context, name).await?;
             self.listeners.sort_by_key(|listener| {
-                let is_own = laptops::is_own_forward(context, listener);
+                let is_own = forwarders::is_own_forwarder(context, listener);
                 (!is_own, listener.forward_target.is_none())
             });
             self.listeners.truncate(max_listeners);
@@ -405,7 +405,11 @@ fn listener(context: &RequestContext, listener: &Listener) -> Target {
     let (icon, name, details) = match &listener.forward_target {
         Some(url) => (
             "laptop",
-            laptops::name(laptops::is_own_forward(context, listener), owner, token),
+            forwarders::name(
+                forwarders::is_own_forwarder(context, listener),
+                owner,
+                token,
+            ),
             format!("hooksctl forward · {}", without_scheme(url)),
         ),
         None => (

@@ -6,7 +6,7 @@ use crate::http::error::Error;
 use crate::problems::Problems;
 use crate::problems::store::SubscriptionFacts;
 use crate::push::store::status::{self, ListedSubscription};
-use crate::ui::words::Tone;
+use crate::ui::wording::Tone;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::problems::{Problem, ProblemKind};
 use hooks_inspector_api::push::{MAX_COUNTED, StateWord, capped_count};

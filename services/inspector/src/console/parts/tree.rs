@@ -3,7 +3,7 @@
 
 use crate::events::search::search_for;
 use crate::ui::body::{leaf_json, long_text, quoted};
-use crate::ui::phrases::counted;
+use crate::ui::wording::counted;
 use hooks_core::Timestamp;
 use hooks_filter::{Field, Filter, Node};
 use hooks_push_api::OrderingKey;

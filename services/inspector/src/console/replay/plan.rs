@@ -13,7 +13,7 @@ use crate::sources::api::sources::visible_listeners;
 use crate::ui::confirm::{self, Confirmation};
 use crate::ui::links::{event_path, with_query};
 use crate::ui::list_address::{ListAddress, Param};
-use crate::ui::phrases::counted;
+use crate::ui::wording::counted;
 use hooks_core::Timestamp;
 use hooks_inspector_api::bulk_replay::{BulkReplay, EventRange};
 use hooks_inspector_api::push::Subscription;

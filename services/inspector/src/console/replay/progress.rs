@@ -13,7 +13,7 @@ use crate::http::{Pairs, RequestContext, Response, paging};
 use crate::push::api::subscriptions::visible;
 use crate::ui::layout::{csrf, detail};
 use crate::ui::list_address::{ListAddress, Param, Tab};
-use crate::ui::phrases::counted;
+use crate::ui::wording::counted;
 use hooks_inspector_api::bulk_replay::{
     BulkReplay, BusySubscription, EventRange, ReplayTotals, ResultCounts,
 };

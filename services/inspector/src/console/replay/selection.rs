@@ -3,7 +3,7 @@
 use crate::http::Pairs;
 use crate::http::error::Error;
 use crate::ui::list_address::{ListAddress, Param};
-use crate::ui::words::date_time;
+use crate::ui::wording::date_time;
 use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, BulkReplay, EventRange};
 use hooks_inspector_api::events::SearchQuery;
 use maud::{Markup, html};

@@ -2,8 +2,8 @@
 
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};
-use crate::ui::phrases::counted;
-use crate::ui::words::grouped;
+use crate::ui::wording::counted;
+use crate::ui::wording::grouped;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::ReplayTotals;
 use hooks_inspector_api::events::ReplayTargets;

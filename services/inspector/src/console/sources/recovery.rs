@@ -11,7 +11,7 @@ use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::{Field, choice};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::sentence;
-use crate::ui::words::{Tone, status, time_ago};
+use crate::ui::wording::{Tone, status, time_ago};
 use hooks_core::config::Recover;
 use hooks_ingest_api::recovery::{Recovery, RecoveryReport, RecoveryRequest};
 use hooks_inspector_api::sources::{Source, SourceChange, SourceSettings, SourceStatus};

@@ -11,7 +11,7 @@ use crate::sources::managed;
 use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::button;
 use crate::ui::layout::finding;
-use crate::ui::words::{Tone, grouped, prose};
+use crate::ui::wording::{Tone, grouped, prose};
 use hooks_inspector_api::sources::{ManagedBy, NewSource, Source, SourceStatus};
 use maud::{Markup, html};
 

@@ -11,7 +11,7 @@ use crate::sources::managed;
 use crate::ui::confirm::{self, Confirmation};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::icons::icon;
-use crate::ui::words::date_and_age;
+use crate::ui::wording::date_and_age;
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use maud::{Markup, html};
 

@@ -7,7 +7,7 @@ use crate::ui::fields::{Field, check};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::csrf;
 use crate::ui::list_address::ListAddress;
-use crate::ui::words::prose;
+use crate::ui::wording::prose;
 use hooks_inspector_api::sources::{NewSourceSecret, Source, SourceStatus};
 use hooks_verify::{Preset, SecretOrigin};
 use maud::{Markup, html};

@@ -17,7 +17,7 @@ use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{crumb, finding, notice, saved_warnings, sentence};
 use crate::ui::links::{event_path, new_subscription_path};
 use crate::ui::task::{self, FlowEnd, Step, TaskPage, flow, heading};
-use crate::ui::words::{Tone, date_time, prose};
+use crate::ui::wording::{Tone, date_time, prose};
 use hooks_inspector_api::shell::quoted;
 use hooks_inspector_api::sources::{ChangedSource, RejectedRequest, Source, SourceStatus};
 use hooks_verify::{Preset, ProviderCli};

@@ -19,7 +19,7 @@ use crate::ui::layout::{crumb, full_page, notice};
 use crate::ui::links::{SOURCES, event_path, new_subscription_path};
 use crate::ui::list_address::ListAddress;
 use crate::ui::period;
-use crate::ui::words::{Tone, grouped, time_ago};
+use crate::ui::wording::{Tone, grouped, time_ago};
 use hooks_inspector_api::overview::Period;
 use hooks_inspector_api::problems::{Problem, ProblemQuery};
 use hooks_inspector_api::quantity::noun;

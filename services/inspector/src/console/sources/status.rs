@@ -3,7 +3,7 @@
 use crate::console::parts::problem_view;
 use crate::problems::Problems;
 use crate::problems::source::removal_label;
-use crate::ui::words::{Tone, date_and_age};
+use crate::ui::wording::{Tone, date_and_age};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use maud::{Markup, html};
 

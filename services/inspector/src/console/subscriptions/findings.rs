@@ -8,7 +8,7 @@ use crate::state::KeptFinding;
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::detail;
 use crate::ui::list_address::{ListAddress, Param, Tab};
-use crate::ui::words::prose;
+use crate::ui::wording::prose;
 use hooks_inspector_api::push::Subscription;
 use maud::{Markup, html};
 

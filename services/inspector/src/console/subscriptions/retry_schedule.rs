@@ -1,7 +1,7 @@
 //! A retry schedule as text: `5s, 1m`.
 
 use crate::http::RequestContext;
-use crate::ui::phrases::{counted, duration};
+use crate::ui::wording::{counted, duration};
 use hooks_core::timing::duration::ExactDuration;
 use hooks_push_api::RetrySchedule;
 use maud::{Markup, html};

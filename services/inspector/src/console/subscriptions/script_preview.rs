@@ -7,7 +7,7 @@ use crate::push::api::subscriptions::{find, shown_url};
 use crate::push::script_preview;
 use crate::ui::layout::{detail, error_note, finding, sentence};
 use crate::ui::links::{SUBSCRIPTIONS, event_path};
-use crate::ui::words::{Tone, grouped, time_ago};
+use crate::ui::wording::{Tone, grouped, time_ago};
 use hooks_inspector_api::push::{
     PreviewedEvent, ScriptPreview, ScriptPreviewRequest, ScriptResult, Subscription,
 };

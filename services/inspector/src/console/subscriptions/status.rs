@@ -12,8 +12,8 @@ use crate::ui::confirm;
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::finding;
 use crate::ui::list_address::{ListAddress, Tab};
-use crate::ui::phrases::{capped, counted, pending_count};
-use crate::ui::words::{Tone, count, grouped, prose, time_until};
+use crate::ui::wording::{Tone, count, grouped, prose, time_until};
+use crate::ui::wording::{capped, counted, pending_count};
 use hooks_inspector_api::problems::Problem;
 use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_push_api::{Lag, SubscriptionState};
@@ -90,9 +90,9 @@ impl StatusPanel {
         let activity = &self.activity;
         let has_due = activity.due_seconds.is_some_and(|seconds| seconds > 0.0);
         let is_idle = !has_due && activity.in_flight == 0 && !activity.waits_for_period;
-        let last_try_failed = self.subscription.failing_since.is_some();
+        let last_attempt_failed = self.subscription.failing_since.is_some();
 
-        self.is_active() && self.subscription.open > 0 && (last_try_failed || is_idle)
+        self.is_active() && self.subscription.open > 0 && (last_attempt_failed || is_idle)
     }
 
     /// Renders what the subscription is doing as an item of a list, unless a problem says more.

@@ -432,7 +432,7 @@ impl EventStream {
             0
         };
 
-        let _turn = body_memory::turn().await;
+        let _permit = body_memory::permit().await;
         let stored_event =
             events::show_on_day(&db, &row.source, row.sequence, day, max_body_bytes).await?;
         let Some((event, _)) = stored_event else {

@@ -1,13 +1,13 @@
 //! Reads the facts from which the rules derive problems.
 
 use crate::state::State;
-use hooks_actions::push::cause::Cause;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::query;
 use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::MIN_UNMATCHED;
+use hooks_inspector_domain::push::cause::Cause;
 use hooks_push_api::timeout::{ShortLivedSignature, Timeout};
 use hooks_push_api::{Lag, SignatureRenewal, SigningScheme, SubscriptionState, WindowReason};
 use serde::Deserialize;
@@ -116,18 +116,18 @@ pub struct SubscriptionFacts {
     pub failed: i64,
     pub failed_since: Option<OffsetDateTime>,
     /// The newest failed delivery.
-    pub failed_example: Option<Json<LastTry>>,
+    pub failed_example: Option<Json<LastFailure>>,
     pub blocked_since: Option<OffsetDateTime>,
     /// The deliveries that block their keys, oldest failure first.
     pub blockers: Vec<DeliveryId>,
     /// How many events wait for those deliveries.
     pub blocked_events: i64,
     /// With `debounce`: the last delivery that was tried for the first blocker's key.
-    pub blocked_example: Option<Json<LastTry>>,
+    pub blocked_example: Option<Json<LastFailure>>,
     /// The first failure of the open delivery that has been failing longest.
     pub retrying_since: Option<OffsetDateTime>,
     /// That delivery, unless its event is from another source.
-    pub open_example: Option<Json<LastTry>>,
+    pub open_example: Option<Json<LastFailure>>,
     /// How many open deliveries have been tried; 1001 means more than 1000.
     pub retrying: i64,
     /// How many of them a user has queued again, without a try since then.
@@ -175,7 +175,7 @@ impl SubscriptionFacts {
 
 /// A delivery, and why its last try failed.
 #[derive(Debug, Deserialize)]
-pub struct LastTry {
+pub struct LastFailure {
     pub id: DeliveryId,
     pub sequence: i64,
     pub cause: Option<Cause>,

@@ -229,7 +229,7 @@ cross join lateral (
         where streak.may_be_only_retries
             -- A replayed delivery may have succeeded before.
             and try.outcome <> 'succeeded'
-    ) failed_try
+    ) failure
     where at > subscription.recovered_at and (
         -- The request has not reached the handler.
         error_kind in ('dns', 'connection_refused', 'tls')
@@ -270,7 +270,7 @@ cross join lateral (
         where coalesce(failures.newest_id, retrying.id, last_tried.id) is not null
             and delivery.id in (failures.newest_id, retrying.id, last_tried.id)
             and not delivery.from_other_source
-    ) last_try
+    ) last_failure
 ) examples
 -- Every rule in `../subscription.rs` needs a condition here that selects its subscriptions.
 where subscription.events > 0 or subscription.may_have_failed or subscription.state <> 'active'

@@ -28,6 +28,6 @@ pub(crate) async fn preview(
     let filter = Filter::read(text).map_err(|errors| Error::invalid(errors.to_string()))?;
 
     let last = query.last.unwrap_or(DEFAULT_EVENTS);
-    let trial = filter::try_filter(&context, source, filter, last).await?;
-    Ok(Json(trial.preview))
+    let dry_run = filter::try_filter(&context, source, filter, last).await?;
+    Ok(Json(dry_run.preview))
 }

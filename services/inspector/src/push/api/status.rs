@@ -5,9 +5,9 @@ use crate::http::error::Error;
 use crate::http::{Json, RequestContext};
 use crate::problems::Problems;
 use crate::push::status::{self, Status};
-use hooks_actions::push::ordering::blocked_keys;
 use hooks_core::Timestamp;
 use hooks_inspector_api::push::SubscriptionStatus;
+use hooks_inspector_domain::push::ordering::blocked_keys;
 
 pub(crate) async fn show(context: RequestContext) -> Result<Json<SubscriptionStatus>, Error> {
     let subscription = find(&context).await?;

@@ -8,7 +8,7 @@ use crate::push::{
     credential, encrypted, ordering, script_preview, secrets, settings_context, subscriptions,
     test_requests, timeout,
 };
-use crate::ui::phrases;
+use crate::ui::wording;
 use hooks_core::api::{Page, body, name};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::{ExposeSecret as _, FieldError, Secret};
@@ -159,7 +159,7 @@ fn late_events_note(context: &RequestContext, subscription: &Subscription) -> Op
 
     let mut note = "`renew_signatures` is off, so late events keep their old signature".to_owned();
     if let Some(lifetime) = scheme.signature_lifetime {
-        let lifetime = phrases::duration(lifetime.as_secs_f64());
+        let lifetime = wording::duration(lifetime.as_secs_f64());
         note += &format!(", which expires after {lifetime}");
     }
     Some(format!("{note}; turn it on, {OLD_SIGNATURE_ADVICE}"))
@@ -196,9 +196,9 @@ pub fn not_renewable(context: &RequestContext, source: &str) -> Option<String> {
 /// Advice for a receiver that may have rejected a late event because of the provider's old
 /// signature in this attempt.
 pub fn old_signature(age_seconds: f64, attempt: &Attempt) -> String {
-    let age = phrases::duration(age_seconds);
+    let age = wording::duration(age_seconds);
     let advice = match attempt.signature {
-        Some(renewal) => phrases::signature(renewal).to_owned(),
+        Some(renewal) => wording::signature(renewal).to_owned(),
         None => format!("It was not renewed: {OLD_SIGNATURE_ADVICE}."),
     };
 

@@ -1,6 +1,6 @@
 //! The SQL of sources and listeners, with typed functions around it.
 
-pub mod forwards;
+pub mod forward_results;
 pub mod listeners;
 pub mod managed;
 pub mod rejected;
@@ -12,7 +12,7 @@ use hooks_core::db::Sql;
 /// The statements of this folder. Tests prepare each one and check its plan.
 pub fn statements() -> Vec<Sql> {
     [
-        forwards::STATEMENTS,
+        forward_results::STATEMENTS,
         listeners::STATEMENTS,
         managed::STATEMENTS,
         rejected::STATEMENTS,

@@ -44,7 +44,7 @@ pub fn statements() -> Vec<Statement> {
         "push-worker",
         "subscribe",
     ] {
-        for part in ["src", "api/src", "actions/src"] {
+        for part in ["src", "api/src", "domain/src"] {
             let folder = services.join(program).join(part);
             if folder.exists() {
                 collect(program, &folder, &mut all);

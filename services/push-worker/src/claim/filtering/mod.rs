@@ -15,7 +15,7 @@ mod pages;
 mod progress;
 
 use crate::attempt::config::LiveConfig;
-use crate::claim::isolation::{Isolation, Trial, can_isolate, group_by_place};
+use crate::claim::isolation::{IsolatedBatch, Isolation, can_isolate, group_by_position};
 use crate::metrics::Metrics;
 use crate::store::{self, FilteredSubscription, MovedCursor, Page, PageLimit};
 use crate::work::list::WorkList;
@@ -172,7 +172,7 @@ impl Filtering {
                 }
                 Err(error) => {
                     log::warn!("applying filters failed, trying again: {error}");
-                    self.isolation.release_all();
+                    self.isolation.readmit_all();
                     tokio::select! {
                         () = self.backoff.wait() => {}
                         () = shutdown.cancelled() => {}
@@ -219,7 +219,7 @@ impl Filtering {
 
         tokio::select! {
             () = more_work => {}
-            () = self.isolation.trial_due() => {}
+            () = self.isolation.batch_due() => {}
             () = tokio::time::sleep(poll_interval) => {}
         }
     }
@@ -231,7 +231,7 @@ impl Filtering {
             self.any_filter_exists = store::has_filters(&connection).await?;
         }
         if !self.any_filter_exists {
-            self.isolation.release_all();
+            self.isolation.readmit_all();
             return Ok(false);
         }
 
@@ -239,16 +239,16 @@ impl Filtering {
         self.is_contended = false;
         self.load_filters(&connection, &subscriptions).await?;
 
-        let trial = self.isolation.take_trial();
-        let on_trial: HashSet<_> = trial
+        let isolated = self.isolation.take_batch();
+        let isolated_ids: HashSet<_> = isolated
             .iter()
-            .flat_map(|trial| &trial.subscriptions)
+            .flat_map(|isolated| &isolated.subscriptions)
             .collect();
         let (suspects, regular): (Vec<_>, Vec<_>) = subscriptions
             .into_iter()
-            .partition(|subscription| on_trial.contains(&subscription.id));
+            .partition(|subscription| isolated_ids.contains(&subscription.id));
         let regular = self.group_by_source(regular);
-        // All subscriptions of a trial have failed in the batch of one source.
+        // All subscriptions of an isolated batch have failed in the batch of one source.
         let suspects = self.group_by_source(suspects).pop_first();
 
         self.round_number += 1;
@@ -268,10 +268,10 @@ impl Filtering {
         if let Some((source, work)) = suspects {
             // Writing may be what fails.
             round.is_write_due = true;
-            self.run_batch(&connection, &source, work, &mut round, trial)
+            self.run_batch(&connection, &source, work, &mut round, isolated)
                 .await?;
-        } else if let Some(trial) = trial {
-            self.isolation.release(trial);
+        } else if let Some(isolated) = isolated {
+            self.isolation.readmit(isolated);
         }
 
         self.isolation.report(&connection).await;
@@ -286,10 +286,10 @@ impl Filtering {
         source: &str,
         work: SourceWork,
         round: &mut Round,
-        trial: Option<Trial>,
+        isolated: Option<IsolatedBatch>,
     ) -> Result<(), Error> {
         let began = Instant::now();
-        let places: Vec<_> = work
+        let positions: Vec<_> = work
             .subscriptions
             .iter()
             .map(|progress| (progress.reached, progress.id.clone()))
@@ -302,11 +302,11 @@ impl Filtering {
             if !can_isolate(&error) {
                 return Err(error);
             }
-            let groups = group_by_place(places.into_iter());
+            let groups = group_by_position(positions.into_iter());
             self.isolation
-                .note_failure(trial.as_ref(), groups, &error, began.elapsed());
-        } else if let Some(trial) = trial {
-            self.isolation.release(trial);
+                .note_failure(isolated.as_ref(), groups, &error, began.elapsed());
+        } else if let Some(isolated) = isolated {
+            self.isolation.readmit(isolated);
         }
         Ok(())
     }
@@ -408,7 +408,7 @@ impl Filtering {
         Ok(())
     }
 
-    /// Groups the subscriptions that have room for deliveries and wait for no trial. Each continues
+    /// Groups the subscriptions that have room for deliveries and wait for no isolated batch. Each continues
     /// its unwritten progress, if that is still valid.
     fn group_by_source(
         &mut self,

@@ -60,7 +60,7 @@ struct UnsavedWindow {
 
 /// A request's place in a round. If it is dropped without a result, it leaves the round.
 #[derive(Debug)]
-pub struct Ticket {
+pub struct PendingSample {
     windows: Windows,
     subscription: SubscriptionId,
     entry: SharedEntry,
@@ -150,7 +150,7 @@ impl Windows {
         subscription: &SubscriptionId,
         in_flight: usize,
         timeout: Duration,
-    ) -> Option<Ticket> {
+    ) -> Option<PendingSample> {
         let entry = self.0.entries.lock().get(subscription)?.clone();
         let round = {
             let controller = &mut entry.lock().controller;
@@ -158,7 +158,7 @@ impl Windows {
             controller.start(fills_window, timeout)
         };
 
-        Some(Ticket {
+        Some(PendingSample {
             windows: self.clone(),
             subscription: subscription.clone(),
             entry,
@@ -221,14 +221,14 @@ impl Windows {
     }
 }
 
-impl Ticket {
-    /// Adds the request's result to its round, by dropping the ticket.
+impl PendingSample {
+    /// Adds the request's result to its round, by dropping it.
     pub fn finish(mut self, sample: Sample) {
         self.sample = Some(sample);
     }
 }
 
-impl Drop for Ticket {
+impl Drop for PendingSample {
     fn drop(&mut self) {
         let mut entry = self.entry.lock();
         entry

@@ -651,8 +651,8 @@ fn worker_obeys_its_unsaved_window_until_another_one_wins() {
     let limit = |size, version| windows.limit(&"a".into(), window_of(size), version, MAX_IN_FLIGHT);
     assert_eq!(limit(8, 3), 8);
 
-    let ticket = windows.start(&"a".into(), 1, TIMEOUT).expect("a window");
-    ticket.finish(sample(Some(429), None));
+    let pending_sample = windows.start(&"a".into(), 1, TIMEOUT).expect("a window");
+    pending_sample.finish(sample(Some(429), None));
     assert_eq!(limit(8, 3), 4);
 
     let unsaved = windows.take_unsaved();

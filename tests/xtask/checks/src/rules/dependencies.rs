@@ -180,7 +180,7 @@ mod tests {
             ("services/ingest", "tests/kit"),
             ("services/ingest", "services/push-worker/http1"),
             ("services/subscribe/api", "services/push-worker/api"),
-            ("services/push-worker", "services/inspector/actions"),
+            ("services/push-worker", "services/inspector/domain"),
         ];
         for (from, to) in only_for_tests {
             assert!(!is_allowed(from, to, false), "{from} -> {to}");

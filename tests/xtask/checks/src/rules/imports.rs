@@ -31,7 +31,7 @@ const LAYERS: [(&str, &str); 6] = [
         "app routes console alerts overview erasure findings events push accounts sources problems \
          audit event_log ui http state",
     ),
-    ("inspector/actions", "push event_log phrases"),
+    ("inspector/domain", "push event_log wording"),
     (
         "hooksctl",
         "commands args dev forwarding results client database whole_config discovery output \

@@ -59,7 +59,7 @@ fn wheel(files: &[(&str, &str)]) -> Vec<u8> {
 struct Machine {
     folder: TempDir,
     downloads: Downloads,
-    _turn: MutexGuard<'static, ()>,
+    _permit: MutexGuard<'static, ()>,
 }
 
 impl Machine {
@@ -70,7 +70,7 @@ impl Machine {
         Self {
             folder,
             downloads,
-            _turn: turn,
+            _permit: turn,
         }
     }
 

@@ -2,7 +2,7 @@
 //! test with a real event happens in place.
 
 mod request;
-pub mod trial;
+pub mod test_delivery;
 mod verification;
 
 use super::{alerts, new_subscription};
@@ -12,14 +12,14 @@ use crate::event_log::preview_row::PreviewRow;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::push::api::subscriptions::{listed_url, try_new};
-use crate::push::filter::{DEFAULT_EVENTS, Trial, try_filter};
+use crate::push::filter::{DEFAULT_EVENTS, DryRun, try_filter};
 use crate::push::ordering::PREVIEW_TIME;
 use crate::ui::icons::icon;
 use crate::ui::layout::{csrf, saved_warnings};
 use crate::ui::list_address::ListAddress;
-use crate::ui::phrases::counted;
 use crate::ui::task::{TaskPage, command, heading, section};
-use crate::ui::words::{prose, without_scheme};
+use crate::ui::wording::counted;
+use crate::ui::wording::{prose, without_scheme};
 use hooks_core::Secret;
 use hooks_filter::Filter;
 use hooks_inspector_api::push::{ScriptResult, Subscription};
@@ -61,7 +61,7 @@ async fn page(
     secret: &Secret,
     form: &Pairs,
 ) -> Response {
-    let ((_, warnings), (trial, picks)) = tokio::join!(
+    let ((_, warnings), (dry_run, picks)) = tokio::join!(
         try_new(context, subscription),
         find_picks(context, subscription, secret)
     );
@@ -78,7 +78,7 @@ async fn page(
     let work = html! {
         (heading("Subscription created", lead))
         (saved_warnings(&warnings))
-        @if let Some(trial) = &trial { (filter_warning(trial)) }
+        @if let Some(dry_run) = &dry_run { (filter_warning(dry_run)) }
         (verification.first(secret))
         @if !picks.is_empty() { (test(context, subscription, picks)) }
         @else if !sends_stored_events { (no_test(context, subscription, form)) }
@@ -105,7 +105,7 @@ async fn page(
     } };
     let effect = html! {
         (section("What your handler receives", requests))
-        div id=(trial::RESPONSE_ID) {}
+        div id=(test_delivery::RESPONSE_ID) {}
     };
 
     let page = TaskPage {
@@ -122,19 +122,19 @@ async fn find_picks(
     context: &RequestContext,
     subscription: &Subscription,
     secret: &Secret,
-) -> (Option<Trial>, Vec<Pick>) {
+) -> (Option<DryRun>, Vec<Pick>) {
     let setting = subscription.settings.r#where.clone().unwrap_or(json!({}));
     let Ok(filter) = Filter::try_from(&setting) else {
         return (None, Vec::new());
     };
     let scan = try_filter(context, &subscription.source, filter, DEFAULT_EVENTS);
-    let Ok(Ok(trial)) = timeout(PREVIEW_TIME, scan).await else {
+    let Ok(Ok(dry_run)) = timeout(PREVIEW_TIME, scan).await else {
         return (None, Vec::new());
     };
 
     let mut picks = Vec::new();
     let build_all = async {
-        for row in different_rows(&trial.rows) {
+        for row in different_rows(&dry_run.rows) {
             let request = request::build(context, subscription, row.event.sequence, secret).await;
             if let Ok(request) = request {
                 picks.push(Pick { row, request });
@@ -142,7 +142,7 @@ async fn find_picks(
         }
     };
     let _ = timeout(PREVIEW_TIME, build_all).await;
-    (Some(trial), picks)
+    (Some(dry_run), picks)
 }
 
 /// The newest rows, those with a type of their own first.
@@ -160,8 +160,8 @@ fn different_rows(rows: &[PreviewRow]) -> Vec<PreviewRow> {
     order.into_iter().map(|index| rows[index].clone()).collect()
 }
 
-fn filter_warning(trial: &Trial) -> Markup {
-    let preview = &trial.preview;
+fn filter_warning(dry_run: &DryRun) -> Markup {
+    let preview = &dry_run.preview;
     let matches_nothing = preview.checked > 0 && preview.matching == 0;
 
     html! { @if matches_nothing || preview.hint.is_some() { p.note.wait role="alert" {
@@ -179,7 +179,7 @@ fn test(context: &RequestContext, subscription: &Subscription, picks: &[Pick]) -
         div {
             h2 { "Test it with a real event" }
             p { "Your handler will act on it, so choose one that is safe to repeat." }
-            form id="trial" method="post" action={ "/subscriptions/" (subscription.id) "/trial" } target="_blank" {
+            form id="test-delivery" method="post" action={ "/subscriptions/" (subscription.id) "/dry_run" } target="_blank" {
                 (csrf(&context.caller))
                 fieldset.picks {
                     legend.sr { "Event to deliver" }
@@ -195,11 +195,11 @@ fn test(context: &RequestContext, subscription: &Subscription, picks: &[Pick]) -
                     } }
                 }
             }
-            div.trial aria-live="polite" {
-                button.primary.large id="deliver" form="trial" data-into=(trial::PART_IDS) {
+            div.test-delivery aria-live="polite" {
+                button.primary.large id="deliver" form="test-delivery" data-into=(test_delivery::PART_IDS) {
                     (icon("send")) "Deliver this event"
                 }
-                div id=(trial::RESULT_ID) {}
+                div id=(test_delivery::RESULT_ID) {}
             }
         }
     } }

@@ -6,7 +6,7 @@ use crate::push::credential;
 use crate::ui::fields::copyable;
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::sentence;
-use crate::ui::words::prose;
+use crate::ui::wording::prose;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::SigningScheme;

@@ -63,7 +63,7 @@ impl Form<'_> {
             @if let Some(subscription) = entered.subscription { (self.overtaking(subscription)) }
             (self.ends())
             (options.format_field())
-            (types::field(&filter, self.preview.trial.as_ref(), errors))
+            (types::field(&filter, self.preview.dry_run.as_ref(), errors))
             @if shows_conditions { (options.conditions_field()) }
 
             div.options.card {

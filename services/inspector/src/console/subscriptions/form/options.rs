@@ -7,7 +7,7 @@ use crate::push::credential;
 use crate::push::timeout;
 use crate::ui::fields::{Field, MAX_NAME_LENGTH};
 use crate::ui::form_errors::FormErrors;
-use crate::ui::words::grouped;
+use crate::ui::wording::grouped;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_push_api::Timeout;
 use hooks_push_api::settings::SubscriptionSettings;

@@ -5,15 +5,15 @@ use crate::console::parts::preview_row::preview_row;
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::push::api::subscriptions::not_renewable;
-use crate::push::filter::{DEFAULT_EVENTS, Trial, try_filter};
+use crate::push::filter::{DEFAULT_EVENTS, DryRun, try_filter};
 use crate::push::ordering::{KeyFindings, PREVIEW_TIME, try_keys};
 use crate::ui::fields::filter_text;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::sentence;
 use crate::ui::list_address::{ListAddress, Param};
-use crate::ui::phrases::counted;
 use crate::ui::task::section;
-use crate::ui::words::{grouped, prose};
+use crate::ui::wording::counted;
+use crate::ui::wording::{grouped, prose};
 use hooks_filter::Filter;
 use hooks_inspector_api::push::ExcludedBy;
 use hooks_push_api::settings::SubscriptionSettings;
@@ -29,8 +29,8 @@ const MAX_EXCLUSIONS: usize = 3;
 pub struct Preview {
     settings: SubscriptionSettings,
     /// None if the events could not be read in time.
-    pub trial: Option<Trial>,
-    /// Why the filter can't be tried. The trial then has none, and only counts the types.
+    pub dry_run: Option<DryRun>,
+    /// Why the filter can't be tried. The dry run then has none, and only counts the types.
     filter_error: Option<Error>,
     keys: KeyFindings,
 }
@@ -47,10 +47,10 @@ impl Preview {
             Err(error) => (compile(None), Some(error)),
         };
 
-        let mut trial = None;
+        let mut dry_run = None;
         if let Ok(filter) = filter {
             let scan = try_filter(context, entered.source, filter, DEFAULT_EVENTS);
-            trial = tokio::time::timeout(PREVIEW_TIME, scan)
+            dry_run = tokio::time::timeout(PREVIEW_TIME, scan)
                 .await
                 .ok()
                 .and_then(Result::ok);
@@ -59,29 +59,29 @@ impl Preview {
         let mut keys = KeyFindings::default();
         match settings.ordering_key.as_ref().map(|key| key.check()) {
             Some(Err(error)) => keys.warnings.push(error.within("ordering key").to_string()),
-            _ if trial.is_none() || filter_error.is_some() => {}
+            _ if dry_run.is_none() || filter_error.is_some() => {}
             _ => keys = try_keys(context, entered.source, &settings).await,
         }
 
         Self {
             settings,
-            trial,
+            dry_run,
             filter_error,
             keys,
         }
     }
 
     pub fn render(&self, context: &RequestContext, entered: &Entered<'_>) -> Markup {
-        let card = html! { div.card { @match (&self.filter_error, &self.trial) {
+        let card = html! { div.card { @match (&self.filter_error, &self.dry_run) {
             (Some(error), _) => div.empty { p { (sentence(&problem_of(error))) } },
             (None, None) => div.empty {
                 p { "The events can’t be read right now, but you can still save the form." }
             },
-            (None, Some(trial)) if trial.preview.checked == 0 => div.empty {
+            (None, Some(dry_run)) if dry_run.preview.checked == 0 => div.empty {
                 h3 { "No events yet" }
                 p { "Once " (entered.source) " has some, you can see here which of them match." }
             },
-            (None, Some(trial)) => (self.matches(context, entered, trial)),
+            (None, Some(dry_run)) => (self.matches(context, entered, dry_run)),
         } } };
 
         html! {
@@ -96,8 +96,8 @@ impl Preview {
         }
     }
 
-    fn matches(&self, context: &RequestContext, entered: &Entered<'_>, trial: &Trial) -> Markup {
-        let preview = &trial.preview;
+    fn matches(&self, context: &RequestContext, entered: &Entered<'_>, dry_run: &DryRun) -> Markup {
+        let preview = &dry_run.preview;
         let newest = counted(preview.checked, "event");
         let share = preview.matching as f64 / preview.checked as f64 * 100.0;
 
@@ -123,7 +123,7 @@ impl Preview {
                         b { (grouped(preview.matching)) }
                         @if preview.checked == 1 { " event" } @else { " of the newest " (newest) }
                         @if preview.matching == 1 { " matches" } @else { " match" }
-                        @if let Some(rate) = rate(trial) { ", " (rate) }
+                        @if let Some(rate) = rate(dry_run) { ", " (rate) }
                     }
                     svg.meter aria-hidden="true" {
                         rect width="100%" height="100%" {}
@@ -135,8 +135,8 @@ impl Preview {
                     p.hint { (exclusion(excluded)) }
                 } }
             }
-            @if !trial.rows.is_empty() {
-                ol.rows { @for row in &trial.rows { (preview_row(&context.state.schemes, row)) } }
+            @if !dry_run.rows.is_empty() {
+                ol.rows { @for row in &dry_run.rows { (preview_row(&context.state.schemes, row)) } }
             }
             p.foot {
                 span.cut {
@@ -178,9 +178,9 @@ fn exclusion(excluded: &ExcludedBy) -> Markup {
 }
 
 /// How often a matching event has arrived, such as `about 5 per minute`.
-fn rate(trial: &Trial) -> Option<String> {
-    let elapsed = OffsetDateTime::now_utc() - trial.oldest_at?;
-    if trial.preview.checked < MIN_EVENTS_FOR_RATE || elapsed < Duration::MINUTE {
+fn rate(dry_run: &DryRun) -> Option<String> {
+    let elapsed = OffsetDateTime::now_utc() - dry_run.oldest_at?;
+    if dry_run.preview.checked < MIN_EVENTS_FOR_RATE || elapsed < Duration::MINUTE {
         return None;
     }
 
@@ -190,7 +190,7 @@ fn rate(trial: &Trial) -> Option<String> {
         (Duration::DAY, "day"),
     ];
     units.into_iter().find_map(|(unit, name)| {
-        let rate = trial.preview.matching as f64 * (unit / elapsed);
+        let rate = dry_run.preview.matching as f64 * (unit / elapsed);
         (rate >= 1.0).then(|| format!("about {} per {name}", grouped(rate.round() as i64)))
     })
 }

@@ -1,11 +1,11 @@
 //! The choice of events: all, or those with the ticked types.
 
 use super::filter_choice::{FilterChoice, SOME_TYPES};
-use crate::push::filter::Trial;
+use crate::push::filter::DryRun;
 use crate::ui::fields::Field;
 use crate::ui::form_errors::FormErrors;
 use crate::ui::icons::icon;
-use crate::ui::words::grouped;
+use crate::ui::wording::grouped;
 use hooks_filter::Filter;
 use maud::{Markup, html};
 use std::cmp::Reverse;
@@ -26,10 +26,10 @@ struct Group<'a> {
     types: Vec<Counted<'a>>,
 }
 
-pub fn field(choice: &FilterChoice, trial: Option<&Trial>, errors: &FormErrors) -> Markup {
+pub fn field(choice: &FilterChoice, dry_run: Option<&DryRun>, errors: &FormErrors) -> Markup {
     let no_types = BTreeMap::new();
-    let groups = groups(choice, trial.map_or(&no_types, |trial| &trial.types));
-    let checked = trial.map_or(0, |trial| trial.preview.checked);
+    let groups = groups(choice, dry_run.map_or(&no_types, |dry_run| &dry_run.types));
+    let checked = dry_run.map_or(0, |dry_run| dry_run.preview.checked);
     let all_label = if choice.conditions.is_empty() {
         "All events"
     } else {

@@ -90,7 +90,7 @@ impl Recipient {
             return Ok(true);
         }
 
-        let _turn = body_memory::turn().await;
+        let _permit = body_memory::permit().await;
         let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await? else {
             return Ok(false);
         };
@@ -112,7 +112,7 @@ pub(super) async fn key_hash(
     source: &str,
     sequence: i64,
 ) -> Result<Option<Uuid>, OperatorError> {
-    let _turn = body_memory::turn().await;
+    let _permit = body_memory::permit().await;
     let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await? else {
         return Ok(None);
     };

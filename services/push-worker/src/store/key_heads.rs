@@ -17,7 +17,7 @@
 //! nothing and are not replaced.
 
 use super::lock::LockedSubscription;
-use super::{Error, PASS_TURNS, read_rows};
+use super::{ADVANCE_KEYS, Error, read_rows};
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::query;
@@ -32,14 +32,14 @@ pub struct Replacements {
     pub count: i64,
 }
 
-/// `pass_turns.sql` with its parameters, ready to be sent.
+/// `advance_keys.sql` with its parameters, ready to be sent.
 #[derive(Debug)]
-pub struct TurnPass {
+pub struct KeyAdvance {
     subscription_ids: Vec<SubscriptionId>,
     debounced_ids: Vec<SubscriptionId>,
 }
 
-impl TurnPass {
+impl KeyAdvance {
     /// Prepares the statement. Returns None if no subscription has keys.
     pub async fn prepare(
         connection: &Connection,
@@ -61,7 +61,7 @@ impl TurnPass {
             .filter(|subscription| subscription.is_debounced)
             .map(|subscription| subscription.id.clone())
             .collect();
-        connection.statement(PASS_TURNS).await?;
+        connection.statement(ADVANCE_KEYS).await?;
         Ok(Some(Self {
             subscription_ids,
             debounced_ids,
@@ -75,7 +75,7 @@ impl TurnPass {
         connection: &Connection,
         protocol: i32,
     ) -> Result<Vec<Replacements>, Error> {
-        let query = query!(PASS_TURNS {
+        let query = query!(ADVANCE_KEYS {
             protocol,
             subscription_ids: self.subscription_ids,
             debounced_ids: self.debounced_ids,

@@ -1,6 +1,6 @@
 //! The test of a new subscription, which is an ordinary replay of one event.
 
-use crate::console::deliveries::delivery::trial_path;
+use crate::console::deliveries::delivery::test_delivery_path;
 use crate::console::parts::outcome::{self, Card, has_failed};
 use crate::console::parts::problem_view;
 use crate::events::bulk_replay::replay_one;
@@ -13,9 +13,9 @@ use crate::push::failure_groups::text_of;
 use crate::push::store::deliveries::{by_ids, ids_by_event};
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::csrf;
-use crate::ui::phrases::status_text;
 use crate::ui::task::{TaskPage, heading, section};
-use crate::ui::words::{Tone, took};
+use crate::ui::wording::status_text;
+use crate::ui::wording::{Tone, took};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_inspector_api::bulk_replay::BulkReplay;
 use hooks_inspector_api::events::ReplayTargets;
@@ -25,9 +25,9 @@ use hooks_push_api::Outcome;
 use maud::{Markup, Render, html};
 
 /// The ids of the two parts that the page after creating takes from this one.
-pub const RESULT_ID: &str = "trial-result";
-pub const RESPONSE_ID: &str = "trial-response";
-pub const PART_IDS: &str = "trial-result trial-response";
+pub const RESULT_ID: &str = "test-delivery-result";
+pub const RESPONSE_ID: &str = "test-delivery-response";
+pub const PART_IDS: &str = "test-delivery-result test-delivery-response";
 
 /// How often the parts are loaded again while the delivery is open, in seconds.
 const REFRESH_SECONDS: u8 = 1;
@@ -60,7 +60,7 @@ pub(crate) async fn start(context: RequestContext) -> Result<Response, Error> {
         .ok_or(Error::invalid(
             "the subscription has not reached this event yet, and sends it when it has",
         ))?;
-    Ok(Response::see_other(trial_path(
+    Ok(Response::see_other(test_delivery_path(
         &subscription.id,
         &delivery.id,
     )))
@@ -83,7 +83,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     });
 
     let delivery = &detail.delivery;
-    let path = trial_path(&subscription.id, &delivery.id);
+    let path = test_delivery_path(&subscription.id, &delivery.id);
     let refresh = (!delivery.state.is_final()).then_some(REFRESH_SECONDS);
     let title = format!("Test of {}", subscription.settings.name);
 
@@ -149,7 +149,7 @@ fn failure(context: &RequestContext, subscription: &Subscription, detail: &Deliv
     };
 
     let id = encode(&detail.delivery.id);
-    let path = |action: &str| format!("/deliveries/{id}/{action}?back=trial");
+    let path = |action: &str| format!("/deliveries/{id}/{action}?back=test-delivery");
     Card {
         title: html! { "Your handler didn’t accept it" },
         text,

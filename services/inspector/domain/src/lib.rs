@@ -4,5 +4,5 @@
 //! tests can run them beside a worker without compiling the inspector.
 
 pub mod event_log;
-pub mod phrases;
 pub mod push;
+pub mod wording;

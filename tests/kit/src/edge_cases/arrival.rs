@@ -1,6 +1,6 @@
 //! Checks that a forwarded request is unchanged.
 
-use super::Nasty;
+use super::EdgeCase;
 use crate::receiver::Request;
 
 /// Headers that describe the connection to ingest, not the event.
@@ -17,7 +17,7 @@ const HOP_BY_HOP: [&str; 10] = [
     "accept-encoding",
 ];
 
-impl Nasty {
+impl EdgeCase {
     /// Panics unless `request` has this request's method, body and headers. The headers must have
     /// the same order, spelling and bytes. Hop-by-hop headers and the relay's own headers are
     /// ignored.
@@ -41,14 +41,14 @@ fn received_headers(request: &Request) -> Vec<(String, Vec<u8>)> {
     headers
 }
 
-fn expected_headers(nasty: &Nasty) -> Vec<(String, Vec<u8>)> {
+fn expected_headers(case: &EdgeCase) -> Vec<(String, Vec<u8>)> {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let pairs = nasty
+    let pairs = case
         .headers
         .iter()
         .map(|(name, value)| (text(name), value.clone()));
     pairs
-        .filter(|(name, _)| !is_hop_by_hop(name) && !is_removed(nasty, name))
+        .filter(|(name, _)| !is_hop_by_hop(name) && !is_removed(case, name))
         .collect()
 }
 
@@ -59,13 +59,13 @@ fn is_hop_by_hop(name: &str) -> bool {
 
 /// True for headers that the request's own `Connection` header lists, for those of proxies, and for
 /// names that are reserved for the relay.
-fn is_removed(nasty: &Nasty, name: &str) -> bool {
+fn is_removed(case: &EdgeCase, name: &str) -> bool {
     let name = name.to_lowercase();
     if name == "forwarded" || name.starts_with("x-forwarded-") || name.starts_with("x-hooks-") {
         return true;
     }
 
-    let connection = nasty
+    let connection = case
         .headers
         .iter()
         .filter(|(header_name, _)| header_name.eq_ignore_ascii_case(b"connection"));

@@ -9,7 +9,7 @@ hooks_core::statements! {
     FORWARD_RESULTS = include_str!("forward_results.sql");
     OWN_RESULTS = include_str!("own_results.sql");
 
-    /// The newest request for an event to a `forward` of `$user_id`, or to one whose token has no
+    /// The newest request for an event to a forwarder of `$user_id`, or to one whose token has no
     /// owner and is among `$built_in_tokens`.
     NEWEST_FORWARD_REQUEST =
         "select request.token_id, request.target, request.requested_at,
@@ -23,7 +23,7 @@ hooks_core::statements! {
          limit 1";
 }
 
-/// What a `forward` claims about one of its requests.
+/// What a forwarder claims about one of its requests.
 #[derive(Debug, FromRow)]
 pub struct ReportedResult {
     pub reported_at: OffsetDateTime,

@@ -2,7 +2,8 @@
 
 use super::icons::styled_icon;
 use hooks_core::Timestamp;
-pub use hooks_inspector_api::quantity::{duration, grouped, size, time_left, took};
+pub use hooks_inspector_api::quantity::{size, took};
+pub use hooks_inspector_domain::wording::*;
 use maud::{Markup, Render, html};
 use time::macros::format_description;
 use time::{OffsetDateTime, UtcOffset};

@@ -29,13 +29,13 @@ pub fn is_own(context: &RequestContext, owner_id: Option<Uuid>, token_name: &str
     }
 }
 
-/// Whether a listener is a `forward` of the caller.
-pub fn is_own_forward(context: &RequestContext, listener: &Listener) -> bool {
+/// Whether a listener is a forwarder of the caller.
+pub fn is_own_forwarder(context: &RequestContext, listener: &Listener) -> bool {
     let token_name = listener.token_name.as_deref().unwrap_or_default();
     listener.forward_target.is_some() && is_own(context, listener.owner_id, token_name)
 }
 
-/// What pages call a `forward`.
+/// What pages call a forwarder.
 pub fn name(is_own: bool, owner_email: Option<&str>, token_name: &str) -> String {
     match owner_email {
         _ if is_own => "Your laptop".to_owned(),

@@ -14,20 +14,20 @@ locked as materialized (
 queued as materialized (
     select id, state, key_hash,
         row_number() over (partition by key_hash order by state = 'pending', sequence) = 1
-            as has_turn
+            as is_head
     from locked
     where key_hash is not null
 ),
 
-with_turn as (
+heads as (
     update hooks_relay.deliveries delivery
     set key_hash = queued.key_hash
     from queued
-    where delivery.id = queued.id and queued.has_turn
+    where delivery.id = queued.id and queued.is_head
 )
 
 -- A second open request of a key cannot wait, so it gets no key.
 update hooks_relay.deliveries delivery
 set key_hash = queued.key_hash, next_attempt_at = null
 from queued
-where delivery.id = queued.id and not queued.has_turn and queued.state = 'pending'
+where delivery.id = queued.id and not queued.is_head and queued.state = 'pending'

@@ -15,7 +15,7 @@ const WITHOUT_DELIVERY = ".result:is(.local, .stored)";
 
 let isSignedOut = false;
 
-const showsLaptop = () => Boolean(find(document, ".result.local"));
+const showsResults = () => Boolean(find(document, ".result.local"));
 
 /** @param {HTMLElement} element */
 function isInView(element) {
@@ -26,7 +26,8 @@ function isInView(element) {
 /** @param {import("./load.js").Failure} failure */
 function markStale({ kind, reason }) {
   isSignedOut = kind === "signed-out";
-  if (showsLaptop()) showFailure("laptop", `Your laptop's results could not be updated. ${reason}`);
+  if (showsResults())
+    showFailure("forward-results", `Your laptop's results could not be updated. ${reason}`);
 }
 
 async function refresh() {
@@ -34,20 +35,20 @@ async function refresh() {
   const linksInView = links.filter(isInView).slice(0, MAX_EVENTS);
   if (linksInView.length === 0) return;
 
-  const url = consoleUrl("events/laptop");
+  const url = consoleUrl("events/forward-results");
   for (const link of linksInView) {
     const [source, sequence] = link.pathname.split("/").slice(-2);
     url.searchParams.append("id", `${decodeURIComponent(source)}/${sequence}`);
   }
 
   const page = await loadPage(url, {
-    expectedId: "laptop-results",
+    expectedId: "forward-results",
     isBackground: true,
     onFailure: markStale,
   });
   if (!page) return;
 
-  clearFailure("laptop");
+  clearFailure("forward-results");
   for (const row of all(page, ".row")) {
     const listedRow = findPart(row.id);
     // The event may have got a delivery in the meantime.
@@ -56,7 +57,7 @@ async function refresh() {
 }
 
 function keepCurrent() {
-  const delay = showsLaptop() ? RESULTS_EVERY_MS : IDLE_EVERY_MS;
+  const delay = showsResults() ? RESULTS_EVERY_MS : IDLE_EVERY_MS;
   window.setTimeout(async () => {
     const isPaused = findPart("live-state")?.ariaPressed === "false";
     if (!document.hidden && !isPaused) await refresh();

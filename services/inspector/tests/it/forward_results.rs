@@ -1,7 +1,7 @@
 //! Tests whose `forward` is whose, and what the pages make of its reports.
 
 use crate::support::event_pages::assert_order;
-use crate::support::laptops::{BUTTON, EVENT, Team};
+use crate::support::forward_results::{BUTTON, EVENT, Team};
 
 #[tokio::test]
 async fn nobody_can_send_to_the_laptop_of_another_not_even_an_administrator() {

@@ -13,7 +13,7 @@ const LISTS: [&str; 4] = [
     "/events",
     EVENT,
     "/sources/alpha",
-    "/events/laptop?id=alpha/1",
+    "/events/forward-results?id=alpha/1",
 ];
 pub const BUTTON: &str = "Replay to my laptop";
 
@@ -44,7 +44,7 @@ impl Team {
         }
     }
 
-    /// Connects a `forward` to this port, with a new token of this user. Returns the listener's id.
+    /// Connects a forwarder to this port, with a new token of this user. Returns the listener's id.
     pub async fn connect(&self, owner: Option<&str>, port: u16) -> String {
         let sql = "with token as (
                 insert into tokens (id, name, kind, scopes, secret_hash, owner_id)

@@ -14,7 +14,7 @@ use draft::Draft;
 
 /// A request as sent, and the parts that must arrive unchanged.
 #[derive(Debug, Clone)]
-pub struct Nasty {
+pub struct EdgeCase {
     /// A unique name that says what is unusual.
     pub name: &'static str,
     /// The method.
@@ -30,7 +30,7 @@ pub struct Nasty {
     waits_for_continue: bool,
 }
 
-impl Nasty {
+impl EdgeCase {
     /// All requests, for a source at `path` (such as `/ingest/name`). `sign` returns the provider's
     /// headers for an id and a body. The id is different for each request.
     pub fn all(path: &str, sign: impl Fn(&str, &[u8]) -> Headers) -> Vec<Self> {

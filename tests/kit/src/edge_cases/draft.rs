@@ -1,6 +1,6 @@
 //! Builds one request.
 
-use super::Nasty;
+use super::EdgeCase;
 use crate::sign::Headers;
 
 /// How the request declares the length of its body.
@@ -28,7 +28,7 @@ struct HeaderLine {
     after: &'static [u8],
 }
 
-/// A builder for [`Nasty`].
+/// A builder for [`EdgeCase`].
 #[derive(Debug, Clone)]
 pub(super) struct Draft {
     name: &'static str,
@@ -140,9 +140,9 @@ impl Draft {
     }
 
     /// Signs the request for the source at `path`, and serializes it.
-    pub fn finish(self, path: &str, sign: &impl Fn(&str, &[u8]) -> Headers) -> Nasty {
+    pub fn finish(self, path: &str, sign: &impl Fn(&str, &[u8]) -> Headers) -> EdgeCase {
         let target = [self.prefix.as_bytes(), path.as_bytes(), &self.suffix].concat();
-        let id = format!("nasty {}", self.name);
+        let id = format!("edge case {}", self.name);
 
         let mut lines = self.lines.clone();
         for (name, value) in sign(&id, &self.body) {
@@ -152,7 +152,7 @@ impl Draft {
         lines.extend(self.late_lines.clone());
         let head = self.head(&target, &lines);
 
-        Nasty {
+        EdgeCase {
             name: self.name,
             method: self.method,
             target,

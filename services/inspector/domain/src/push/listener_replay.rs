@@ -12,7 +12,7 @@ use serde_json::json;
 use time::OffsetDateTime;
 
 /// Replays an event to all listeners of its source, or `only` to one. The caller has checked that
-/// this one is a `forward` of the actor.
+/// this one is a forwarder of the actor.
 ///
 /// # Errors
 /// If the event does not exist or was erased.

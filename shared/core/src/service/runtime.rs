@@ -42,7 +42,7 @@ impl Addresses {
 
 /// The common parts of a running service.
 #[derive(Debug)]
-pub struct Skeleton {
+pub struct ServiceRuntime {
     /// The address to which the public port is bound.
     pub address: SocketAddr,
     /// The address to which the admin port is bound.
@@ -63,7 +63,7 @@ pub struct Skeleton {
     admin: Server,
 }
 
-impl Skeleton {
+impl ServiceRuntime {
     /// Opens both ports, serves the admin port, and starts to check the database. Returns the
     /// public port for the service to serve. The service is ready when the database, its schema and
     /// all `conditions` are.
@@ -95,7 +95,7 @@ impl Skeleton {
                 .clone()
                 .keep_alive(pool.clone(), max_connections, shutdown.clone());
 
-        let skeleton = Self {
+        let runtime = Self {
             address,
             admin_address,
             readiness,
@@ -107,7 +107,7 @@ impl Skeleton {
             shutdown_on_drop,
             admin,
         };
-        Ok((skeleton, listener))
+        Ok((runtime, listener))
     }
 
     /// Keeps `sources` up to date until shutdown. Calls `apply` with the current snapshot, again

@@ -9,14 +9,14 @@ use crate::events::listeners::may_replay;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};
 use crate::sources::api::sources::visible_listeners;
-use crate::sources::laptops;
-use crate::sources::store::forwards::{ForwardRequest, ReportedResult};
+use crate::sources::forwarders;
+use crate::sources::store::forward_results::{ForwardRequest, ReportedResult};
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::csrf;
 use crate::ui::links::with_query;
 use crate::ui::list_address::ListAddress;
-use crate::ui::phrases::status_text;
-use crate::ui::words::{Tone, duration, time_ago, without_scheme};
+use crate::ui::wording::status_text;
+use crate::ui::wording::{Tone, duration, time_ago, without_scheme};
 use hooks_core::event::Event;
 use hooks_inspector_api::sources::Listener;
 use hooks_subscribe_api::forward::ForwardError;
@@ -34,11 +34,11 @@ pub(super) async fn chosen(context: &RequestContext, form: &Pairs) -> Result<Lis
         return Err(Error::NotFound("event"));
     }
 
-    // A `forward` that has reconnected is another listener, so the form also names its target.
+    // A forwarder that has reconnected is another listener, so the form also names its target.
     let listeners = visible_listeners(context, Some(source)).await?;
     let mut own = listeners
         .iter()
-        .filter(|listener| laptops::is_own_forward(context, listener));
+        .filter(|listener| forwarders::is_own_forwarder(context, listener));
     let chosen = own
         .clone()
         .find(|listener| form.get("listener") == Some(&listener.id.to_string()));
@@ -49,12 +49,12 @@ pub(super) async fn chosen(context: &RequestContext, form: &Pairs) -> Result<Lis
     ))
 }
 
-/// The button, while a `forward` of the caller is connected. With several, it opens a menu.
+/// The button, while a forwarder of the caller is connected. With several, it opens a menu.
 pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Markup {
     let own: Vec<&Listener> = data
         .listeners
         .iter()
-        .filter(|listener| laptops::is_own_forward(context, listener))
+        .filter(|listener| forwarders::is_own_forwarder(context, listener))
         .collect();
     if !may_replay(context) {
         return html! {};
@@ -110,7 +110,7 @@ pub fn results(context: &RequestContext, data: &EventData) -> Markup {
 
 /// A chip for each handler of the caller that has accepted the event.
 fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
-    let has_several = data.laptops.newest_own().len() > 1;
+    let has_several = data.forward_results.newest_own().len() > 1;
     let chip = |result: &ReportedResult| {
         let name = if has_several {
             without_scheme(&result.target)
@@ -136,7 +136,7 @@ fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
 /// A card for each result of the caller that is a failure or is missing.
 fn cards(context: &RequestContext, data: &EventData) -> Vec<Card> {
     let mut cards = Vec::new();
-    if let Some(request) = &data.laptops.unanswered {
+    if let Some(request) = &data.forward_results.unanswered {
         cards.push(unanswered_card(data, request));
     }
 
@@ -148,10 +148,10 @@ fn cards(context: &RequestContext, data: &EventData) -> Vec<Card> {
     cards
 }
 
-/// The newest result of each `forward` of the caller, except of the one that is asked again.
+/// The newest result of each forwarder of the caller, except of the one that is asked again.
 fn current_results(data: &EventData) -> Vec<&ReportedResult> {
-    let mut results = data.laptops.newest_own();
-    if let Some(request) = &data.laptops.unanswered {
+    let mut results = data.forward_results.newest_own();
+    if let Some(request) = &data.forward_results.unanswered {
         results.retain(|result| result.target != request.target);
     }
     results
@@ -182,7 +182,7 @@ fn unanswered_card(data: &EventData, request: &ForwardRequest) -> Card {
     }
 
     // `forward` reports once that nothing listens, and then waits silently.
-    let is_receiver_down = data.laptops.newest_own().iter().any(|result| {
+    let is_receiver_down = data.forward_results.newest_own().iter().any(|result| {
         result.target == request.target && error_of(result) == Some(ForwardError::NotListening)
     });
     if is_receiver_down {
@@ -200,7 +200,7 @@ fn unanswered_card(data: &EventData, request: &ForwardRequest) -> Card {
     Card::new(Tone::Warning, html! { "No result from your laptop" }, text)
 }
 
-/// What to call a listener: a `forward` by its target, and another by its token.
+/// What to call a listener: a forwarder by its target, and another by its token.
 pub fn listener_name(listener: &Listener) -> Option<&str> {
     let target = listener.forward_target.as_deref().map(without_scheme);
     target.or(listener.token_name.as_deref())
@@ -258,7 +258,7 @@ fn old_signature_advice(
         " old, which is more than most handlers accept. "
         @if !hooks_verify::can_sign(&source.verifier) {
             "Only the provider can sign it again, so turn off your handler’s check of the time."
-        } @else if laptops::runs_dev(context) || hooks_verify::preset(&scheme.verifier).is_none() {
+        } @else if forwarders::runs_dev(context) || hooks_verify::preset(&scheme.verifier).is_none() {
             "For a fresh one, restart " code { "forward" } " beside the relay’s hooks.yaml with "
             code { "--sign-with auto" } "."
         } @else {

@@ -2,8 +2,8 @@
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::sources::laptops;
-use crate::sources::store::forwards::{self, ForwardRequest, ReportedResult};
+use crate::sources::forwarders;
+use crate::sources::store::forward_results::{self, ForwardRequest, ReportedResult};
 use hooks_core::db::Connection;
 use hooks_core::event::Event;
 use hooks_inspector_api::sources::Listener;
@@ -13,7 +13,7 @@ const WATCH_SECONDS: f64 = 60.0;
 
 /// A result, as far as the caller may see it.
 #[derive(Debug)]
-pub struct LaptopResult {
+pub struct VisibleResult {
     pub reported: ReportedResult,
     /// Such as `Your laptop`.
     pub name: String,
@@ -22,14 +22,14 @@ pub struct LaptopResult {
 
 /// What has happened to an event on the laptops of developers.
 #[derive(Debug)]
-pub struct Laptops {
+pub struct ForwardResults {
     /// Oldest first.
-    pub results: Vec<LaptopResult>,
+    pub results: Vec<VisibleResult>,
     /// The caller's last request, if it has no result.
     pub unanswered: Option<ForwardRequest>,
 }
 
-impl Laptops {
+impl ForwardResults {
     pub async fn read(
         context: &RequestContext,
         db: &Connection,
@@ -40,17 +40,17 @@ impl Laptops {
         } = event;
 
         let mut results = Vec::new();
-        for mut reported in forwards::results(db, source, *sequence).await? {
-            let is_own = laptops::is_own(context, reported.owner_id, &reported.token_name);
+        for mut reported in forward_results::results(db, source, *sequence).await? {
+            let is_own = forwarders::is_own(context, reported.owner_id, &reported.token_name);
             if !is_own && !context.caller.is_admin() {
                 reported.response = None;
             }
-            let name = laptops::name(
+            let name = forwarders::name(
                 is_own,
                 reported.owner_email.as_deref(),
                 &reported.token_name,
             );
-            results.push(LaptopResult {
+            results.push(VisibleResult {
                 reported,
                 name,
                 is_own,
@@ -58,9 +58,10 @@ impl Laptops {
         }
 
         let user_id = context.caller.user_id();
-        let built_in_tokens = laptops::built_in_tokens(context);
+        let built_in_tokens = forwarders::built_in_tokens(context);
         let request =
-            forwards::newest_request(db, source, *sequence, user_id, built_in_tokens).await?;
+            forward_results::newest_request(db, source, *sequence, user_id, built_in_tokens)
+                .await?;
         let unanswered = request.filter(|request| {
             !results
                 .iter()
@@ -86,13 +87,13 @@ impl Laptops {
 
     /// Whether the listener has said what became of the event.
     pub fn has_result_of(&self, listener: &Listener) -> bool {
-        self.results.iter().any(|LaptopResult { reported, .. }| {
+        self.results.iter().any(|VisibleResult { reported, .. }| {
             reported.token_id == listener.token_id
                 && Some(&reported.target) == listener.forward_target.as_ref()
         })
     }
 
-    /// The newest result of each `forward` of the caller, oldest first.
+    /// The newest result of each forwarder of the caller, oldest first.
     pub fn newest_own(&self) -> Vec<&ReportedResult> {
         let mut newest: Vec<&ReportedResult> = Vec::new();
         for result in self.results.iter().filter(|result| result.is_own) {

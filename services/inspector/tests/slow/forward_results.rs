@@ -1,7 +1,7 @@
 //! Tests whose `forward` is whose, and what the pages make of its reports.
 
 use crate::support::event_pages::{assert_order, page_text, subscribe};
-use crate::support::laptops::{BUTTON, EVENT, Team};
+use crate::support::forward_results::{BUTTON, EVENT, Team};
 use crate::support::test_app::As;
 use hooks_inspector_api::dev::{Dev, SignInLinks};
 use std::path::Path;
@@ -199,10 +199,14 @@ async fn update_of_rows_skips_hidden_sources_and_rejects_bad_ids() {
 
     let hide = "update forward_results set source = 'beta'";
     team.app.db.execute(hide, &[]).await;
-    assert_eq!(team.page(&team.bob, "/events/laptop?id=beta/1").await, "");
+    assert_eq!(
+        team.page(&team.bob, "/events/forward-results?id=beta/1")
+            .await,
+        ""
+    );
 
     for query in ["id=alpha".to_owned(), ["id=alpha/1"; 65].join("&")] {
-        let path = format!("/events/laptop?{query}");
+        let path = format!("/events/forward-results?{query}");
         let response = team.app.get(As::Browser(&team.bob), &path).await;
         assert_eq!(response.status, 400, "{path}");
     }

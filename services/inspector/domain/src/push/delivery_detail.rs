@@ -5,7 +5,7 @@ use super::ordering::key_of_delivery;
 use super::store::deliveries::{attempts, by_ids};
 use super::store::statements::{SHOW_DELIVERY, SIGNED_AT};
 use crate::event_log::schemes::Schemes;
-use crate::phrases::{backing_off, capped, counted, state_cause, time_left};
+use crate::wording::{backing_off, capped, counted, state_cause, time_left};
 use hooks_core::db::{Connection, FromRow, StoreError, in_one_snapshot, unless_locked};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason};
 use hooks_core::{Timestamp, query};

@@ -3,11 +3,11 @@
 use crate::event_log::store::events::EventRow;
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::sources::laptops;
-use crate::sources::store::forwards::{self, OwnResult};
+use crate::sources::forwarders;
+use crate::sources::store::forward_results::{self, OwnResult};
 use crate::sources::store::listeners::listeners;
 use crate::ui::icons::styled_icon;
-use crate::ui::words::without_scheme;
+use crate::ui::wording::without_scheme;
 use hooks_core::db::Connection;
 use hooks_inspector_api::events::DeliverySummary;
 use maud::{Markup, html};
@@ -15,14 +15,14 @@ use std::collections::BTreeSet;
 
 /// The caller's laptop, as far as it concerns events whose source has no subscription.
 #[derive(Debug, Default)]
-pub struct OwnLaptop {
+pub struct OwnForwardResults {
     /// An event without a result is only included while the caller forwards its source.
     pub results: Vec<OwnResult>,
     /// Where the caller forwards these sources right now.
     targets: BTreeSet<String>,
 }
 
-impl OwnLaptop {
+impl OwnForwardResults {
     /// Reads the results for the rows that have no delivery to show.
     pub async fn of_rows(
         context: &RequestContext,
@@ -45,8 +45,9 @@ impl OwnLaptop {
         events: &[(&str, i64)],
     ) -> Result<Self, Error> {
         let user_id = context.caller.user_id();
-        let built_in_tokens = laptops::built_in_tokens(context);
-        let mut results = forwards::own_results(db, events, user_id, built_in_tokens).await?;
+        let built_in_tokens = forwarders::built_in_tokens(context);
+        let mut results =
+            forward_results::own_results(db, events, user_id, built_in_tokens).await?;
         if results.is_empty() {
             return Ok(Self::default());
         }
@@ -57,7 +58,7 @@ impl OwnLaptop {
             let is_listed = results
                 .iter()
                 .any(|result| result.source == listener.source);
-            if is_listed && laptops::is_own_forward(context, &listener) {
+            if is_listed && forwarders::is_own_forwarder(context, &listener) {
                 forwarded_sources.insert(listener.source);
                 targets.extend(listener.forward_target);
             }
