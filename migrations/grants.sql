@@ -155,8 +155,8 @@ grant select,
         last_attempt_succeeded, window_full_at, outage_ended_at, unmatched, consecutive_failures,
         failing_since, last_failure_at, last_status, last_error, recovered_at, window_size,
         window_reason, window_version, baseline_seconds, baseline_failures, baseline_until,
-        backoff_until, backoff_seconds, probe_at, probe_failed, set_aside_error,
-        set_aside_expires_at
+        backoff_until, backoff_seconds, probe_at, probe_failed, quarantine_error,
+        quarantine_expires_at
     )
     on hooks_relay.subscription_cursors
     to PREFIX_push_worker;

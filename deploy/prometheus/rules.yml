@@ -77,7 +77,7 @@ groups:
           action: "Run hooksctl subscriptions show '{{ $labels.subscription }}' to see why."
 
       - alert: HooksSubscriptionLagging
-        # An event has waited 15 minutes for its first try. This ends when the wait is below five minutes.
+        # An event has waited 15 minutes for its first attempt. This ends when the wait is below five minutes.
         expr: max by (subscription) (hooks_push_lag_seconds) and on(subscription) hooks_push_lagging
         labels: {severity: page}
         annotations:

@@ -62,14 +62,14 @@ create or replace function hooks_relay.outage_text(data jsonb)
             )
         end,
         case
-            when set_aside > 0 then format(
+            when quarantined > 0 then format(
                 'It still holds %s that the database fails to store, although it stores others. '
                 'Check the database''s log and memory.',
-                hooks_relay.pluralize(set_aside, 'webhook', 'webhooks')
+                hooks_relay.pluralize(quarantined, 'webhook', 'webhooks')
             )
         end,
         case
-            when dropped + not_held = 0 and set_aside > 0 then null
+            when dropped + not_held = 0 and quarantined > 0 then null
             when dropped + not_held = 0 then 'This process lost no webhook.'
             else format(
                 'It dropped %s and could not hold %s. '
@@ -92,7 +92,7 @@ create or replace function hooks_relay.outage_text(data jsonb)
     )
     from jsonb_to_record(data) as outage(
         seconds bigint, stored bigint, dropped bigint, not_held bigint, lost jsonb, partial bool,
-        set_aside bigint, lost_sources int, lost_since timestamptz, lost_until timestamptz
+        quarantined bigint, lost_sources int, lost_since timestamptz, lost_until timestamptz
     )
 $$;
 

@@ -130,7 +130,7 @@ begin
     -- A key's hash can confirm a guess of the content, so keep it only if a delivery waits for it.
     delete from hooks_relay.changed_keys changed_key
     where changed_key.subscription_id = any(subscription_ids)
-        and not exists (select from hooks_relay.waiting_for_turn(changed_key.key_hash, 1));
+        and not exists (select from hooks_relay.waiting_behind_head(changed_key.key_hash, 1));
 
     update hooks_relay.attempts attempt
     set response = null, error = null, error_key = null

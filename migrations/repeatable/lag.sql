@@ -88,7 +88,7 @@ $$;
 -- - `is_upper_bound`: a filter has yet to be applied, or `open` is incomplete.
 -- - `oldest_at`: when the oldest of these events arrived. With `debounce`, when its period ended
 --   or its key began to fail. It is null if all only wait for their period, which is no lag.
--- - `untried_since`: the same for those that wait for their first try; for a replay, when it was
+-- - `untried_since`: the same for those that wait for their first attempt; for a replay, when it was
 --   requested. Waiting behind a failing delivery of the same key does not count.
 -- - `should_send`: the subscription is active, its source is not paused, and it has not been
 --   failing for five minutes.
@@ -189,7 +189,7 @@ create or replace function hooks_relay.subscription_lag(
                             -- They may only wait for their period.
                             and (
                                 subscription.debounce is null
-                                or hooks_relay.waiting_for_turn_since(subscription.id) <= now()
+                                or hooks_relay.waiting_behind_head_since(subscription.id) <= now()
                             )
                             then 'order'
                         when 'transform' = any(subscription.encrypted_names) then 'script'
@@ -378,7 +378,7 @@ create or replace function hooks_relay.subscription_lag(
                                 and hooks_relay.retry_budget_used(delivery) = 0
                             order by delivery.next_attempt_at desc
                             limit 1
-                        ) then hooks_relay.waiting_for_turn_since(cursor_row.subscription_id)
+                        ) then hooks_relay.waiting_behind_head_since(cursor_row.subscription_id)
                 end
             ) as untried_since,
             cursor_row.state = 'active'

@@ -9,7 +9,7 @@
 
 -- Marks a key as changed, for the next claim. The caller has locked the cursor row, so no mark
 -- disappears.
-create or replace function hooks_relay.note_key_once(of_id text, of_key uuid)
+create or replace function hooks_relay.mark_key_changed_once(of_id text, of_key uuid)
     returns void
     language plpgsql set enable_seqscan = off set enable_bitmapscan = off as $$
 begin
@@ -79,7 +79,7 @@ begin
     end loop;
 
     if total > 0 then
-        perform hooks_relay.note_key_once(of_id, of_key);
+        perform hooks_relay.mark_key_changed_once(of_id, of_key);
     end if;
 end
 $$;
@@ -245,7 +245,7 @@ when (
 
 -- Withholds the due time if another delivery has the turn, or an earlier one waits. The caller has
 -- locked the cursor row. It runs for each row, so it must not be planned each time.
-create or replace function hooks_relay.wait_for_turn()
+create or replace function hooks_relay.wait_behind_head()
     returns trigger
     language plpgsql set enable_seqscan = off set enable_bitmapscan = off
     set plan_cache_mode = force_generic_plan as $$
@@ -303,7 +303,7 @@ begin
 
         -- The delivery with the turn may have been locked, and so not replaced.
         if tg_op = 'INSERT' and new.period_ends_at is not null then
-            perform hooks_relay.note_key_once(new.subscription_id, new.key_hash);
+            perform hooks_relay.mark_key_changed_once(new.subscription_id, new.key_hash);
         end if;
     end if;
 
@@ -311,13 +311,13 @@ begin
 end
 $$;
 
-create or replace trigger wait_for_turn
+create or replace trigger wait_behind_head
 before insert on hooks_relay.deliveries
 for each row
 when (new.key_hash is not null and (new.completed_at is null or new.replaced_by is not null))
-execute function hooks_relay.wait_for_turn();
+execute function hooks_relay.wait_behind_head();
 
-create or replace trigger wait_for_turn_again
+create or replace trigger wait_behind_head_again
 before update of next_attempt_at on hooks_relay.deliveries
 for each row
 when (
@@ -329,12 +329,12 @@ when (
         or old.next_attempt_at is null
         or old.key_hash is distinct from new.key_hash
     )
-) execute function hooks_relay.wait_for_turn();
+) execute function hooks_relay.wait_behind_head();
 
 -- Marks the key as changed when the delivery with the turn ends, returns to `pending` or
 -- loses the turn. It runs before the update, so that `remove_keys` sees the changed keys of the
 -- statement that deletes a subscription.
-create or replace function hooks_relay.note_key() returns trigger language plpgsql as $$
+create or replace function hooks_relay.mark_key_changed() returns trigger language plpgsql as $$
 begin
     insert into hooks_relay.changed_keys (subscription_id, key_hash)
     values (old.subscription_id, old.key_hash);
@@ -342,7 +342,7 @@ begin
 end
 $$;
 
-create or replace trigger note_key
+create or replace trigger mark_key_changed
 before update on hooks_relay.deliveries
 for each row
 when (
@@ -357,7 +357,7 @@ when (
         or new.next_attempt_at is null
         or new.key_hash is distinct from old.key_hash
     )
-) execute function hooks_relay.note_key();
+) execute function hooks_relay.mark_key_changed();
 
 -- Ends all waiting when the setting is removed or the subscription is deleted. The caller has
 -- locked the cursor row.
@@ -393,7 +393,7 @@ when (
 -- Who waits for whom ------------------------------------------------------------------------------
 
 -- The first deliveries of a key that wait for their turn.
-create or replace function hooks_relay.waiting_for_turn(of_key uuid, max_rows int)
+create or replace function hooks_relay.waiting_behind_head(of_key uuid, max_rows int)
     returns setof hooks_relay.deliveries
     language sql stable as $$
     select *
@@ -418,7 +418,7 @@ create or replace function hooks_relay.last_waiting(of_key uuid)
     limit 20
 $$;
 
--- The first try of a delivery since its last success, or null. An operator's retry does not reset
+-- The first attempt of a delivery since its last success, or null. An operator's retry does not reset
 -- it. The result is a table, so that PostgreSQL inlines the function.
 create or replace function hooks_relay.first_failure(of_id text, unsent_history jsonb)
     returns table (since timestamptz)
@@ -429,8 +429,8 @@ create or replace function hooks_relay.first_failure(of_id text, unsent_history 
         from hooks_relay.attempts attempt
         where attempt.delivery_id = of_id
         union all
-        select (try->>'at')::timestamptz
-        from jsonb_array_elements(unsent_history) try
+        select (failure->>'at')::timestamptz
+        from jsonb_array_elements(unsent_history) failure
     ) tried (at)
     where tried.at > all(
         select attempt.started_at
@@ -441,10 +441,10 @@ $$;
 
 -- The deliveries of a subscription that have the turn. Reads the 3,000 that are due last, which
 -- have failed most often.
-create or replace function hooks_relay.turns(of_id text)
+create or replace function hooks_relay.key_heads(of_id text)
     returns table (
         delivery_id text, source text, sequence bigint, received_at timestamptz, key_hash uuid,
-        tries int, failing_since timestamptz
+        history_length int, failing_since timestamptz
     )
     language sql stable as $$
     select
@@ -524,7 +524,7 @@ $$;
 create or replace function hooks_relay.blocked_debounced_keys(of_id text)
     returns table (
         delivery_id text, source text, sequence bigint, received_at timestamptz, key_hash uuid,
-        tries int, failing_since timestamptz
+        history_length int, failing_since timestamptz
     )
     language sql stable as $$
     select distinct on (delivery.key_hash)
@@ -540,17 +540,17 @@ create or replace function hooks_relay.blocked_debounced_keys(of_id text)
             delivery.key_failing_since is not null
             or delivery.attempts + delivery.unsent_total > 0
                 and delivery.next_attempt_at is not null
-                and exists (select from hooks_relay.waiting_for_turn(delivery.key_hash, 1))
+                and exists (select from hooks_relay.waiting_behind_head(delivery.key_hash, 1))
         )
     order by delivery.key_hash, failing_since
 $$;
 
 -- Up to 20 failing deliveries for which others wait, oldest failure first. `waiting` counts those
--- up to 1,000. With `debounce`, `since` is the key's first failure, and `tries` and `waiting`
+-- up to 1,000. With `debounce`, `since` is the key's first failure, and `history_length` and `waiting`
 -- can be 0.
 create or replace function hooks_relay.blocked_keys(of_id text)
     returns table (
-        delivery_id text, source text, sequence bigint, received_at timestamptz, tries int,
+        delivery_id text, source text, sequence bigint, received_at timestamptz, history_length int,
         since timestamptz, waiting bigint
     )
     language plpgsql stable rows 20 set enable_seqscan = off set enable_bitmapscan = off
@@ -568,13 +568,13 @@ begin
 
     return query
     select
-        blocker.delivery_id, blocker.source, blocker.sequence, blocker.received_at, blocker.tries,
+        blocker.delivery_id, blocker.source, blocker.sequence, blocker.received_at, blocker.history_length,
         blocker.failing_since,
-        (select count(*) from hooks_relay.waiting_for_turn(blocker.key_hash, 1000))
+        (select count(*) from hooks_relay.waiting_behind_head(blocker.key_hash, 1000))
     from (
-        select turn.*
-        from hooks_relay.turns(of_id) turn, hooks_relay.waiting_for_turn(turn.key_hash, 1)
-        where not is_debounced and turn.tries > 0
+        select head.*
+        from hooks_relay.key_heads(of_id) head, hooks_relay.waiting_behind_head(head.key_hash, 1)
+        where not is_debounced and head.history_length > 0
         union all
         select * from hooks_relay.blocked_debounced_keys(of_id) where is_debounced
         order by failing_since, sequence
@@ -588,20 +588,20 @@ $$;
 -- When the oldest untried event arrived that waits for its turn, for the lag. Leaves out waits that
 -- are too short to matter, and keys that have been failing for five minutes: a brief failure must
 -- not end the problem `lagging`. With `debounce`, the wait counts from the end of the period.
-create or replace function hooks_relay.waiting_for_turn_since(of_id text)
+create or replace function hooks_relay.waiting_behind_head_since(of_id text)
     returns timestamptz
     language plpgsql stable set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 begin
     return (
-        with old_turns as (
+        with old_heads as (
             select *
-            from hooks_relay.turns(of_id) any_turn
-            where any_turn.received_at <= now() - interval '5 minutes'
+            from hooks_relay.key_heads(of_id) head
+            where head.received_at <= now() - interval '5 minutes'
         )
         select min(coalesce(waiter.period_ends_at, waiter.received_at))
         from (
             select key_hash
-            from old_turns
+            from old_heads
             union
             -- Between a result and the next claim, nobody has the turn.
             (
@@ -613,10 +613,10 @@ begin
             )
             except
             select key_hash
-            from old_turns
+            from old_heads
             where failing_since <= now() - interval '5 minutes'
         ) moving_key,
-            hooks_relay.waiting_for_turn(moving_key.key_hash, 1) waiter
+            hooks_relay.waiting_behind_head(moving_key.key_hash, 1) waiter
         where not waiter.replayed and waiter.attempts = 0
     );
 end

@@ -282,7 +282,7 @@ execute function hooks_relay.guard_encrypted_settings();
 -- Failed and deleted deliveries -------------------------------------------------------------------
 
 -- Adds a try that sent no request to a delivery's `unsent_history`, and keeps the newest 20.
-create or replace function hooks_relay.with_unsent_try(
+create or replace function hooks_relay.with_unsent_failure(
     history jsonb, number int, at timestamptz, reason text
 ) returns jsonb
     language sql stable

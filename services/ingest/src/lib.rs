@@ -6,13 +6,13 @@ pub mod config;
 pub mod dependencies;
 pub mod http;
 mod intake;
-mod lane;
 mod metrics;
 mod outage;
 mod publish;
 mod recover;
 mod side_tasks;
 mod sources;
+mod writer;
 // Public only for the test that prepares every statement.
 #[doc(hidden)]
 pub mod store;

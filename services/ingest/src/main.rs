@@ -7,7 +7,7 @@ use hooks_core::service::allocator::ForSmallBlocks;
 #[global_allocator]
 static ALLOCATOR: ForSmallBlocks<mimalloc::MiMalloc> = ForSmallBlocks(mimalloc::MiMalloc);
 
-// Requests run on the HTTP server's threads. The lanes and their connections share the main thread,
+// Requests run on the HTTP server's threads. The writers and their connections share the main thread,
 // so they never have to wake another one.
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> std::process::ExitCode {

@@ -187,7 +187,7 @@ hooks_core::metrics! {
         superseded: Counter;
         #[unstable]
         "Claims returned without a request"
-        given_back: Counter;
+        released: Counter;
         #[unstable]
         "Results that were not recorded because the delivery no longer exists"
         dropped_results: Counter;

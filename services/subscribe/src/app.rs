@@ -33,7 +33,7 @@ const UNAUTHENTICATED_BYTES: u64 = 128 << 20;
 const DOWNLOAD_BYTES: usize = 100 << 20;
 /// The connections outside of the pool: one for LISTEN, one for new events.
 const FIXED_CONNECTIONS: u32 = 2;
-/// Catch-up reads leave one in this many connections of the pool to other requests.
+/// Backfill reads leave one in this many connections of the pool to other requests.
 const RESERVED_CONNECTION_RATIO: usize = 5;
 /// The most connections that are reserved in this way.
 const MAX_RESERVED_CONNECTIONS: usize = 4;
@@ -48,7 +48,7 @@ const USER_TIMEOUT: Duration = Duration::from_secs(60);
 /// Values that tests replace.
 #[derive(Debug, Clone)]
 pub struct Dependencies {
-    /// Determines which events are stale in a first drain.
+    /// Determines which events are stale in an initial backfill.
     pub clock: Clock,
     /// How long a source keeps its ring after its last listener has left.
     pub ring_idle: Duration,
@@ -223,16 +223,16 @@ fn update_sources(hub: &Hub, registry: &Registry) {
     }
 }
 
-/// How many catch-up reads may run at the same time. They leave a part of the pool to other
+/// How many backfill reads may run at the same time. They leave a part of the pool to other
 /// requests, unless it has only one connection.
-fn catch_up_reads(config: &SubscribeConfig) -> usize {
+fn backfill_reads(config: &SubscribeConfig) -> usize {
     let pool_size = (config.subscribe.max_connections - FIXED_CONNECTIONS) as usize;
     let reserved = pool_size
         .div_ceil(RESERVED_CONNECTION_RATIO)
         .min(MAX_RESERVED_CONNECTIONS);
     let available = pool_size - reserved;
 
-    config.subscribe.catch_up_reads.min(available).max(1)
+    config.subscribe.backfill_reads.min(available).max(1)
 }
 
 fn hub_settings(config: &SubscribeConfig, ring_idle: Duration) -> Result<HubSettings, StartError> {
@@ -240,7 +240,7 @@ fn hub_settings(config: &SubscribeConfig, ring_idle: Duration) -> Result<HubSett
     Ok(HubSettings {
         ring_bytes: config.subscribe.ring_bytes,
         ring_idle,
-        catch_up_reads: catch_up_reads(config),
+        backfill_reads: backfill_reads(config),
         target: Target::primary(config)?,
         listen_target: Target::for_listening(config)?,
     })

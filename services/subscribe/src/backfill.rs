@@ -1,10 +1,10 @@
-//! Decides which events a first drain skips as stale (stream.md, "Catch-up"). Nothing else in this
+//! Decides which events an initial backfill skips as stale (stream.md, "Backfill"). Nothing else in this
 //! service depends on an event's age.
 
 use std::time::Duration;
 use time::OffsetDateTime;
 
-/// The freshness window of one first drain. It stays fixed, so that a long drain does not skip
+/// The freshness window of one initial backfill. It stays fixed, so that a long drain does not skip
 /// events that were fresh when the client connected.
 #[derive(Debug, Clone, Copy)]
 pub struct FreshnessWindow {

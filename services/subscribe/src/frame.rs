@@ -36,7 +36,7 @@ fn comment(comment: Comment) -> Bytes {
 pub enum StreamUpdate {
     /// The stream starts.
     Start,
-    /// The first drain skipped these events as stale.
+    /// The initial backfill skipped these events as stale.
     Skipped(MissedEvents),
     /// Retention removed these events before the client reconnected.
     Expired(MissedEvents),

@@ -38,7 +38,7 @@ pub struct StreamOptions {
     pub cursor: i64,
     /// The newest event when the client connected.
     pub head: Head,
-    /// Decides which events the first drain skips. None if events of this source never become
+    /// Decides which events the initial backfill skips. None if events of this source never become
     /// stale.
     pub window: Option<FreshnessWindow>,
     /// The client's filter. None selects all events.
@@ -87,7 +87,7 @@ pub struct Listener {
     filtered: MissedEvents,
     next_notice: Instant,
 
-    /// The stale events that the first drain has skipped.
+    /// The stale events that the initial backfill has skipped.
     skipped: MissedEvents,
     notices: bool,
     is_one_of_several: bool,
@@ -101,7 +101,7 @@ pub struct Listener {
 
 #[derive(Debug, Clone, Copy)]
 enum Phase {
-    /// The first drain, which skips stale events. `head` is the newest event when the client
+    /// The initial backfill, which skips stale events. `head` is the newest event when the client
     /// connected.
     Initial {
         window: Option<FreshnessWindow>,
@@ -212,7 +212,7 @@ impl Listener {
         }
     }
 
-    /// Queues the next fresh event of the first drain. The drain ends when it has reached `head`
+    /// Queues the next fresh event of the initial backfill. The drain ends when it has reached `head`
     /// and a read finds nothing more. Skipped events move the cursor too; otherwise the live drain
     /// would send them.
     async fn initial_drain(&mut self, window: Option<FreshnessWindow>, head: i64) {
@@ -252,7 +252,7 @@ impl Listener {
         }
     }
 
-    /// Queues an event of the first drain, unless it is stale or the filter leaves it out.
+    /// Queues an event of the initial backfill, unless it is stale or the filter leaves it out.
     async fn queue_unless_stale(&mut self, entry: &Arc<Entry>, window: Option<FreshnessWindow>) {
         if let Some(window) = window
             && let Some(age) = window.age_if_stale(entry.provider_timestamp)
@@ -431,7 +431,7 @@ impl Listener {
 
     fn go_live(&mut self) {
         self.phase = Phase::Live;
-        self.feed.metrics.initial_drains.inc();
+        self.feed.metrics.initial_backfills.inc();
         if self.skipped.count > 0 {
             self.queue_update(StreamUpdate::Skipped(self.skipped), self.cursor);
         }
@@ -622,7 +622,7 @@ impl Listener {
             delivery_id = &*entry.provider_id,
             age:? = age,
             skew_window:? = skew_window;
-            "skipping a stale event in a first drain"
+            "skipping a stale event in an initial backfill"
         );
     }
 }

@@ -41,7 +41,7 @@ hooks_core::metrics! {
         broken_bodies: Family<SourceLabel, Counter>;
         #[unstable]
         "New streams that have caught up"
-        initial_drains: Family<SourceLabel, Counter>;
+        initial_backfills: Family<SourceLabel, Counter>;
         #[unstable]
         "Replayed events"
         replays: Family<SourceLabel, Counter>;
@@ -51,12 +51,12 @@ hooks_core::metrics! {
         "Streams that the service closed"
         cuts: Family<ReasonLabel, Counter>;
         "Pages read from the database for listeners that catch up"
-        catch_up_reads: Counter;
+        backfill_reads: Counter;
         #[unstable]
-        "Failed catch-up reads, which are retried"
-        catch_up_failures: Counter;
-        "Catch-up reads waiting for a free slot"
-        catch_up_waiting: Gauge;
+        "Failed backfill reads, which are retried"
+        backfill_failures: Counter;
+        "Backfill reads waiting for a free slot"
+        backfill_waiting: Gauge;
         #[unstable]
         "New streams waiting for the database"
         held_streams: Gauge;
@@ -79,7 +79,7 @@ pub struct SourceMetrics {
     pub filtered: Counter,
     pub filter_checks: Counter,
     pub broken_bodies: Counter,
-    pub initial_drains: Counter,
+    pub initial_backfills: Counter,
     pub replays: Counter,
     pub replays_missed: Counter,
 }
@@ -99,7 +99,7 @@ impl SubscribeMetrics {
             filtered: self.filtered.get_or_create(&label).clone(),
             filter_checks: self.filter_checks.get_or_create(&label).clone(),
             broken_bodies: self.broken_bodies.get_or_create(&label).clone(),
-            initial_drains: self.initial_drains.get_or_create(&label).clone(),
+            initial_backfills: self.initial_backfills.get_or_create(&label).clone(),
             replays: self.replays.get_or_create(&label).clone(),
             replays_missed: self.replays_missed.get_or_create(&label).clone(),
         }

@@ -27,7 +27,7 @@ fn skew(source: &Source, config: &Config) -> Result<Option<Duration>, SettingsEr
 /// What the configuration says about a source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SourceRules {
-    /// A first drain skips events older than this. None if ingest accepts events of any age.
+    /// An initial backfill skips events older than this. None if ingest accepts events of any age.
     pub skew: Option<Duration>,
     /// Send nothing until the source is resumed.
     pub paused: bool,

@@ -104,7 +104,7 @@ impl Traffic {
     pub async fn start(db: TestDb, listen_url: &str) -> Self {
         make_token(&db).await;
         let config = ConfigFile::write(&format!(
-            "listen_database_url: '{listen_url}'\ningest: {{lanes: 2, commit_deadline: 2s}}\n\
+            "listen_database_url: '{listen_url}'\ningest: {{writers: 2, commit_deadline: 2s}}\n\
              {SOURCES}"
         ));
 

@@ -40,7 +40,7 @@ pub const SECRET: &str = "s3cret-of-the-tests";
 /// A listener token for all [`SOURCES`].
 pub const TOKEN: &str = "hk_listener_of_the_tests_000000000000000000";
 
-/// GitHub's signatures contain no time, so no event counts as stale on the first drain.
+/// GitHub's signatures contain no time, so no event counts as stale on the initial backfill.
 pub const SOURCES: &str = "
 subscribe: {keepalive: 500ms}
 sources:

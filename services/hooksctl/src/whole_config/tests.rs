@@ -153,7 +153,7 @@ fn missing_keys_have_defaults() {
         ["${not a variable}"]
     );
 
-    assert_eq!(config.ingest.lanes, 4);
+    assert_eq!(config.ingest.writers, 4);
     assert_eq!(config.push.delivery.retry.max_attempts(), 10);
     assert_eq!(config.trusted_proxies.len(), 2);
     assert_eq!(
@@ -371,7 +371,7 @@ sources:
     secret: x
     colour: red
 ingest:
-  lanes: 0
+  writers: 0
 ";
 
     let message = errors(text, Service::Ingest);
@@ -385,7 +385,7 @@ ingest:
         "hooks.yaml:8: sources.a.body_size_limit: `many` is not a size",
         "sources.b.verifier: is missing",
         "hooks.yaml:11: sources.b.colour: unknown key",
-        "hooks.yaml:13: ingest.lanes: must be a whole number from 1 to 64",
+        "hooks.yaml:13: ingest.writers: must be a whole number from 1 to 64",
     ] {
         assert!(
             message.contains(expected),

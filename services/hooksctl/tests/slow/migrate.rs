@@ -200,6 +200,8 @@ async fn open_incidents_are_kept_and_subscriptions_with_a_filter_are_named() {
         set search_path = hooks_relay;
         delete from schema_versions where version >= 13;
         delete from migration_history where version >= 13;
+        alter table subscription_cursors rename quarantine_error to set_aside_error;
+        alter table subscription_cursors rename quarantine_expires_at to set_aside_expires_at;
         alter table incidents drop cause, drop other_cause_since, drop closed_at;
         alter table incidents rename constraint incidents_pkey to tracked_problems_pkey;
         alter table incidents rename to tracked_problems;
@@ -207,7 +209,8 @@ async fn open_incidents_are_kept_and_subscriptions_with_a_filter_are_named() {
         insert into tracked_problems (kind, subject, subject_kind, severity, since, opened_at)
         values ('blocked', 'both', 'subscription', 'error', now(), null),
             ('retrying', 'both', 'subscription', 'warning', now(), null),
-            ('paused', 'other', 'subscription', 'warning', now(), now());
+            ('paused', 'other', 'subscription', 'warning', now(), now()),
+            ('set_aside', 'other', 'subscription', 'error', now(), now());
         create table incidents as
         select kind, subject, now() as since, now() as opened_at, closed_at
         from (values ('subscription.blocked', 'both', null), ('source.silent', 'shop', null),
@@ -225,6 +228,7 @@ async fn open_incidents_are_kept_and_subscriptions_with_a_filter_are_named() {
         from hooks_relay.incidents where opened_at is not null and closed_at is null";
     assert_eq!(
         text(&db, open).await,
-        "paused subscription other, retrying subscription both, silent source shop"
+        "paused subscription other, quarantined subscription other, retrying subscription both, \
+         silent source shop"
     );
 }

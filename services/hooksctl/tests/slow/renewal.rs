@@ -122,7 +122,7 @@ async fn nothing_is_renewed_after_dev_was_killed() {
 }
 
 #[tokio::test]
-async fn catch_up_skips_an_expired_event_and_the_suggested_replay_renews_it() {
+async fn backfill_skips_an_expired_event_and_the_suggested_replay_renews_it() {
     let setup = DevSetup::start(SECRET).await;
     let expired = setup.receive("stripe", SECRET, 290).await;
     let expires_at = sign::now() + 10;

@@ -13,10 +13,10 @@ const MIN_COMMIT_DEADLINE: Duration = Duration::from_millis(100);
 const DEFAULT_HOLD_FOR: Duration = Duration::from_secs(3600);
 const MIN_HOLD_FOR: Duration = Duration::from_secs(1);
 
-/// The fewest connections that work: one each for a lane, NOTIFY, recovery and a shared pool.
+/// The fewest connections that work: one each for a writer, NOTIFY, recovery and a shared pool.
 const MIN_CONNECTIONS: u64 = 4;
-/// The default connections besides the lanes: two for NOTIFY and recovery, and seven in pools.
-const CONNECTIONS_BESIDES_LANES: usize = 9;
+/// The default connections besides the writers: two for NOTIFY and recovery, and seven in pools.
+const CONNECTIONS_BESIDES_WRITERS: usize = 9;
 
 /// How to raise [`IngestSettings::max_body_size`].
 pub const MAX_BODY_SIZE_ADVICE: &str = "Provide more memory, and raise `HOOKS_MAX_BODY_SIZE` or \
@@ -26,7 +26,7 @@ pub const MAX_BODY_SIZE_ADVICE: &str = "Provide more memory, and raise `HOOKS_MA
 #[derive(Debug, Clone, Copy)]
 pub struct IngestSettings {
     /// The connections that store events, 1 to 64.
-    pub lanes: usize,
+    pub writers: usize,
     /// The connections that one process opens at most.
     pub max_connections: u32,
     /// The bytes of request bodies in memory, at least 1 MiB.
@@ -40,11 +40,11 @@ pub struct IngestSettings {
 impl IngestSettings {
     /// Reads the section. The table collects the errors.
     pub fn read(table: Table<'_>) -> Self {
-        let lanes = table.count("lanes", 1, 64).unwrap_or(4) as usize;
+        let writers = table.count("writers", 1, 64).unwrap_or(4) as usize;
         let settings = Self {
-            lanes,
+            writers,
             max_connections: table
-                .max_connections(MIN_CONNECTIONS, lanes + CONNECTIONS_BESIDES_LANES),
+                .max_connections(MIN_CONNECTIONS, writers + CONNECTIONS_BESIDES_WRITERS),
             byte_budget: table.size("byte_budget").unwrap_or(DEFAULT_BYTE_BUDGET),
             commit_deadline: table
                 .duration("commit_deadline")

@@ -4,7 +4,7 @@ use hooks_core::db::{self, ConnectionOptions, Pool, Target};
 use hooks_ingest_api::config::IngestSettings;
 use std::time::Duration;
 
-/// The connections outside lanes and pools: one for NOTIFY, and one for recovery, which a reload
+/// The connections outside writers and pools: one for NOTIFY, and one for recovery, which a reload
 /// can switch on.
 const FIXED_CONNECTIONS: u32 = 2;
 /// The connections that the four pools need together if they are separate.
@@ -12,13 +12,13 @@ const SEPARATE_POOL_CONNECTIONS: u32 = 7;
 /// How long a task waits for a free connection of a pool.
 const CONNECTION_WAIT: Duration = Duration::from_secs(3);
 
-/// The number of lanes, and the pools for all other work.
+/// The number of writers, and the pools for all other work.
 ///
 /// The pools are separate if there are enough connections, so that a flood of rejected requests or
-/// invalid tokens delays nothing else. Otherwise they are all the same pool. Lanes never share.
+/// invalid tokens delays nothing else. Otherwise they are all the same pool. Writers never share.
 #[derive(Debug)]
 pub struct Connections {
-    pub lanes: usize,
+    pub writers: usize,
     pub general: Pool,
     pub side_tasks: Pool,
     pub known_tokens: Pool,
@@ -28,16 +28,16 @@ pub struct Connections {
 impl Connections {
     /// Divides the connections, without opening any.
     pub fn new(target: &Target, settings: &IngestSettings) -> Self {
-        // Lanes may take half of the connections, or all that separate pools do not need.
+        // Writers may take half of the connections, or all that separate pools do not need.
         let available = settings.max_connections - FIXED_CONNECTIONS;
-        let max_lanes = (available / 2).max(available.saturating_sub(SEPARATE_POOL_CONNECTIONS));
-        let lanes = settings.lanes.min(max_lanes as usize);
-        let pool_connections = available - lanes as u32;
+        let max_writers = (available / 2).max(available.saturating_sub(SEPARATE_POOL_CONNECTIONS));
+        let writers = settings.writers.min(max_writers as usize);
+        let pool_connections = available - writers as u32;
 
         if pool_connections < SEPARATE_POOL_CONNECTIONS {
             let shared_pool = pool(target, "hooks-ingest", pool_connections);
             return Self {
-                lanes,
+                writers,
                 general: shared_pool.clone(),
                 side_tasks: shared_pool.clone(),
                 known_tokens: shared_pool.clone(),
@@ -46,7 +46,7 @@ impl Connections {
         }
 
         Self {
-            lanes,
+            writers,
             general: pool(target, "hooks-ingest", 2),
             side_tasks: pool(target, "hooks-ingest record", 2),
             known_tokens: pool(target, "hooks-ingest publish", 2),

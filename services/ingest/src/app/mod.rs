@@ -8,7 +8,6 @@ use crate::app::connections::Connections;
 use crate::config::IngestConfig;
 use crate::dependencies::Dependencies;
 use crate::intake::state::Ingest;
-use crate::lane::{LaneSettings, Lanes};
 use crate::metrics::Metrics;
 use crate::outage::Outages;
 use crate::outage::report::Reporter;
@@ -18,6 +17,7 @@ use crate::sources::vault::Vault;
 use crate::sources::{self, CurrentSources};
 use crate::store::notifier::Notifier;
 use crate::store::tokens::Tokens;
+use crate::writer::{WriterPool, WriterSettings};
 use crate::{publish, recover, webhook};
 use actix_web::{App, Responder, web};
 use hooks_core::config;
@@ -66,38 +66,38 @@ pub struct Running {
     rows: SourceRows,
     server: Server,
     probes: web::Data<ProxyProbes>,
-    lane_task: LaneTask,
+    writer_task: WriterTask,
     /// Stops recovery when it is cancelled or dropped.
     stop_recovery: DropGuard,
     spans: Spans,
 }
 
-/// The task that runs the lanes, and what is needed to stop it.
+/// The task that runs the writers, and what is needed to stop it.
 #[derive(Debug)]
-struct LaneTask {
+struct WriterTask {
     handle: tokio::task::JoinHandle<()>,
     holdable: TaskTracker,
-    /// Makes the lanes drop what they have not stored.
+    /// Makes the writers drop what they have not stored.
     abandon: DropGuard,
 }
 
-impl LaneTask {
-    fn spawn(settings: LaneSettings, essential: &EssentialTasks) -> (Lanes, Self) {
+impl WriterTask {
+    fn spawn(settings: WriterSettings, essential: &EssentialTasks) -> (WriterPool, Self) {
         let holdable = settings.holdable.clone();
         let abandon = settings.abandon.clone().drop_guard();
 
-        let (lanes, running) = Lanes::new(settings);
+        let (writers, running) = WriterPool::new(settings);
         let task = Self {
-            handle: essential.spawn("lanes", running),
+            handle: essential.spawn("writers", running),
             holdable,
             abandon,
         };
-        (lanes, task)
+        (writers, task)
     }
 
-    /// Waits until the lanes have emptied their queue, or abandons it when the time is over.
+    /// Waits until the writers have emptied their queue, or abandons it when the time is over.
     ///
-    /// All clones of [`Lanes`] must be dropped first.
+    /// All clones of [`WriterPool`] must be dropped first.
     async fn stop(mut self, stopping_since: Instant) {
         wait_for_held_webhooks(&self.holdable, stopping_since).await;
 
@@ -154,9 +154,9 @@ pub async fn build(
     let live = LiveSources::new(&config, pool.clone(), keys.clone());
     let sources = CurrentSources::new(live.clone(), max_body_size);
     let outages = Outages::new(target.clone(), metrics.clone(), dependencies.clock.clone());
-    let lane_settings = LaneSettings {
+    let writer_settings = WriterSettings {
         target: target.clone(),
-        lanes: connections.lanes,
+        writers: connections.writers,
         deadline: config.ingest.commit_deadline,
         // The other half is for requests, so that webhooks of other sources can still arrive and be
         // verified.
@@ -169,7 +169,7 @@ pub async fn build(
         holdable: TaskTracker::new(),
         abandon: CancellationToken::new(),
     };
-    let (lanes, lane_task) = LaneTask::spawn(lane_settings, &runtime.essential);
+    let (writers, writer_task) = WriterTask::spawn(writer_settings, &runtime.essential);
 
     let direct = Target::for_listening(&config)?.unwrap_or(target);
     let reporter = Reporter {
@@ -195,7 +195,7 @@ pub async fn build(
     let ingest = Ingest {
         side_tasks,
         sources: sources.clone(),
-        lanes,
+        writers,
         outages,
         hold_limit: hold_limit(&config.ingest),
         budget: Budget::new(config.ingest.byte_budget),
@@ -230,7 +230,7 @@ pub async fn build(
         rows,
         server,
         probes,
-        lane_task,
+        writer_task,
         stop_recovery,
         spans: dependencies.spans,
     })
@@ -374,10 +374,10 @@ impl service::RunningService for Running {
         self.runtime.readiness.stop();
         self.probes.close().await;
 
-        // Recovery and the server own the last clones of `Lanes`.
+        // Recovery and the server own the last clones of `WriterPool`.
         self.stop_recovery.token().cancel();
         self.server.stop().await;
-        self.lane_task.stop(stopping_since).await;
+        self.writer_task.stop(stopping_since).await;
 
         self.spans.stop().await;
         self.runtime.stop().await;

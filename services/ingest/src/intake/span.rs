@@ -2,8 +2,8 @@
 //! create no span, so that unauthenticated clients can neither flood the collector nor choose its
 //! trace ids.
 
-use crate::lane::StoreOutcome;
 use crate::store::event::NewEvent;
+use crate::writer::StoreOutcome;
 use hooks_core::event::decode_headers;
 use hooks_core::telemetry::spans::{Operation, Spans, TraceContext};
 use std::sync::Arc;

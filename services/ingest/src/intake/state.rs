@@ -1,13 +1,13 @@
 //! The state that webhooks, published events and recovery share.
 
 use crate::intake::span::IngestSpan;
-use crate::lane::{Lanes, Origin, StoreOutcome};
 use crate::metrics::Metrics;
 use crate::outage::Outages;
 use crate::side_tasks::SideTasks;
 use crate::sources::CurrentSources;
 use crate::store::event::NewEvent;
 use crate::store::tokens::Tokens;
+use crate::writer::{Origin, StoreOutcome, WriterPool};
 use actix_web::HttpRequest;
 use hooks_core::server;
 use hooks_core::server::budget::{Budget, Reservation};
@@ -26,7 +26,7 @@ use tokio::sync::Semaphore;
 pub struct Ingest {
     pub side_tasks: SideTasks,
     pub sources: CurrentSources,
-    pub lanes: Lanes,
+    pub writers: WriterPool,
     pub outages: Outages,
     /// How long after its arrival a webhook may still be held. None if holding is off.
     pub hold_limit: Option<Duration>,
@@ -49,7 +49,7 @@ impl Ingest {
         server::sender(request, &self.trusted_proxies)
     }
 
-    /// Stores an event like [`Lanes::store`], and also records metrics and a span that starts at
+    /// Stores an event like [`WriterPool::store`], and also records metrics and a span that starts at
     /// `began`.
     pub fn commit(
         &self,
@@ -62,7 +62,7 @@ impl Ingest {
         let source = event.source.clone();
         let body_bytes = event.body.len() as u64;
         let span = IngestSpan::begin(&self.spans, &event, began);
-        let storing = self.lanes.store(event, origin, memory, waiting_since);
+        let storing = self.writers.store(event, origin, memory, waiting_since);
 
         async move {
             let outcome = storing.await;

@@ -1,6 +1,6 @@
 //! Tracks whether this process can store events, and which webhooks an outage has lost (ADR 27).
 //!
-//! Only the lanes' own results count. Other health checks can merely ask a lane for a test write.
+//! Only the writers' own results count. Other health checks can merely ask a writer for a test write.
 
 pub mod report;
 mod summary;
@@ -21,7 +21,7 @@ use tokio_postgres::error::SqlState;
 
 /// Failures are reported once nothing was stored for this long. Reconnecting ends shorter ones.
 const REPORT_AFTER: Duration = Duration::from_secs(2);
-/// An outage ends when nothing is held and nothing has failed for this long. A lane retries more
+/// An outage ends when nothing is held and nothing has failed for this long. A writer retries more
 /// often.
 const QUIET_FOR: Duration = Duration::from_millis(1500);
 /// Other checks cannot cause a test write this soon after a commit.
@@ -44,7 +44,7 @@ struct Shared {
 
 #[derive(Debug, Default)]
 struct State {
-    last_failure: Option<LaneFailure>,
+    last_failure: Option<WriterFailure>,
     last_commit: Option<Instant>,
     /// When the first failure after the last commit happened. Lock timeouts do not count, because
     /// they affect only one source.
@@ -57,7 +57,7 @@ struct State {
 }
 
 #[derive(Debug, Clone)]
-struct LaneFailure {
+struct WriterFailure {
     at: Instant,
     problem: StoreProblem,
     /// The error of the database.
@@ -76,7 +76,7 @@ pub struct OutageStatus {
 
 impl State {
     /// The newest failure, unless it belongs to an earlier outage.
-    fn cause(&self, since: Instant) -> Option<&LaneFailure> {
+    fn cause(&self, since: Instant) -> Option<&WriterFailure> {
         let failure = self.last_failure.as_ref()?;
         if self.failing_since.is_none() && failure.at < since {
             return None;
@@ -85,7 +85,7 @@ impl State {
     }
 
     /// The newest failure, if it is younger than `max_age`.
-    fn recent_failure(&self, max_age: Duration) -> Option<&LaneFailure> {
+    fn recent_failure(&self, max_age: Duration) -> Option<&WriterFailure> {
         self.last_failure
             .as_ref()
             .filter(|failure| failure.at.elapsed() < max_age)
@@ -111,7 +111,7 @@ impl Outages {
         }))
     }
 
-    /// Records that a lane has committed.
+    /// Records that a writer has committed.
     pub fn record_success(&self) {
         let mut state = self.0.state.lock();
         state.last_commit = Some(Instant::now());
@@ -119,12 +119,12 @@ impl Outages {
         state.is_test_write_requested = false;
     }
 
-    /// Records that a lane could not connect, or could not store.
+    /// Records that a writer could not connect, or could not store.
     pub fn record_failure(&self, error: &StoreError) {
         self.record_problem(classify(error), error.to_string());
     }
 
-    /// Records that a lane's transaction takes far too long.
+    /// Records that a writer's transaction takes far too long.
     pub fn record_stuck_commit(&self) {
         self.record_problem(StoreProblem::Slow, "a commit takes too long".to_owned());
     }
@@ -157,14 +157,14 @@ impl Outages {
         }
 
         state.is_test_write_requested = false;
-        state.last_failure = Some(LaneFailure {
+        state.last_failure = Some(WriterFailure {
             at,
             problem,
             detail,
         });
     }
 
-    /// Asks a lane for a test write, because another health check has failed. Does nothing if a lane has
+    /// Asks a writer for a test write, because another health check has failed. Does nothing if a writer has
     /// recently tried to store.
     fn request_test_write(&self) {
         let mut state = self.0.state.lock();
@@ -178,12 +178,12 @@ impl Outages {
         self.0.test_write_requested.notify_one();
     }
 
-    /// Returns when [`Self::needs_test_write`] may have become true without a lane's failure.
+    /// Returns when [`Self::needs_test_write`] may have become true without a writer's failure.
     pub async fn test_write_requested(&self) {
         self.0.test_write_requested.notified().await;
     }
 
-    /// Whether an idle lane should test the database with a test event.
+    /// Whether an idle writer should test the database with a test event.
     ///
     /// Without a test write, a process that gets no requests because it is not ready would never be
     /// ready again.
@@ -263,21 +263,21 @@ impl Outages {
     }
 
     /// Ends the outage if nothing fails any more. Call this only while nothing is held, apart from
-    /// `set_aside` webhooks that fail alone.
-    pub fn end_if_over(&self, set_aside: usize) {
+    /// `quarantined` webhooks that fail alone.
+    pub fn end_if_over(&self, quarantined: usize) {
         let mut state = self.0.state.lock();
         let is_quiet = state.recent_failure(QUIET_FOR).is_none();
         if is_quiet && state.failing_since.is_none() {
-            self.close(&mut state, set_aside);
+            self.close(&mut state, quarantined);
         }
     }
 
-    /// Ends the outage, because the lanes have ended.
+    /// Ends the outage, because the writers have ended.
     pub fn end(&self) {
         self.close(&mut self.0.state.lock(), 0);
     }
 
-    fn close(&self, state: &mut State, set_aside: usize) {
+    fn close(&self, state: &mut State, quarantined: usize) {
         let Some(mut outage) = state.open.take() else {
             return;
         };
@@ -287,7 +287,7 @@ impl Outages {
             let failed_at = self.0.clock.now() - failure.at.elapsed();
             outage.until = outage.until.max(failed_at);
         }
-        outage.set_aside = set_aside;
+        outage.quarantined = quarantined;
         outage.log();
 
         match &mut state.unreported {

@@ -18,7 +18,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-/// The readiness condition that the lanes can store events.
+/// The readiness condition that the writers can store events.
 pub const STORE: &str = "store";
 
 /// How often the state of the outage is read.

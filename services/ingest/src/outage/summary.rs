@@ -67,7 +67,7 @@ pub struct Outage {
     pub until: OffsetDateTime,
     pub problem: StoreProblem,
     /// The webhooks that were still held at its end, because they fail alone.
-    pub set_aside: usize,
+    pub quarantined: usize,
     /// Whether other events were stored during this time.
     pub is_partial: bool,
     stored: u64,
@@ -101,7 +101,7 @@ impl Outage {
             since,
             until: since,
             problem,
-            set_aside: 0,
+            quarantined: 0,
             is_partial: false,
             stored: 0,
             dropped: 0,
@@ -138,7 +138,7 @@ impl Outage {
     /// Adds an outage that ended before this one could be reported.
     pub fn extend(&mut self, later: Self) {
         self.until = later.until;
-        self.set_aside = later.set_aside;
+        self.quarantined = later.quarantined;
         self.is_partial &= later.is_partial;
 
         self.stored += later.stored;
@@ -189,7 +189,7 @@ impl Outage {
             "stored": self.stored,
             "dropped": self.dropped,
             "not_held": self.not_held,
-            "set_aside": self.set_aside,
+            "quarantined": self.quarantined,
             "lost": worst_sources,
             "lost_sources": lost.len(),
             "lost_since": total.map(|total| Timestamp(total.first_at)),

@@ -1,4 +1,4 @@
-//! Turns a published event into one that a lane can store.
+//! Turns a published event into one that a writer can store.
 
 use crate::sources::ReadySource;
 use crate::store::event::{DedupeRule, Identity, NewEvent};
@@ -41,7 +41,7 @@ pub struct PublishedEvent {
 }
 
 impl PublishedEvent {
-    /// Validates the event, and converts it into one that a lane can store.
+    /// Validates the event, and converts it into one that a writer can store.
     ///
     /// # Errors
     /// Names the member that cannot be used.

@@ -4,9 +4,9 @@ use crate::http::body::BodyError;
 use crate::http::error::IngestError;
 use crate::intake::request::IncomingRequest;
 use crate::intake::state::Ingest;
-use crate::lane::{Origin, StoreOutcome};
 use crate::sources::ReadySource;
 use crate::webhook::verify::{check, rejection_error};
+use crate::writer::{Origin, StoreOutcome};
 use actix_web::web::Bytes;
 use hooks_verify::{Header, Message, Signer, Verdict};
 use std::time::Instant;
@@ -51,7 +51,7 @@ impl Ingest {
         event.is_sample = true;
 
         let storing = self
-            .lanes
+            .writers
             .store(event, Origin::Retrying, memory, Instant::now());
         match storing.await {
             StoreOutcome::Stored { .. } => Ok(true),

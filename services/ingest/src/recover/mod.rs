@@ -49,7 +49,7 @@ const MAX_RUNS: usize = 16;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Starts the recovery task. Cancel `stopping` early in the shutdown, because the task keeps the
-/// lanes open.
+/// writers open.
 ///
 /// # Errors
 /// The HTTP client cannot be created.

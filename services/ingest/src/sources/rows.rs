@@ -126,7 +126,7 @@ async fn write_changes(
     Ok(())
 }
 
-/// Makes sure that readers will mask the source's credentials. Lanes call this before they store
+/// Makes sure that readers will mask the source's credentials. Writers call this before they store
 /// its events, because [`SourceRows`] writes only after a source is in use.
 pub async fn record_credentials(
     connection: &Connection,

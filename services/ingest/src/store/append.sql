@@ -7,7 +7,7 @@
 --   restore, until the heads are raised, it writes nothing and returns no rows.
 --
 -- Each array has one element per event. $window_seconds says for how long an event with the same
--- key is a duplicate. With 0, only the same event_id matches, when a lane repeats a batch.
+-- key is a duplicate. With 0, only the same event_id matches, when a writer repeats a batch.
 --
 -- Uses a generic plan, so that planning neither looks at the values nor copies the bodies.
 with input as materialized (

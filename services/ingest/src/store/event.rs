@@ -17,7 +17,7 @@ const OVERHEAD_BYTES: usize = 1024;
 /// The size of a test event's body: four of PostgreSQL's pages.
 const TEST_WRITE_BODY_BYTES: usize = 32 << 10;
 
-/// An event as a lane stores it.
+/// An event as a writer stores it.
 #[derive(Debug)]
 pub struct NewEvent {
     pub source: Arc<str>,
@@ -134,7 +134,7 @@ impl Identity {
             };
         }
 
-        // This key is unique, so it matches only if the lane sends this same event again.
+        // This key is unique, so it matches only if the writer sends this same event again.
         Self {
             dedupe_key: Sha256::digest(event_id).into(),
             window_seconds: 0,

@@ -7,10 +7,10 @@ use crate::http::body::{self, BodyError};
 use crate::http::error::{IngestError, Purpose};
 use crate::intake::request::{IncomingRequest, content_length};
 use crate::intake::state::Ingest;
-use crate::lane::{Origin, StoreOutcome, Webhook};
 use crate::side_tasks::rejected::RejectionCause;
 use crate::sources::ReadySource;
 use crate::store::event::Redelivery;
+use crate::writer::{Origin, StoreOutcome, Webhook};
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderName;
 use actix_web::web::{Data, Payload};
@@ -231,7 +231,7 @@ impl Ingest {
             hold_until,
         });
 
-        // Only a redelivery needs the provider's id after the event is handed to the lanes.
+        // Only a redelivery needs the provider's id after the event is handed to the writers.
         let policy = verified.duplicate_policy;
         let provider_id = if policy == DuplicatePolicy::Redelivery {
             verified.provider_id.clone()

@@ -1,4 +1,4 @@
-//! If the response to a COMMIT is lost, the lane sends the same batch again until the result is
+//! If the response to a COMMIT is lost, the writer sends the same batch again until the result is
 //! certain.
 
 use crate::support::commits::{CUTS, behind_a_proxy};
@@ -13,8 +13,8 @@ use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, until};
 use std::collections::BTreeSet;
 
-const LANE_WAITS: &str = "select 1 from pg_stat_activity where datname = current_database()
-    and application_name = 'hooks-ingest lane' and wait_event_type = 'Lock'";
+const WRITER_WAITS: &str = "select 1 from pg_stat_activity where datname = current_database()
+    and application_name = 'hooks-ingest writer' and wait_event_type = 'Lock'";
 
 async fn send_twenty(relay: &Relay, prefix: &str) -> Vec<RawResponse> {
     let requests: Vec<_> = (0..20).map(|n| format!("{prefix}-{n}")).collect();
@@ -101,7 +101,7 @@ async fn connection_lost_between_append_and_commit_acknowledges_only_stored_even
     let cut = async {
         trip.wait(TIMEOUT).await;
         let waits = "select 1 from pg_stat_activity where datname = current_database()
-            and application_name = 'hooks-ingest lane' and state = 'idle in transaction'";
+            and application_name = 'hooks-ingest writer' and state = 'idle in transaction'";
         until(TIMEOUT, "append to be answered", async || {
             relay.db.query(waits, &[]).await.len() == 1
         })
@@ -205,7 +205,7 @@ async fn event_is_numbered_after_a_head_that_moves_while_its_statement_waits() {
 
     let commit = async {
         until(TIMEOUT, "the statement to wait", async || {
-            relay.db.query(LANE_WAITS, &[]).await.len() == 1
+            relay.db.query(WRITER_WAITS, &[]).await.len() == 1
         })
         .await;
         moving.commit().await.expect("commit");
@@ -243,7 +243,7 @@ async fn event_is_stored_if_another_transaction_opens_its_day() {
 
     let commit = async {
         until(TIMEOUT, "append to wait", async || {
-            relay.db.query(LANE_WAITS, &[]).await.len() == 1
+            relay.db.query(WRITER_WAITS, &[]).await.len() == 1
         })
         .await;
         open.commit().await.expect("commit");

@@ -80,8 +80,8 @@ async fn duplicate_is_not_acknowledged_without_the_synchronous_standby() {
     relay.db.execute("select pg_reload_conf()", &[]).await;
 
     let waits = "select from pg_stat_activity
-        where application_name = 'hooks-ingest lane' and wait_event = 'SyncRep'";
-    let lane_waits = async || !relay.db.query(waits, &[]).await.is_empty();
+        where application_name = 'hooks-ingest writer' and wait_event = 'SyncRep'";
+    let writer_waits = async || !relay.db.query(waits, &[]).await.is_empty();
     // The setting takes effect a little later.
     let is_rejected = async || {
         relay
@@ -91,9 +91,9 @@ async fn duplicate_is_not_acknowledged_without_the_synchronous_standby() {
             != 200
     };
     tokio::select! {
-        () = until(TIMEOUT, "the lane to wait", lane_waits) => {}
+        () = until(TIMEOUT, "the writer to wait", writer_waits) => {}
         () = until(TIMEOUT, "no more acknowledgements", is_rejected) => {
-            panic!("the lane did not wait")
+            panic!("the writer did not wait")
         }
     }
 }

@@ -71,7 +71,7 @@ async fn equal_bodies_are_duplicates_only_with_unique_bodies() {
 
 #[tokio::test]
 async fn concurrent_duplicates_are_stored_once() {
-    // Use two processes, because within one process a lane already serializes the requests.
+    // Use two processes, because within one process a writer already serializes the requests.
     let relay = start_ingest().await;
     let url = relay.db.url_for("ingest");
     let second = launch(&relay.config, &url).start_ready(TIMEOUT).await;
@@ -185,7 +185,7 @@ async fn burst_has_the_same_dedupe_windows() {
     assert_windows(WritePath::Burst).await;
 }
 
-/// How a lane stores its batches.
+/// How a writer stores its batches.
 #[derive(PartialEq)]
 enum WritePath {
     SingleStatement,

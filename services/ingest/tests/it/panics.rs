@@ -1,4 +1,4 @@
-//! Only a panic of the lanes stops ingest. The push-worker's tests cover the exit that follows.
+//! Only a panic of the writers stops ingest. The push-worker's tests cover the exit that follows.
 
 use crate::support::{SECRET, SOURCES, hub, post};
 use futures_util::FutureExt as _;
@@ -51,16 +51,16 @@ async fn side_task_restarts_with_its_queue_and_ingest_keeps_running() {
 }
 
 #[tokio::test]
-async fn panic_of_the_lanes_accepts_nothing_and_stops_ingest() {
+async fn panic_of_the_writers_accepts_nothing_and_stops_ingest() {
     let db = TestDb::create().await;
     let ingest = start(&db).await;
     db.execute("alter table events add check (source <> 'hub')", &[])
         .await;
-    panics::in_this_test("hooks_ingest::lane::committer");
+    panics::in_this_test("hooks_ingest::writer::batch_writer");
 
     assert_eq!(send_webhook(&ingest).await, 503);
 
     let ended = timeout(TIMEOUT, ingest.runtime.essential.ended()).await;
-    assert_eq!(ended, Ok("lanes"));
+    assert_eq!(ended, Ok("writers"));
     timeout(TIMEOUT, ingest.stop()).await.expect("stopped");
 }

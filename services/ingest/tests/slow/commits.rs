@@ -1,4 +1,4 @@
-//! If the response to a COMMIT is lost, the lane sends the same batch again until the result is
+//! If the response to a COMMIT is lost, the writer sends the same batch again until the result is
 //! certain.
 
 use crate::support::commits::{CUTS, behind_a_proxy};
@@ -10,7 +10,7 @@ use hooks_testkit::relay::Program;
 
 #[tokio::test]
 async fn acknowledged_events_are_stored_when_commits_fail_under_load() {
-    let (relay, proxy) = behind_a_proxy("ingest: {lanes: 2}").await;
+    let (relay, proxy) = behind_a_proxy("ingest: {writers: 2}").await;
     let trips = CUTS.map(|cut| {
         let sometimes = move |sql: &str| is_commit(sql) && rand::random_ratio(1, 30);
         proxy.cut_when(At::sql(sometimes).always(), cut)

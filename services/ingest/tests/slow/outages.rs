@@ -46,9 +46,9 @@ async fn blackholed_connection_causes_503_and_is_replaced() {
     assert_eq!(event_count(&relay, "plain").await, 3);
 }
 
-/// The connection hangs at each statement that a lane sends.
+/// The connection hangs at each statement that a writer sends.
 #[tokio::test]
-async fn lane_recovers_from_a_hang_in_any_statement() {
+async fn writer_recovers_from_a_hang_in_any_statement() {
     for (statement, holds_locks) in [
         ("begin", false),
         ("store::LOCK_HEADS", false),
@@ -58,7 +58,7 @@ async fn lane_recovers_from_a_hang_in_any_statement() {
         ("store::RAISE_HEADS", false),
     ] {
         let (relay, proxy) = behind_a_proxy().await;
-        // Makes append return no rows, so that the lane looks for the cause and repairs it.
+        // Makes append return no rows, so that the writer looks for the cause and repairs it.
         relay
             .db
             .execute("update log_state set timeline = 'another'", &[])
@@ -71,7 +71,7 @@ async fn lane_recovers_from_a_hang_in_any_statement() {
             "{statement}: {}",
             response.status
         );
-        // On a busy machine, the 503 can come before the lane has reached the statement.
+        // On a busy machine, the 503 can come before the writer has reached the statement.
         trip.wait(TIMEOUT).await;
         assert_eq!(trip.fired(), 1, "{statement}");
 
@@ -286,8 +286,8 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
     wait_for_outage(&relay, "store: commits wait for a synchronous standby").await;
 
     let waiting = "from pg_stat_activity
-        where application_name = 'hooks-ingest lane' and wait_event = 'SyncRep'";
-    let lanes = async || -> Vec<i32> {
+        where application_name = 'hooks-ingest writer' and wait_event = 'SyncRep'";
+    let writers = async || -> Vec<i32> {
         relay
             .db
             .query(&format!("select pid {waiting} order by pid"), &[])
@@ -299,7 +299,7 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
 
     let cancel = async {
         let both = async || {
-            let pids = lanes().await;
+            let pids = writers().await;
             if pids.len() == 2 { Some(pids) } else { None }
         };
         let before = until(TIMEOUT, "the event's commit to wait", both).await;
@@ -310,7 +310,7 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
             .await;
 
         let again = async || {
-            let pids = lanes().await;
+            let pids = writers().await;
             let all_are_new = !pids.is_empty() && pids.iter().all(|pid| !before.contains(pid));
             if all_are_new { Some(pids) } else { None }
         };
@@ -319,7 +319,7 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
     let (response, repeated) = tokio::join!(send(&relay, "during"), cancel);
 
     assert_eq!(response.status, 503);
-    let now = lanes().await;
+    let now = writers().await;
     assert!(
         repeated.iter().all(|pid| now.contains(pid)) && now.len() <= 2,
         "{repeated:?}, then {now:?}"

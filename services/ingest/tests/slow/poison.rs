@@ -68,7 +68,7 @@ async fn ids(relay: &Relay) -> BTreeSet<String> {
 
 #[tokio::test]
 async fn unusual_events_do_not_fail_their_batch() {
-    let relay = ingest_with(&format!("ingest: {{lanes: 1}}{SOURCES}")).await;
+    let relay = ingest_with(&format!("ingest: {{writers: 1}}{SOURCES}")).await;
     let poison = poison();
     let good: Vec<_> = (0..95).map(harmless).collect();
 
@@ -153,7 +153,7 @@ async fn rejected_value_fails_only_its_own_event() {
         assert_eq!(numbers, (2..=31).collect(), "without a gap");
         assert!(!ids(&relay).await.contains("guilty"));
 
-        // The lane still works after the error.
+        // The writer still works after the error.
         store_plain(&relay, "later").await;
     }
 }

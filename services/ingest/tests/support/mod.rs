@@ -71,7 +71,7 @@ pub async fn store_plain(relay: &Relay, id: &str) -> i64 {
 }
 
 /// Sends a request until it gets 200, and returns its sequence number. A short `commit_deadline`
-/// can pass on a busy machine, and while a lane pauses after a failure.
+/// can pass on a busy machine, and while a writer pauses after a failure.
 pub async fn resend_until_accepted(relay: &Relay, bytes: &[u8]) -> i64 {
     until(TIMEOUT, "the webhook to be accepted", async || {
         let response = exchange(relay.address(Program::Ingest), bytes).await;
@@ -93,7 +93,7 @@ pub async fn event_count(relay: &Relay, source: &str) -> i64 {
 }
 
 /// Creates the partitions of the last three days. Call it before the first event, because
-/// lanes remember the days.
+/// writers remember the days.
 pub async fn create_past_days(relay: &Relay) {
     let sql = "set role hooks_owner;
         select create_events_partition((now() at time zone 'UTC')::date - n)

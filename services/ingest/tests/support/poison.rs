@@ -60,7 +60,7 @@ pub async fn behind_a_proxy(deadline: &str) -> (Relay, Proxy) {
     let relay = ingest_on(
         db,
         &through,
-        &format!("ingest: {{lanes: 1, commit_deadline: {deadline}}}{SOURCES}"),
+        &format!("ingest: {{writers: 1, commit_deadline: {deadline}}}{SOURCES}"),
     )
     .await;
     (relay, proxy)

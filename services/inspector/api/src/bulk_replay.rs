@@ -137,7 +137,7 @@ pub struct BusySubscription {
     pub state: SubscriptionState,
     /// Whether its receiver is failing.
     pub is_failing: bool,
-    /// Deliveries that wait for their first try, up to 1,000. Those of blocked keys do not count.
+    /// Deliveries that wait for their first attempt, up to 1,000. Those of blocked keys do not count.
     pub untried: i64,
     /// New events that go before the next batch.
     pub new_events: i64,

@@ -156,7 +156,7 @@ text_enum! {
         SourcePaused = "source_paused",
         /// The database fails on the subscription's work, as when its events are in a locked
         /// partition. Ends when a push-worker's next try succeeds.
-        SetAside = "set_aside",
+        Quarantined = "quarantined",
         /// No request succeeds. Ends with the next successful delivery.
         Failing = "failing",
         /// Some deliveries keep failing, and later events with the same ordering key wait for them.
@@ -165,7 +165,7 @@ text_enum! {
         /// Deliveries were given up. Ends when they are retried, cancelled or expired. While others
         /// are being retried, it is part of `failing` or `retrying`.
         FailedDeliveries = "failed_deliveries",
-        /// An event has waited 15 minutes for its first try. Ends when the subscription catches up.
+        /// An event has waited 15 minutes for its first attempt. Ends when the subscription catches up.
         Lagging = "lagging",
         /// Events wait, and no push-worker runs. Ends when one starts.
         NoWorker = "no_worker",

@@ -131,8 +131,8 @@ pub(crate) async fn take_for_address(
 }
 
 /// Puts an attempt that was taken back into its bucket.
-pub(crate) async fn give_back(db: &Connection, limit: Limit, subject: &str) -> Result<(), Error> {
-    Ok(store::limits::give_back(db, &key(limit, subject), limit.seconds).await?)
+pub(crate) async fn refund(db: &Connection, limit: Limit, subject: &str) -> Result<(), Error> {
+    Ok(store::limits::refund(db, &key(limit, subject), limit.seconds).await?)
 }
 
 /// The key of a bucket. It is hashed, so that the table contains no personal addresses and all keys

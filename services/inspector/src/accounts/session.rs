@@ -134,8 +134,8 @@ impl<'a> SignInLimits<'a> {
         rate_limit::take(db, self.failures, self.failures_subject).await
     }
 
-    async fn give_back_failure(&self, db: &Connection) -> Result<(), Error> {
-        rate_limit::give_back(db, self.failures, self.failures_subject).await
+    async fn refund_failure(&self, db: &Connection) -> Result<(), Error> {
+        rate_limit::refund(db, self.failures, self.failures_subject).await
     }
 }
 
@@ -191,7 +191,7 @@ pub(crate) async fn sign_in(
     let Some(user) = credentials.map(|row| row.user) else {
         return Err(Error::BadCredentials);
     };
-    limits.give_back_failure(&db).await?;
+    limits.refund_failure(&db).await?;
 
     if user.deactivated_at.is_some() {
         record_rejection(&db, incoming, &account, "deactivated").await?;

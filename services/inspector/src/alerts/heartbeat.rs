@@ -86,7 +86,7 @@ pub fn broken_chats(survey: &Survey) -> Option<Vec<SubscriptionId>> {
         let problem = &assessment.problem;
         let stops_alerts = matches!(
             problem.kind,
-            ProblemKind::AlertsUndelivered | ProblemKind::SetAside
+            ProblemKind::AlertsUndelivered | ProblemKind::Quarantined
         );
         if stops_alerts && problem.needs_attention() {
             ids.extend(problem.subject.subscription_id.clone());

@@ -91,7 +91,7 @@ pub fn describe(kind: ProblemKind) -> Description {
             advice: "Resume the source.",
             end: "It is resumed.",
         },
-        ProblemKind::SetAside => Description {
+        ProblemKind::Quarantined => Description {
             alerting: SOON,
             sentence: "The database fails on the subscription's work.",
             advice: "Read the database's log, and look for a long lock.",
@@ -112,7 +112,7 @@ pub fn describe(kind: ProblemKind) -> Description {
         },
         ProblemKind::Lagging => Description {
             alerting: Alerting::Separately(Duration::ZERO),
-            sentence: "An event has waited 15 minutes for its first try.",
+            sentence: "An event has waited 15 minutes for its first attempt.",
             advice: "Remove the limit that the problem names.",
             end: "No event has been waiting for five minutes.",
         },

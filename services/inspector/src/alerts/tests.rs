@@ -63,14 +63,14 @@ fn warnings(kind: ProblemKind, count: usize) -> Vec<Assessment> {
 #[test]
 fn problem_that_comes_and_goes_is_one_incident() {
     let mut chat = Chat::default();
-    let found = warnings(ProblemKind::SetAside, 1);
+    let found = warnings(ProblemKind::Quarantined, 1);
 
     assert_eq!(chat.during(5, &found), "");
-    assert_eq!(chat.during(1, &found), "set_aside.opened");
+    assert_eq!(chat.during(1, &found), "quarantined.opened");
     assert_eq!(chat.during(5, &[]), "");
     assert_eq!(chat.during(1, &found), "");
     assert_eq!(chat.during(5, &[]), "");
-    assert_eq!(chat.during(1, &[]), "set_aside.ended");
+    assert_eq!(chat.during(1, &[]), "quarantined.ended");
 
     assert_eq!(chat.during(5, &found), "");
     assert_eq!(chat.during(6, &[]), "");
@@ -80,16 +80,16 @@ fn problem_that_comes_and_goes_is_one_incident() {
 #[test]
 fn delays_start_again_when_the_clock_is_set_back() {
     let mut chat = Chat::default();
-    let mut found = warnings(ProblemKind::SetAside, 1);
+    let mut found = warnings(ProblemKind::Quarantined, 1);
     found[0].problem.since = Some(Timestamp(chat.now()));
 
     assert_eq!(chat.during(2, &found), "");
     chat.minute -= 180;
-    assert_eq!(chat.during(6, &found), "set_aside.opened");
+    assert_eq!(chat.during(6, &found), "quarantined.opened");
 
     assert_eq!(chat.during(2, &[]), "");
     chat.minute -= 180;
-    assert_eq!(chat.during(6, &[]), "set_aside.ended");
+    assert_eq!(chat.during(6, &[]), "quarantined.ended");
 }
 
 #[test]

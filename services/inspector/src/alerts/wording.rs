@@ -19,7 +19,7 @@ pub fn opened(incident: &Incident) -> String {
              `hooksctl subscriptions show {}` to see why.",
             name_or_id(name, &incident.subject)
         ),
-        ProblemKind::SetAside => format!(
+        ProblemKind::Quarantined => format!(
             "Subscription {name} gets no events, because the database fails on its work. Nothing \
              is lost. Read the database's log, and look for a long lock."
         ),
@@ -152,7 +152,7 @@ fn repaired(incident: &Incident) -> String {
         ProblemKind::AlertsUndelivered => format!("Alerts arrive at subscription {name} again."),
         ProblemKind::Disabled | ProblemKind::Paused => format!("Subscription {name} was resumed."),
         ProblemKind::SourcePaused => format!("Source {name} was resumed."),
-        ProblemKind::SetAside => format!("Subscription {name} is no longer set aside."),
+        ProblemKind::Quarantined => format!("Subscription {name} is no longer quarantined."),
         ProblemKind::FailedDeliveries => {
             format!("Subscription {name} has no given-up deliveries any more.")
         }

@@ -135,7 +135,7 @@ fn row(event: &AuditEvent, names: &HashMap<String, String>) -> Markup {
             }
             " " (phrase(event)) " " (target(event, target_name.as_deref()))
             @if action(event) == Some(AuditAction::EventReplayToListeners) {
-                @if detail(event, "own_laptop") == true { " to their own laptop" }
+                @if detail(event, "own_forwarder") == true { " to their own laptop" }
                 @else { " to its listeners" }
             }
         }

@@ -53,8 +53,8 @@ pub(crate) async fn read(
     let heads = sources::store::sources::heads(&db).await?;
 
     let (counter, subjects) = match &visible {
-        VisibleSources::All => (TOTAL, vec!["sequence"]),
-        VisibleSources::Only(names) => ("sequence", names.iter().map(String::as_str).collect()),
+        VisibleSources::All => (TOTAL, vec!["event_count"]),
+        VisibleSources::Only(names) => ("event_count", names.iter().map(String::as_str).collect()),
     };
     let span = series::span(&db, counter, &subjects, period).await?;
     let ingest_rate = series::rate(&db, counter, &subjects, span).await?;

@@ -243,7 +243,7 @@ fn usual_label(kind: ProblemKind) -> &'static str {
         ProblemKind::Disabled => "Disabled",
         ProblemKind::Paused => "Paused",
         ProblemKind::SourcePaused => "Source paused",
-        ProblemKind::SetAside => "Set aside",
+        ProblemKind::Quarantined => "Quarantined",
         ProblemKind::Failing => "Failing",
         ProblemKind::FailedDeliveries => StateWord::Failures.label(),
         ProblemKind::Lagging => "Lagging",

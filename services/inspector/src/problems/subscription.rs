@@ -51,7 +51,11 @@ impl Rules<'_> {
     /// Applies all rules.
     pub fn examine(&self) -> Vec<Draft> {
         // Each of these explains those after it, and all problems with sending.
-        let obstacles = [self.undelivered_alerts(), self.stopped(), self.set_aside()];
+        let obstacles = [
+            self.undelivered_alerts(),
+            self.stopped(),
+            self.quarantined(),
+        ];
         let mut drafts = Vec::new();
         for draft in obstacles.into_iter().flatten() {
             let is_explained = !drafts.is_empty();
@@ -259,12 +263,12 @@ impl Rules<'_> {
         )
     }
 
-    fn set_aside(&self) -> Option<Draft> {
-        let error = self.facts.set_aside_error.as_deref()?;
-        let message = with_cause("Set aside after an error in the database", Some(error));
+    fn quarantined(&self) -> Option<Draft> {
+        let error = self.facts.quarantine_error.as_deref()?;
+        let message = with_cause("Quarantined after an error in the database", Some(error));
         let advice = "It is tried again automatically. Look at the database's log, and for a long \
                       lock such as that of `vacuum full`.";
-        Some(Draft::new(ProblemKind::SetAside, Severity::Error, message).advice(advice))
+        Some(Draft::new(ProblemKind::Quarantined, Severity::Error, message).advice(advice))
     }
 
     /// Reports a receiver that gets few requests. One that is merely at its capacity is fine.

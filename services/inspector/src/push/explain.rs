@@ -13,7 +13,7 @@ const OBSTACLES: [ProblemKind; 11] = [
     ProblemKind::Paused,
     ProblemKind::SourcePaused,
     ProblemKind::AlertsUndelivered,
-    ProblemKind::SetAside,
+    ProblemKind::Quarantined,
     ProblemKind::NoWorker,
     ProblemKind::Failing,
     ProblemKind::Lagging,

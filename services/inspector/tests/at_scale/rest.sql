@@ -25,14 +25,14 @@ join (select id, row_number() over () as place from users where password_hash = 
 insert into audit (at, actor, action, subject)
 values (now() - interval '69 days', 'rare', 'rare.action', 'rare:1');
 insert into samples (series, subject, at, value)
-select 'sequence', source, at, extract(epoch from at)
+select 'event_count', source, at, extract(epoch from at)
 from fixture.sources, generate_series(date_trunc('minute', now()) - interval '8 days',
     now() - interval '1 minute', '1 minute') at
 -- One source has no samples yet.
 where source <> 'theta'
 union all
 select 'total', subject, at, 7
-from unnest(array['sequence', 'pending', 'lag_seconds', 'rejected']) subject,
+from unnest(array['event_count', 'pending', 'lag_seconds', 'rejected']) subject,
     generate_series(date_trunc('minute', now()) - interval '8 days', now() - interval '1 minute',
         '1 minute') at
 union all

@@ -60,7 +60,7 @@ async fn waiting_delivery_shows_its_key_unless_that_is_a_credential() {
         assert_eq!(app.get(As::Browser(&outsider), &path).await.status, 404);
 
         let fail = "update deliveries
-            set unsent_total = 1, unsent_history = with_unsent_try(null, 1, now(), 'refused')
+            set unsent_total = 1, unsent_history = with_unsent_failure(null, 1, now(), 'refused')
             where sequence = 1";
         app.db.execute(fail, &[]).await;
         let id = created["id"].as_str().expect("an id");

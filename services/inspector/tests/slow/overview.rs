@@ -317,7 +317,7 @@ async fn plots_of_a_page_share_one_axis() {
     let history = "insert into samples (series, subject, at, value)
          select series, subject, date_trunc('minute', now()) - n * interval '1 minute', 7
          from generate_series(6, 20) n,
-             (values ('total', 'sequence'), ('total', 'pending'), ('pending', 'sub_alpha1'))
+             (values ('total', 'event_count'), ('total', 'pending'), ('pending', 'sub_alpha1'))
                  as kinds (series, subject)";
     app.db.execute(history, &[]).await;
     let age = "update subscriptions set created_at = now() - interval '1 hour'";
@@ -423,9 +423,9 @@ async fn plots_cover_the_chosen_period() {
     let history = "insert into samples (series, subject, at, value)
          select series, subject, date_trunc('minute', now()) - n * interval '1 minute',
              case subject when 'alpha' then -2 * n
-                 when 'sequence' then -5 * n else (n = 2001)::int * 77 end
+                 when 'event_count' then -5 * n else (n = 2001)::int * 77 end
          from generate_series(1, $1) n,
-             (values ('sequence', 'alpha'), ('total', 'sequence'), ('total', 'pending'))
+             (values ('event_count', 'alpha'), ('total', 'event_count'), ('total', 'pending'))
                  as kinds (series, subject)
          where n > 5
          on conflict do nothing";

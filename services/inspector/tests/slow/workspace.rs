@@ -252,7 +252,7 @@ async fn histogram_counts_only_the_sources_of_its_reader() {
     let bob = app.user("member", "bob@example.com", &["alpha"]).await;
     let samples = "insert into samples (series, subject, at, value)
         select series, subject, date_trunc('minute', now()) - interval '30 minutes', 0
-        from (values ('total', 'sequence'), ('sequence', 'alpha'), ('sequence', 'beta'))
+        from (values ('total', 'event_count'), ('event_count', 'alpha'), ('event_count', 'beta'))
             given (series, subject)";
     app.db.execute(samples, &[]).await;
 

@@ -19,7 +19,7 @@ pub struct Lag {
     /// Seconds since the oldest of them arrived. With `debounce`, since its period ended; null
     /// if all only wait for their period.
     pub oldest_seconds: Option<f64>,
-    /// Set while the subscription is lagging: an event has waited 15 minutes for its first try.
+    /// Set while the subscription is lagging: an event has waited 15 minutes for its first attempt.
     /// Null in a sum.
     pub limited_by: Option<LagCause>,
 }

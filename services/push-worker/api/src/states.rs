@@ -80,7 +80,7 @@ text_enum! {
         /// A replay, a manual retry, or the receiver's recovery.
         Replay = "replay",
         /// A worker released its claim without sending a request.
-        GivenBack = "given_back",
+        Released = "released",
     }
 }
 

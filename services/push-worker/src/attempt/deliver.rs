@@ -124,7 +124,7 @@ fn finish(
     }
 }
 
-/// Prepares the request and sends it. Until it is sent, a shutdown gives the claim back (invariant
+/// Prepares the request and sends it. Until it is sent, a shutdown releases the claim (invariant
 /// "stopping loses nothing").
 async fn attempt(
     deliverer: &Deliverer,
@@ -134,15 +134,15 @@ async fn attempt(
     let (mut request, signature) = tokio::select! {
         biased;
         prepared = prepare(deliverer, job, reservation) => prepared?,
-        () = deliverer.shutdown.cancelled() => return Err(SkipReason::GiveBack.into()),
+        () = deliverer.shutdown.cancelled() => return Err(SkipReason::Release.into()),
     };
     if deliverer.shutdown.is_cancelled() {
-        return Err(SkipReason::GiveBack.into());
+        return Err(SkipReason::Release.into());
     }
 
     request.set_erasure_check(ErasureCheck::new(job.recheck.clone(), &job.claim));
     let Some(result) = request.send_unless_erased(&deliverer.network).await else {
-        return Err(SkipReason::GiveBack.into());
+        return Err(SkipReason::Release.into());
     };
     Ok(AttemptResult {
         signature,
@@ -222,7 +222,7 @@ async fn renew_signature(
         }
         Err(WaitForSecrets) => {
             tokio::time::sleep(SECRETS_INTERVAL).await;
-            Err(SkipReason::GiveBack)
+            Err(SkipReason::Release)
         }
     }
 }
@@ -245,7 +245,7 @@ async fn whole_event(
     let memory = large_bodies.reserve(bytes.unsigned_abs() as usize).await;
     check_lease(job)?;
 
-    let connection = pool.get().await.map_err(|_| SkipReason::GiveBack)?;
+    let connection = pool.get().await.map_err(|_| SkipReason::Release)?;
     let day = Day::containing(job.claim.received_at);
     let body = match stored_body::load(&connection, &event.source, event.sequence, day).await {
         Ok(Some(body)) if body.is_erased => return Err(SkipReason::Erased),
@@ -256,7 +256,7 @@ async fn whole_event(
                 delivery = job.claim.id.as_str(), bytes;
                 "cannot load a body, trying again: {}", describe(&error)
             );
-            return Err(SkipReason::GiveBack);
+            return Err(SkipReason::Release);
         }
     };
 
@@ -266,7 +266,7 @@ async fn whole_event(
             "loading a body took too much of the lease, trying again; if this repeats, increase \
              push.lease"
         );
-        return Err(SkipReason::GiveBack);
+        return Err(SkipReason::Release);
     }
 
     event.body = memory.attach(body.bytes);
@@ -286,7 +286,7 @@ fn spare_lease(job: &Job) -> Option<Duration> {
 /// "send only under a valid claim").
 fn check_lease(job: &Job) -> Result<(), SkipReason> {
     if spare_lease(job).is_none() {
-        return Err(SkipReason::GiveBack);
+        return Err(SkipReason::Release);
     }
     Ok(())
 }
@@ -296,7 +296,7 @@ fn check_lease(job: &Job) -> Result<(), SkipReason> {
 async fn confirm_claim(job: &Job) -> Result<(), SkipReason> {
     check_lease(job)?;
     if !job.recheck.is_active(&job.claim.subscription).await {
-        return Err(SkipReason::GiveBack);
+        return Err(SkipReason::Release);
     }
 
     // That check may have waited for the database.

@@ -45,8 +45,8 @@ pub enum JobReport {
 /// Why a job has ended without a result.
 #[derive(Debug, Clone, Copy)]
 pub enum SkipReason {
-    /// The delivery must not be sent now, so the worker gives the claim back.
-    GiveBack,
+    /// The delivery must not be sent now, so the worker releases the claim.
+    Release,
     /// The event no longer exists, so the delivery fails.
     Expired,
     /// The script has cancelled the delivery.

@@ -28,7 +28,7 @@ pub struct Scripts {
 }
 
 /// Runs the subscription's script, and returns its request. Returns None if there is no script.
-/// If no child process is free within `wait`, halts with [`SkipReason::GiveBack`].
+/// If no child process is free within `wait`, halts with [`SkipReason::Release`].
 pub async fn run(
     scripts: &Scripts,
     subscription: &PreparedSubscription,
@@ -93,7 +93,7 @@ fn finish_run(
                 ..AttemptResult::unsendable(format!("the script failed: {message}"))
             }))
         }
-        Err(Error::NoTurn) => return Err(Halt::Skip(SkipReason::GiveBack)),
+        Err(Error::NoTurn) => return Err(Halt::Skip(SkipReason::Release)),
         Err(error @ Error::Unavailable(_)) => return Err(unsendable(error)),
     };
 

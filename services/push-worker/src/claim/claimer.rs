@@ -27,8 +27,8 @@ pub const CLAIMS: &str = "claims";
 const LOAD_INTERVAL: Duration = Duration::from_millis(20);
 /// An idle worker claims this often, to know whether it is ready.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a stopping worker tries to give back the claims of an interrupted commit.
-const LAST_GIVE_BACK_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a stopping worker tries to release the claims of an interrupted commit.
+const LAST_RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Claims and starts deliveries until shutdown.
 #[derive(Debug)]
@@ -48,7 +48,7 @@ pub struct Claimer {
 pub struct ClaimerState {
     backoff: ReconnectBackoff,
     last_success: Option<Instant>,
-    /// A commit whose claims must be given back before the next claim.
+    /// A commit whose claims must be released before the next claim.
     interrupted_commit: Option<InterruptedCommit>,
     isolation: Isolation,
 }
@@ -75,7 +75,7 @@ impl Claimer {
         }
 
         // If this fails, other workers take over the claims when their leases end.
-        let _ = tokio::time::timeout(LAST_GIVE_BACK_TIMEOUT, self.give_back_interrupted()).await;
+        let _ = tokio::time::timeout(LAST_RELEASE_TIMEOUT, self.release_interrupted()).await;
     }
 
     /// Makes a regular claim, and then one for an isolated batch that is due. Returns false if the regular
@@ -87,7 +87,7 @@ impl Claimer {
             && let Some(isolated) = self.state.isolation.take_batch()
         {
             self.try_claim(Some(isolated)).await?;
-            self.give_back_interrupted().await?;
+            self.release_interrupted().await?;
         }
         Ok(has_claimed)
     }
@@ -95,7 +95,7 @@ impl Claimer {
     /// Claims once and starts the deliveries. Returns false if there is nothing to look at or no
     /// capacity.
     async fn try_claim(&mut self, isolated: Option<IsolatedBatch>) -> Result<bool, StoreError> {
-        self.give_back_interrupted().await?;
+        self.release_interrupted().await?;
         self.subscriptions.adopt_config();
         let Some(request) = self.next_request(isolated.as_ref()) else {
             return Ok(false);
@@ -127,7 +127,7 @@ impl Claimer {
         self.state.backoff.reset();
         self.state.last_success = Some(began);
 
-        // An empty claim also succeeds if all subscriptions with work are set aside.
+        // An empty claim also succeeds if all subscriptions with work are quarantined.
         if has_deliveries || !self.state.isolation.has_errors() {
             self.readiness.pass(CLAIMS);
         }
@@ -191,7 +191,7 @@ impl Claimer {
     ) -> Result<(), StoreError> {
         let cache = &mut self.subscriptions;
 
-        // Even after an error, the batch must reach the starter, which then gives its claims back.
+        // Even after an error, the batch must reach the starter, which then releases its claims.
         let reload_result = cache.reload_sources(connection, &mut batch).await;
         cache.update(connection, &mut batch, &self.limits).await;
         self.starter.start(batch, cache, &self.limits).await;
@@ -244,19 +244,19 @@ impl Claimer {
         })
     }
 
-    /// Gives back the claims of an interrupted commit, if there was one and it took effect.
-    async fn give_back_interrupted(&mut self) -> Result<(), StoreError> {
+    /// Releases the claims of an interrupted commit, if there was one and it took effect.
+    async fn release_interrupted(&mut self) -> Result<(), StoreError> {
         let Some(commit) = self.state.interrupted_commit.clone() else {
             return Ok(());
         };
 
         let connection = self.database.connection().await?;
         let count =
-            store::give_back_unknown(&connection, &commit.subscriptions, &commit.tokens).await?;
+            store::release_unknown(&connection, &commit.subscriptions, &commit.tokens).await?;
         if count > 0 {
             log::info!(claims = count; "returned the claims of an interrupted commit");
         }
-        self.starter.metrics.given_back.inc_by(count as u64);
+        self.starter.metrics.released.inc_by(count as u64);
 
         self.state.interrupted_commit = None;
         self.work.scan_now();

@@ -2,13 +2,13 @@
 //!
 //! The subscriptions of a failed batch are left out of the regular batches. Between those, an *isolated batch*
 //! runs a group of them. A group that succeeds is readmitted, and one that fails is split. A
-//! subscription that fails its isolated batch alone is *set aside*: it is reported, and its isolated batches back off.
+//! subscription that fails its isolated batch alone is *quarantined*: it is reported, and its isolated batches back off.
 //!
 //! # Invariant: subscriptions are isolated
 //!
 //! If a statement fails for a batch of subscriptions, the claim and the filter task leave them out
 //! of the regular batches, and try them separately in ever smaller groups. A subscription that
-//! fails alone is **set aside**: it is listed as a problem, spends no attempt, and is tried again
+//! fails alone is **quarantined**: it is listed as a problem, spends no attempt, and is tried again
 //! with backoff. A database outage resets all this, so that no backoff delays the recovery. A
 //! failed claim also fails `/readyz`, unless a lock caused it. The worker is ready again once it
 //! claims a delivery or those failures have ended.
@@ -21,10 +21,10 @@ use std::time::{Duration, Instant};
 
 type Error = tokio_postgres::Error;
 
-/// The first wait of a subscription that is set aside. It doubles with each failure.
+/// The first wait of a subscription that is quarantined. It doubles with each failure.
 const FIRST_BACKOFF: Duration = Duration::from_millis(250);
 /// The longest wait after a quick failure. It is short, because a lock on a table that all
-/// subscriptions need sets all of them aside.
+/// subscriptions need quarantines all of them.
 const MAX_BACKOFF: Duration = Duration::from_secs(2);
 /// After a slow failure, such as a statement timeout, the wait is this many times as long as that.
 const SLOW_FAILURE_FACTOR: u32 = 4;
@@ -33,7 +33,7 @@ const MAX_BATCH_GAP: Duration = Duration::from_secs(1);
 /// How long after a failure all batches use a short lock timeout. More subscriptions may be about
 /// to reach the same lock.
 const CAUTION_PERIOD: Duration = Duration::from_secs(60);
-/// How often to tell the database which subscriptions are set aside.
+/// How often to tell the database which subscriptions are quarantined.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Whether one subscription can have caused this error, as opposed to an outage of the database.
@@ -65,7 +65,7 @@ pub struct IsolatedBatch {
     /// How the last batch or isolated batch with them has failed.
     pub last_failure: FailureKind,
     due_at: Instant,
-    /// The error of a subscription that is set aside.
+    /// The error of a subscription that is quarantined.
     error: Option<String>,
 }
 
@@ -76,7 +76,7 @@ pub struct Isolation {
     no_batch_before: Option<Instant>,
     failed_at: Option<Instant>,
     reported_at: Option<Instant>,
-    /// The subscriptions that are no longer set aside, until that is reported.
+    /// The subscriptions that are no longer quarantined, until that is reported.
     recovered: Vec<SubscriptionId>,
 }
 
@@ -168,7 +168,7 @@ impl Isolation {
             return;
         };
         if isolated.error.is_none() {
-            log::warn!(subscription:% = id; "set a subscription aside, trying it again later: {error}");
+            log::warn!(subscription:% = id; "quarantined a subscription, trying it again later: {error}");
         }
 
         let backoff = FIRST_BACKOFF.saturating_mul(2_u32.saturating_pow(isolated.failures));
@@ -208,7 +208,7 @@ impl Isolation {
         }
     }
 
-    /// Stores which subscriptions are set aside, for the list of problems. Sends nothing if there
+    /// Stores which subscriptions are quarantined, for the list of problems. Sends nothing if there
     /// is nothing to report.
     pub async fn report(&mut self, connection: &Connection) {
         if self
@@ -230,9 +230,9 @@ impl Isolation {
             return;
         }
 
-        if let Err(error) = store::report_set_aside(connection, &errors).await {
+        if let Err(error) = store::report_quarantined(connection, &errors).await {
             log::warn!(
-                "cannot report which subscriptions are set aside: {}",
+                "cannot report which subscriptions are quarantined: {}",
                 db::describe(&error)
             );
         }

@@ -95,12 +95,12 @@ fn build_job(
     let skip = |reason, claim, slot| Box::new(JobReport::Skipped(reason, claim, slot));
 
     let Some((state, taken)) = state else {
-        return Err(skip(SkipReason::GiveBack, claim, slot));
+        return Err(skip(SkipReason::Release, claim, slot));
     };
     let subscription = match subscriptions.get(id) {
         Some(subscription) if batch.active.contains_key(id) => subscription,
         // Its settings are unusable, or it is no longer active.
-        _ => return Err(skip(SkipReason::GiveBack, claim, slot)),
+        _ => return Err(skip(SkipReason::Release, claim, slot)),
     };
     let Some(fetched) = batch.events.get(&claim.event_key()) else {
         return Err(skip(SkipReason::Expired, claim, slot));

@@ -13,7 +13,7 @@ pub struct MaintenanceReport {
     /// Days whose partition has expired but is locked or needed by a replay. The next run tries
     /// again.
     pub partitions_postponed: Vec<Date>,
-    /// Days whose unused space was given back.
+    /// Days whose unused space was reclaimed.
     pub partitions_compacted: Vec<Date>,
     /// Days that are mostly deleted, but still in use. The next run tries again.
     pub compactions_postponed: Vec<Date>,

@@ -42,7 +42,7 @@ const RESULTS: &str = "results";
 #[derive(Default)]
 struct GroupedReports {
     attempts: Vec<FinishedAttempt>,
-    to_give_back: Vec<ClaimedDelivery>,
+    to_release: Vec<ClaimedDelivery>,
     expired: Vec<ClaimedDelivery>,
     cancelled: Vec<ClaimedDelivery>,
     erased: Vec<ClaimedDelivery>,
@@ -56,7 +56,7 @@ impl GroupedReports {
             JobReport::Finished(attempt) => self.attempts.push(*attempt),
             JobReport::Skipped(reason, claim, slot) => {
                 match reason {
-                    SkipReason::GiveBack => self.to_give_back.push(claim),
+                    SkipReason::Release => self.to_release.push(claim),
                     SkipReason::Expired => self.expired.push(claim),
                     SkipReason::Cancelled => self.cancelled.push(claim),
                     SkipReason::Erased => self.erased.push(claim),
@@ -150,8 +150,8 @@ impl Recorder {
             health_updates = self.write_attempts(&mut groups.attempts).await;
         }
 
-        if !groups.to_give_back.is_empty() {
-            self.give_back(&groups.to_give_back).await;
+        if !groups.to_release.is_empty() {
+            self.release(&groups.to_release).await;
         }
         if !groups.expired.is_empty() {
             self.fail_expired(&groups.expired).await;
@@ -268,13 +268,13 @@ impl Recorder {
         }
     }
 
-    async fn give_back(&mut self, claims: &[ClaimedDelivery]) {
+    async fn release(&mut self, claims: &[ClaimedDelivery]) {
         let (ids, tokens) = ids_and_tokens(claims);
         loop {
             let connection = self.connection().await;
-            match store::give_back(&connection, &ids, &tokens).await {
+            match store::release(&connection, &ids, &tokens).await {
                 Ok(count) => {
-                    self.metrics.given_back.inc_by(count as u64);
+                    self.metrics.released.inc_by(count as u64);
                     return;
                 }
                 Err(error) => self.back_off("cannot return unsent claims", error).await,

@@ -39,7 +39,7 @@ pub use lock::{LockRequest, LockedSubscription, SearchLimits, Selection, lock, m
 pub use probes::{Probe, finish_probe, start_probes};
 pub use results::{AttemptRecord, Receipt, record};
 pub use subscriptions::{
-    StoredSubscription, confirm, disable_unusable, report_set_aside, with_work,
+    StoredSubscription, confirm, disable_unusable, report_quarantined, with_work,
 };
 pub use take::{
     Ceilings, CommittedClaim, Lease, Plan, ReclaimOutcome, TakeRequest, put_newest_first, reclaim,
@@ -47,7 +47,7 @@ pub use take::{
 };
 pub use test_requests::{Test, finish_test, postpone_test, start_tests};
 pub use totals::{Tally, TallyKey, add_totals};
-pub use unsent::{cancel, cancel_erased, fail_unsent, give_back, give_back_unknown};
+pub use unsent::{cancel, cancel_erased, fail_unsent, release, release_unknown};
 
 use hooks_core::db::{Connection, DaySql, FromRow, transaction};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
@@ -88,7 +88,7 @@ hooks_core::statements! {
         "select * from hooks_relay.measure_subscriptions(
              array[$subscription_id::text], $max_due, $max_waiting_retries, $max_waiting)";
     WITH_WORK = include_str!("with_work.sql");
-    REPORT_SET_ASIDE = include_str!("report_set_aside.sql");
+    REPORT_QUARANTINED = include_str!("report_quarantined.sql");
     LOAD_SUBSCRIPTIONS = include_str!("load_subscriptions.sql");
     ADVANCE_KEYS = include_str!("advance_keys.sql");
     CLAIM_DUE = include_str!("claim_due.sql");
@@ -140,11 +140,11 @@ hooks_core::statements! {
     RECORD_LATE = include_str!("record_late.sql");
     RECORD_OWNED = include_str!("record_owned.sql");
     ADD_TOTALS = include_str!("add_totals.sql");
-    GIVE_BACK = include_str!("give_back.sql");
+    RELEASE = include_str!("release.sql");
     CANCEL = include_str!("cancel.sql");
     CANCEL_ERASED = include_str!("cancel_erased.sql");
     LOCK_CURSORS = include_str!("lock_cursors.sql");
-    GIVE_BACK_UNKNOWN = include_str!("give_back_unknown.sql");
+    RELEASE_UNKNOWN = include_str!("release_unknown.sql");
     /// Marks deliveries as failed whose event no longer exists. Records no attempt, because no
     /// request was sent.
     FAIL_UNSENT =

@@ -37,7 +37,7 @@ owned as (
         unsent_total = delivery.unsent_total + (not result.sent)::int,
         unsent_history = case
             when result.sent then delivery.unsent_history
-            else hooks_relay.with_unsent_try(
+            else hooks_relay.with_unsent_failure(
                 delivery.unsent_history,
                 delivery.attempts + delivery.unsent_total + 1,
                 now() - result.age_ms * interval '1 millisecond',

@@ -1,6 +1,6 @@
 //! Finds the subscriptions that have work, and reads their settings and states.
 
-use super::{CONFIRM, DISABLE, Error, REPORT_SET_ASIDE, WITH_WORK};
+use super::{CONFIRM, DISABLE, Error, REPORT_QUARANTINED, WITH_WORK};
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::query;
@@ -55,15 +55,15 @@ pub async fn with_work(
     Ok(rows.into_iter().map(|row| row.subscription_id).collect())
 }
 
-/// Stores the errors for which subscriptions are set aside. None says that one no longer is.
-pub async fn report_set_aside(
+/// Stores the errors for which subscriptions are quarantined. None says that one no longer is.
+pub async fn report_quarantined(
     connection: &Connection,
     errors: &BTreeMap<&SubscriptionId, Option<&str>>,
 ) -> Result<(), Error> {
     let subscription_ids: Vec<&SubscriptionId> = errors.keys().copied().collect();
     let errors: Vec<Option<&str>> = errors.values().copied().collect();
 
-    let query = query!(REPORT_SET_ASIDE {
+    let query = query!(REPORT_QUARANTINED {
         subscription_ids,
         errors
     });

@@ -3,7 +3,7 @@
 
 use super::claimed::ClaimedDelivery;
 use super::{
-    CANCEL, CANCEL_ERASED, Error, FAIL_UNSENT, GIVE_BACK, GIVE_BACK_UNKNOWN, lock_cursors,
+    CANCEL, CANCEL_ERASED, Error, FAIL_UNSENT, RELEASE, RELEASE_UNKNOWN, lock_cursors,
     under_cursor_locks,
 };
 use hooks_core::db::{Connection, transaction};
@@ -11,14 +11,14 @@ use hooks_core::event::delivery::{DeliveryId, FailureReason, SubscriptionId};
 use hooks_core::query;
 use uuid::Uuid;
 
-/// Gives claims back, so that their deliveries are due again. Returns how many claims were still
+/// Releases claims, so that their deliveries are due again. Returns how many claims were still
 /// valid.
-pub async fn give_back(
+pub async fn release(
     connection: &Connection,
     delivery_ids: &[DeliveryId],
     tokens: &[Uuid],
 ) -> Result<usize, Error> {
-    let query = query!(GIVE_BACK {
+    let query = query!(RELEASE {
         delivery_ids,
         tokens
     });
@@ -54,8 +54,8 @@ pub async fn cancel_erased(
     Ok(())
 }
 
-/// Gives back the claims of a commit whose outcome is unknown. Returns how many there were.
-pub async fn give_back_unknown(
+/// Releases the claims of a commit whose outcome is unknown. Returns how many there were.
+pub async fn release_unknown(
     connection: &Connection,
     subscription_ids: &[SubscriptionId],
     tokens: &[Uuid],
@@ -64,7 +64,7 @@ pub async fn give_back_unknown(
         // This waits until the interrupted commit has either succeeded or failed.
         lock_cursors(connection, subscription_ids).await?;
 
-        let query = query!(GIVE_BACK_UNKNOWN {
+        let query = query!(RELEASE_UNKNOWN {
             subscription_ids,
             tokens
         });

@@ -1,33 +1,33 @@
--- Updates the health of receivers after a batch of tries. lock_cursors.sql must run before, in the
+-- Updates the health of receivers after a batch of results. lock_cursors.sql must run before, in the
 -- same transaction. Returns the subscriptions whose outage has ended, and the active ones that have
 -- failed for so long that they must be disabled.
 with
--- Compares each subscription's tries with its stored health. `failures` counts the tries after the
+-- Compares each subscription's results with its stored health. `failures` counts the results after the
 -- last success. `status`, `error` and `is_down` describe the last of them.
 health as (
-    select tries.*,
+    select results.*,
         -- A shorter outage needs no help, because the first retries come within a minute.
         case
-            when tries.succeeded
+            when results.succeeded
                 and stored.failing_since <= clock_timestamp() - interval '1 minute'
             then stored.failing_since
         end as outage_since,
         -- After five minutes, an outage also raises an alert and suspends the lag.
-        tries.succeeded
+        results.succeeded
             and stored.failing_since <= clock_timestamp() - interval '5 minutes' as recovered,
         stored.state = 'active'
-            and not tries.succeeded
+            and not results.succeeded
             and stored.failing_since
                 < clock_timestamp() - $disable_after_seconds::float8 * interval '1 second'
             as has_failed_too_long,
-        not tries.succeeded
+        not results.succeeded
             and stored.failing_since is not null
             and stored.probe_at is not null as is_probed
     from unnest(
         $subscription_ids::text[], $succeeded::bool[], $failures::int[], $statuses::int[],
         $errors::text[], $is_down::bool[], $retry_after_seconds::float8[]
-    ) as tries (id, succeeded, failures, status, error, is_down, retry_after)
-    join hooks_relay.subscription_cursors stored on stored.subscription_id = tries.id
+    ) as results (id, succeeded, failures, status, error, is_down, retry_after)
+    join hooks_relay.subscription_cursors stored on stored.subscription_id = results.id
 ),
 
 -- Stores the new health, and schedules a probe if the receiver is down.

@@ -2,8 +2,8 @@
 
 use crate::support::claims::claim_concurrently;
 use crate::support::rig::{
-    Rig, SOURCE, claim, claim_request, claim_up_to, count_claims_of, give_back, only_claim, record,
-    record_all, success,
+    Rig, SOURCE, claim, claim_request, claim_up_to, count_claims_of, only_claim, record,
+    record_all, release, success,
 };
 use hooks_core::config::{Service, parse};
 use hooks_core::db::PROTOCOL_VERSION;
@@ -66,7 +66,7 @@ async fn locked_delivery_is_skipped() {
             [&other.id]
         );
 
-        give_back(&connection, &claims).await;
+        release(&connection, &claims).await;
         holder.batch_execute("rollback").await.expect("rollback");
     }
 }
@@ -317,7 +317,7 @@ async fn unproven_subscriptions_get_one_delivery_and_a_share_of_the_rest() {
 
         let counts = [&held, &other, &proven].map(|id| count_claims_of(&batch.claims, id));
         assert_eq!(counts, expected, "{more}");
-        give_back(&connection, &batch.claims).await;
+        release(&connection, &batch.claims).await;
     }
 }
 
@@ -330,7 +330,7 @@ async fn events_and_retries_of_a_paused_source_wait() {
 
     // One delivery is due, and one event has no delivery yet.
     let connection = rig.connection().await;
-    give_back(&connection, &claim_up_to(&connection, 1).await).await;
+    release(&connection, &claim_up_to(&connection, 1).await).await;
     rig.events(1).await;
 
     let mut paused = claim_request(10);
@@ -440,7 +440,7 @@ async fn retries_that_left_room_for_a_new_event_are_looked_at_again_at_once() {
     let id = rig.subscribe("one", "http://127.0.0.1:9/").await;
     let connection = rig.connection().await;
     rig.events(9).await;
-    give_back(&connection, &claim_up_to(&connection, 9).await).await;
+    release(&connection, &claim_up_to(&connection, 9).await).await;
     rig.db
         .execute(
             "update deliveries set attempts = 1, cycle_attempts = 1",

@@ -4,7 +4,7 @@ use crate::support::compaction::{MIB, MixedDay};
 use crate::support::maintenance::count;
 
 #[tokio::test]
-async fn space_is_given_back_once_no_snapshot_or_reader_needs_the_day() {
+async fn space_is_reclaimed_once_no_snapshot_or_reader_needs_the_day() {
     let day = MixedDay::new("10 days").await;
     let reader = day.db.client().await;
 

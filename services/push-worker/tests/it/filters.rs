@@ -188,7 +188,7 @@ async fn replay_respects_the_filter_even_if_it_is_unreadable() {
 }
 
 #[tokio::test]
-async fn at_most_a_thousand_deliveries_wait_for_their_first_try() {
+async fn at_most_a_thousand_deliveries_wait_for_their_first_attempt() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let id = subscribe(

@@ -1,7 +1,7 @@
-//! The readiness of a worker that has set subscriptions aside (invariant
+//! The readiness of a worker that has quarantined subscriptions (invariant
 //! "subscriptions are isolated").
 
-use crate::support::readiness::{DELIVERED, SET_ASIDE, is_ready, until_ready};
+use crate::support::readiness::{DELIVERED, QUARANTINED, is_ready, until_ready};
 use crate::support::rig::Rig;
 use hooks_testkit::receiver::Receiver;
 
@@ -18,7 +18,7 @@ async fn worker_is_not_ready_while_no_claim_succeeds() {
         .await;
     rig.events(1).await;
     // The worker stores this after an empty claim has succeeded.
-    rig.db.wait_for(SET_ASIDE, "2").await;
+    rig.db.wait_for(QUARANTINED, "2").await;
     assert!(!is_ready(&worker));
 
     rig.run("grant insert on deliveries to hooks_push_worker")

@@ -1,7 +1,7 @@
 //! Failing receivers, rate limits, system events and metrics.
 
 use crate::support::rig::{
-    ALERT_TEXTS, Rig, SOURCE, claim_one, claim_up_to, final_failure, give_back, record, retryable,
+    ALERT_TEXTS, Rig, SOURCE, claim_one, claim_up_to, final_failure, record, release, retryable,
     tester,
 };
 use hooks_inspector_domain::push::{deliveries, subscriptions};
@@ -196,7 +196,7 @@ async fn delivery_of_a_deleted_event_fails_without_a_request() {
     rig.events(1).await;
     let connection = rig.connection().await;
     let claims = claim_up_to(&connection, 1).await;
-    give_back(&connection, &claims).await;
+    release(&connection, &claims).await;
     rig.db
         .execute("delete from events where source = $1", &[&SOURCE])
         .await;

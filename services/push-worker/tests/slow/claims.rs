@@ -1,7 +1,7 @@
 //! Conformance: claiming (services/push-worker/README.md, "Conformance").
 
 use crate::support::claims::claim_concurrently;
-use crate::support::rig::{Rig, claim, claim_request, claim_up_to, give_back, record, success};
+use crate::support::rig::{Rig, claim, claim_request, claim_up_to, record, release, success};
 use hooks_core::event::delivery::DeliveryId;
 use std::collections::BTreeSet;
 
@@ -93,7 +93,7 @@ async fn lost_claims_are_taken_over_together_once_and_then_one_at_a_time() {
     );
 
     record(&connection, success(&second[0])).await;
-    give_back(&connection, &claim_up_to(&connection, 30).await).await;
+    release(&connection, &claim_up_to(&connection, 30).await).await;
     let healed = rig
         .db
         .query_one("select count(*) from deliveries where lost_claims = 0", &[])

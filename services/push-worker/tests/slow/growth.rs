@@ -2,7 +2,7 @@
 //! of one subscription does not slow down others.
 
 use crate::support::rig::{
-    Rig, SOURCE, backlog_size, claim_request, claim_up_to, count_claims_of, give_back,
+    Rig, SOURCE, backlog_size, claim_request, claim_up_to, count_claims_of, release,
 };
 use hooks_core::db::{Connection, ConnectionOptions, PROTOCOL_VERSION, Sql, Target, connect};
 use hooks_core::event::delivery::SubscriptionId;
@@ -302,7 +302,7 @@ async fn plan_for_an_empty_table_does_not_read_finished_deliveries() {
 
     // The session keeps the plans of its first claim.
     let connection = rig.claiming_session().await;
-    give_back(&connection, &claim_up_to(&connection, 1).await).await;
+    release(&connection, &claim_up_to(&connection, 1).await).await;
     rig.run(
         "insert into deliveries (id, subscription_id, source, sequence, received_at, state, completed_at)
          select 'dlv_' || n, subscription_id, source, -n, now(), 'delivered', now()
@@ -332,7 +332,7 @@ async fn deliveries_of_a_slow_claim_are_checked_again_together() {
 
     // Old events of returned claims are loaded after their subscriptions were confirmed.
     let connection = rig.connection().await;
-    give_back(&connection, &claim_up_to(&connection, 200).await).await;
+    release(&connection, &claim_up_to(&connection, 200).await).await;
     let url = rig.db.url_for("push_worker");
     let proxy = Proxy::to_database(&url).await;
     let loading = proxy.pause_when(At::statement("store::FETCH_EVENTS"), gate.clone());

@@ -124,14 +124,14 @@ async fn bulk_retry_sees_newer_events_from_before_debounce() {
 }
 
 #[tokio::test]
-async fn stale_token_gives_nothing_back() {
+async fn stale_token_releases_nothing() {
     let steps = [
         Read(0),
         Write(0),
         Claim(0, 1),
         LoseLeases(0),
         Claim(1, 1),
-        GiveBack(0),
+        Release(0),
     ];
     play(10, 1, &steps.map(Run)).await;
 }

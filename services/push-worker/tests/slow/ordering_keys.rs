@@ -3,7 +3,7 @@
 use crate::support::again;
 use crate::support::keyed::{KeyedSubscription, WorkerProcesses, sequence_and_attempt};
 use crate::support::rig::{
-    SOURCE, claim_one, claim_request, claim_up_to, final_failure, give_back, only_claim, record,
+    SOURCE, claim_one, claim_request, claim_up_to, final_failure, only_claim, record, release,
     retryable, success, tester,
 };
 use futures_util::future::join_all;
@@ -251,7 +251,7 @@ async fn removing_the_setting_or_the_subscription_ends_all_waiting() {
         } else {
             keyed.change(json!({"ordering_key": null})).await;
             again::retry(&keyed.operator, &first.id).await;
-            give_back(&keyed.worker, &keyed.claims([1, 3, 4]).await).await;
+            release(&keyed.worker, &keyed.claims([1, 3, 4]).await).await;
         }
 
         assert_eq!(keyed.count(CHANGED_KEYS).await, 0);

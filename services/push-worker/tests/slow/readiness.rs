@@ -1,7 +1,7 @@
-//! The readiness of a worker that has set subscriptions aside (invariant
+//! The readiness of a worker that has quarantined subscriptions (invariant
 //! "subscriptions are isolated").
 
-use crate::support::readiness::{DELIVERED, SET_ASIDE, is_ready, until_ready};
+use crate::support::readiness::{DELIVERED, QUARANTINED, is_ready, until_ready};
 use crate::support::rig::{Rig, SOURCE};
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::receiver::Receiver;
@@ -19,11 +19,11 @@ async fn worker_is_ready_while_one_subscription_fails_and_another_works() {
 
     let worker = rig.worker("").await;
     rig.db.wait_for(DELIVERED, "1").await;
-    rig.db.wait_for(SET_ASIDE, "1").await;
+    rig.db.wait_for(QUARANTINED, "1").await;
     until_ready(&worker).await;
 
     // The report is renewed after three seconds, in which more trials fail.
-    let expiry = "select max(set_aside_expires_at)::text from subscription_cursors";
+    let expiry = "select max(quarantine_expires_at)::text from subscription_cursors";
     let first: String = rig.db.query_one(expiry, &[]).await.get(0);
     let is_renewed = format!("select ({expiry}) <> '{first}'");
     rig.db.wait_for(&is_renewed, "true").await;
@@ -48,6 +48,6 @@ async fn worker_is_ready_while_its_only_subscription_waits_for_a_lock() {
     vacuum.batch_execute(&lock).await.expect("the lock");
 
     let worker = rig.worker("").await;
-    rig.db.wait_for(SET_ASIDE, "1").await;
+    rig.db.wait_for(QUARANTINED, "1").await;
     until_ready(&worker).await;
 }

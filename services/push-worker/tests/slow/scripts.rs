@@ -93,12 +93,7 @@ async fn delivery_without_a_turn_returns_to_the_queue_and_spends_nothing() {
     // Two children need three seconds for these scripts, but the lease allows a wait of one.
     let _worker = start(&rig, &format!("lease: 41s, {LONG_WAIT}")).await;
 
-    wait_for(
-        &rig,
-        1,
-        "due_reason = 'given_back' and attempts + unsent = 0",
-    )
-    .await;
+    wait_for(&rig, 1, "due_reason = 'released' and attempts + unsent = 0").await;
     wait_for(
         &rig,
         6,

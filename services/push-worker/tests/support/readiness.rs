@@ -3,8 +3,8 @@
 use super::rig::Worker;
 use hooks_testkit::{TIMEOUT, until};
 
-pub const SET_ASIDE: &str =
-    "select count(*) from subscription_cursors where set_aside_error is not null";
+pub const QUARANTINED: &str =
+    "select count(*) from subscription_cursors where quarantine_error is not null";
 pub const DELIVERED: &str = "select count(*) from deliveries where state = 'delivered'";
 
 pub fn is_ready(worker: &Worker) -> bool {

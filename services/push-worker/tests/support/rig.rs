@@ -205,7 +205,7 @@ impl Rig {
             .expect("a claim")
             .claims;
         assert_eq!(claims.len(), count);
-        give_back(&connection, &claims).await;
+        release(&connection, &claims).await;
         claims
     }
 
@@ -543,10 +543,10 @@ pub fn only_claim(batch: Batch) -> ClaimedDelivery {
     claimed
 }
 
-pub async fn give_back(connection: &Connection, claims: &[ClaimedDelivery]) {
+pub async fn release(connection: &Connection, claims: &[ClaimedDelivery]) {
     let (ids, tokens): (Vec<_>, Vec<_>) = claims.iter().map(|c| (c.id.clone(), c.token)).unzip();
     assert_eq!(
-        store::give_back(connection, &ids, &tokens)
+        store::release(connection, &ids, &tokens)
             .await
             .expect("give back"),
         claims.len()

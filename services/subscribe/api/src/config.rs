@@ -13,9 +13,9 @@ const DEFAULT_STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The fewest connections that work: one each for LISTEN, new events and the pool.
 const MIN_CONNECTIONS: u64 = 3;
-/// The default connections besides catch-up reads: two for LISTEN and new events, and four for
+/// The default connections besides backfill reads: two for LISTEN and new events, and four for
 /// other requests.
-const CONNECTIONS_BESIDES_CATCH_UP: usize = 6;
+const CONNECTIONS_BESIDES_BACKFILL: usize = 6;
 
 /// The settings in the section `subscribe`.
 #[derive(Debug, Clone)]
@@ -25,7 +25,7 @@ pub struct SubscribeSettings {
     /// The bytes of the cache with the newest events of a source.
     pub ring_bytes: u64,
     /// The concurrent reads for listeners that are behind, 1 to 1,024.
-    pub catch_up_reads: usize,
+    pub backfill_reads: usize,
     /// The connections that one process opens at most.
     pub max_connections: u32,
     /// Clients that read nothing for this long are disconnected.
@@ -37,14 +37,14 @@ pub struct SubscribeSettings {
 impl SubscribeSettings {
     /// Reads the section. The table collects the errors.
     pub fn read(table: Table<'_>) -> Self {
-        let catch_up_reads = table.count("catch_up_reads", 1, 1024).unwrap_or(16) as usize;
+        let backfill_reads = table.count("backfill_reads", 1, 1024).unwrap_or(16) as usize;
         let settings = Self {
             keepalive: table.duration("keepalive").unwrap_or(DEFAULT_KEEPALIVE),
             ring_bytes: table.size("ring_bytes").unwrap_or(DEFAULT_RING_BYTES),
-            catch_up_reads,
+            backfill_reads,
             max_connections: table.max_connections(
                 MIN_CONNECTIONS,
-                catch_up_reads + CONNECTIONS_BESIDES_CATCH_UP,
+                backfill_reads + CONNECTIONS_BESIDES_BACKFILL,
             ),
             stall_timeout: table
                 .duration("stall_timeout")

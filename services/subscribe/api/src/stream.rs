@@ -48,7 +48,7 @@ pub enum Comment {
     /// Comes at the announced interval, also on busy streams.
     #[display("keepalive")]
     Keepalive,
-    /// The first drain skipped these events as stale.
+    /// The initial backfill skipped these events as stale.
     #[display("skipped {} stale events {}..{}", _0.count, _0.first, _0.last)]
     Skipped(MissedEvents),
     /// Retention deleted these events before the client reconnected.
@@ -78,7 +78,7 @@ text_enum! {
     NoticeReason {
         /// The stream starts.
         Start = "start",
-        /// The first drain skipped events as stale.
+        /// The initial backfill skipped events as stale.
         Skipped = "skipped",
         /// Retention deleted events before the client reconnected.
         Expired = "expired",

@@ -1,5 +1,5 @@
 //! The pinned connection that reads heads, new events and replays. It bypasses the pool, which
-//! checks a connection before each use and may be busy with catch-up reads.
+//! checks a connection before each use and may be busy with backfill reads.
 
 use hooks_core::db::{Connection, ConnectionOptions, Target, connect, describe};
 use hooks_core::timing::backoff::ReconnectBackoff;

@@ -51,7 +51,7 @@ use uuid::Uuid;
 /// connection.
 const LOAD_WAIT: Duration = Duration::from_secs(3);
 /// The memory for the pages of listeners that are behind. One client's part is enough for the
-/// default of `catch_up_reads`.
+/// default of `backfill_reads`.
 const PAGE_MEMORY_BYTES: usize = 64 << 20;
 /// The memory for the copies of large messages from the ring. One client's part holds 24 of the
 /// largest.
@@ -61,7 +61,7 @@ const MESSAGE_MEMORY_BYTES: usize = 32 << 20;
 pub struct HubSettings {
     pub ring_bytes: u64,
     pub ring_idle: Duration,
-    pub catch_up_reads: usize,
+    pub backfill_reads: usize,
     pub target: Target,
     /// The database for LISTEN. None if the service only polls.
     pub listen_target: Option<Target>,
@@ -81,10 +81,10 @@ pub struct Hub {
     database: Database,
     link: Link,
     /// Limits the concurrent reads for listeners that are behind.
-    catch_up: Arc<Semaphore>,
+    backfill_permits: Arc<Semaphore>,
     /// Limits the pages of listeners.
     pub page_memory: Quota,
-    /// Limits the copies of large messages. It is separate, so that catch-up delays no new event.
+    /// Limits the copies of large messages. It is separate, so that backfill delays no new event.
     pub message_memory: Quota,
     metrics: SubscribeMetrics,
     shutdown: CancellationToken,
@@ -111,7 +111,7 @@ impl Hub {
             rules: Mutex::default(),
             is_loaded: watch::Sender::new(false),
             link: Link::new(settings.target.clone()),
-            catch_up: Arc::new(Semaphore::new(settings.catch_up_reads)),
+            backfill_permits: Arc::new(Semaphore::new(settings.backfill_reads)),
             page_memory: Quota::of_memory("memory for streams that catch up", PAGE_MEMORY_BYTES),
             message_memory: Quota::of_memory("memory for streams", MESSAGE_MEMORY_BYTES),
             database,
@@ -309,17 +309,17 @@ impl Hub {
     }
 
     /// Reads the next page for a listener whose cursor is older than the ring. Waits for memory and
-    /// a free catch-up slot, and retries until it succeeds.
+    /// a free backfill slot, and retries until it succeeds.
     pub fn read_page(&self, client: Uuid, request: PageRequest) -> AbortOnDropHandle<ReservedPage> {
         let reading = read_page_with_retries(
             self.database.clone(),
-            Arc::clone(&self.catch_up),
+            Arc::clone(&self.backfill_permits),
             self.metrics.clone(),
             request,
         );
 
         let quota = self.page_memory.clone();
-        let gauge = self.metrics.catch_up_waiting.clone();
+        let gauge = self.metrics.backfill_waiting.clone();
         self.database.spawn(async move {
             let waiting = GaugeGuard::in_gauge(&gauge);
             let memory = quota.take(client, memory::PAGE_ESTIMATE_BYTES).await;
@@ -385,7 +385,7 @@ async fn read_page_with_retries(
     let mut pause = ReconnectBackoff::default();
     loop {
         let result = {
-            let _waiting = GaugeGuard::in_gauge(&metrics.catch_up_waiting);
+            let _waiting = GaugeGuard::in_gauge(&metrics.backfill_waiting);
             // The semaphore is never closed.
             let _permit = permits.acquire().await;
             let request = request.clone();
@@ -396,11 +396,11 @@ async fn read_page_with_retries(
 
         match result {
             Ok(page) => {
-                metrics.catch_up_reads.inc();
+                metrics.backfill_reads.inc();
                 return page;
             }
             Err(error) => {
-                metrics.catch_up_failures.inc();
+                metrics.backfill_failures.inc();
                 log::debug!(source:% = request.source; "reading the log failed, retrying: {error}");
             }
         }

@@ -60,7 +60,7 @@ pub fn table() -> [Route; 7] {
             "Stream the events of a source",
             "An endless stream of server-sent events: first what is stored after the cursor, then \
              new events as they arrive. The `data` of each message is an `Event`, its `id` the \
-             event's sequence. The first drain skips stale events.",
+             event's sequence. The initial backfill skips stale events.",
         ),
         Route::get("/subscribe/{source}/count", events::count, "countEvents").about(
             "Count the stored events after a sequence",

@@ -1,4 +1,4 @@
-//! The ten cases of the catch-up policy (stream.md, "Catch-up"), with the clock fixed at noon.
+//! The ten cases of the backfill policy (stream.md, "Backfill"), with the clock fixed at noon.
 
 use crate::support::log::lines_about;
 use crate::support::{Setup, TestApp, sequences, sequences_until, signed_event};
@@ -34,8 +34,8 @@ fn signed(seconds_ago: i64) -> NewEvent<'static> {
     signed_event(Some(NOON - Duration::seconds(seconds_ago)))
 }
 
-/// The number of completed first drains.
-const DRAINS: &str = "hooks_subscribe_initial_drains_total{source=\"render\"}";
+/// The number of completed initial backfills.
+const DRAINS: &str = "hooks_subscribe_initial_backfills_total{source=\"render\"}";
 
 /// The age in seconds of an event outside the five-minute window.
 const STALE: i64 = 600;
@@ -50,7 +50,7 @@ async fn relay_with(seconds_ago: &[i64]) -> TestApp {
     relay
 }
 
-/// The events that a new listener gets in its first drain. A stale event appended afterwards marks
+/// The events that a new listener gets in its initial backfill. A stale event appended afterwards marks
 /// the end, because only a live stream sends it.
 async fn backfilled(relay: &TestApp) -> Vec<i64> {
     let before = relay.metric(DRAINS).await;
@@ -160,7 +160,7 @@ async fn backfill_case_09_a_skip_is_logged_without_body_or_signature() {
     let expected = [
         ("age", "600s"),
         ("delivery_id", "msg_logged"),
-        ("message", "skipping a stale event in a first drain"),
+        ("message", "skipping a stale event in an initial backfill"),
         ("seq", "1"),
         ("skew_window", "300s"),
         ("source", "case-nine"),

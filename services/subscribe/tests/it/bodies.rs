@@ -165,7 +165,7 @@ async fn fetched_event_includes_deliveries_and_duplicates() {
         "{duplicates}"
     );
 
-    // The first drain skips the event as stale, so compare with the message of a fresh one.
+    // The initial backfill skips the event as stale, so compare with the message of a fresh one.
     relay.writer.append_quietly(&fresh_event()).await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     let streamed = stream.next_message(TIMEOUT).await.json();

@@ -148,7 +148,7 @@ async fn replays_have_no_id_and_keepalives_are_the_only_comments() {
         })
         .await;
     let mut stream = relay.listen(BOTH).await;
-    let drains_metric = "hooks_subscribe_initial_drains_total{source=\"github\"}";
+    let drains_metric = "hooks_subscribe_initial_backfills_total{source=\"github\"}";
     relay
         .wait_metric(drains_metric, |drains| drains == 1.0)
         .await;

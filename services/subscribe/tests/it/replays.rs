@@ -105,7 +105,7 @@ async fn replays_requested_before_startup_are_ignored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replay_waits_for_the_end_of_a_first_drain() {
+async fn replay_waits_for_the_end_of_an_initial_backfill() {
     let db = TestDb::create().await;
     let url = db.url_for("subscribe");
     let proxy = Proxy::to_database(&url).await;

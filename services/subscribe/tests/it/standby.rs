@@ -6,7 +6,7 @@ use crate::support::{now, sequences, sequences_until, signed_event};
 use serde_json::Value;
 
 #[tokio::test]
-async fn first_drain_is_complete_while_the_standby_lags() {
+async fn initial_backfill_is_complete_while_the_standby_lags() {
     let app = StandbyApp::start().await;
     app.append(20).await;
     app.until_used(20).await;
@@ -17,7 +17,7 @@ async fn first_drain_is_complete_while_the_standby_lags() {
         .await
         .expect("pause the replay");
 
-    // If the first drain ended where the standby ends, the stale events would follow as live ones.
+    // If the initial backfill ended where the standby ends, the stale events would follow as live ones.
     let stale = signed_event(Some(now() - time::Duration::HOUR));
     for _ in 0..10 {
         app.relay.writer.append(&stale).await;

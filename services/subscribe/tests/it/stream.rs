@@ -113,7 +113,7 @@ async fn busy_stream_gets_keepalives() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn comments_come_after_the_messages_of_the_first_drain() {
+async fn comments_come_after_the_messages_of_the_initial_backfill() {
     // Longer than a slow read, which would cause a keepalive too.
     let settings = "subscribe: {keepalive: 5s, stall_timeout: 60s}\n";
     let relay = Setup {
@@ -252,7 +252,7 @@ async fn reader_from_the_start_crosses_days_and_gaps_into_the_ring() {
     let live = relay.writer.append(&fresh_event()).await;
     assert_eq!(live, raised + 1);
     assert_eq!(sequences(&mut stream, 1).await, vec![raised + 1]);
-    assert!(relay.metric("hooks_subscribe_catch_up_reads_total").await >= 8.0);
+    assert!(relay.metric("hooks_subscribe_backfill_reads_total").await >= 8.0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -275,7 +275,7 @@ async fn newest_events_are_served_from_the_ring_alone() {
     }
 
     assert_eq!(
-        relay.metric("hooks_subscribe_catch_up_reads_total").await,
+        relay.metric("hooks_subscribe_backfill_reads_total").await,
         0.0
     );
     drop(first);
@@ -350,7 +350,7 @@ async fn many_listeners_share_one_read() {
     let reads = relay.metric("hooks_subscribe_head_reads_total").await - before;
     assert!(reads <= 20.0 + polls, "{reads} reads for 20 events");
     assert_eq!(
-        relay.metric("hooks_subscribe_catch_up_reads_total").await,
+        relay.metric("hooks_subscribe_backfill_reads_total").await,
         0.0
     );
     let sent = relay

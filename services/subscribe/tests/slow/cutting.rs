@@ -42,7 +42,7 @@ async fn slow_reader_gets_every_event() {
     // The ring holds only the last seven events; the others come from the database.
     let all: Vec<i64> = (1..=100).collect();
     assert_eq!(sequences(&mut slow, 100).await, all);
-    assert!(relay.metric("hooks_subscribe_catch_up_reads_total").await > 0.0);
+    assert!(relay.metric("hooks_subscribe_backfill_reads_total").await > 0.0);
     assert_eq!(
         relay
             .metric("hooks_subscribe_cuts_total{reason=\"stalled\"}")

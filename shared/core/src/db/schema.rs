@@ -4,7 +4,7 @@ use super::connection::Connection;
 use crate::query;
 
 /// The newest migration that this build knows.
-pub const SCHEMA_VERSION: i32 = 14;
+pub const SCHEMA_VERSION: i32 = 15;
 
 /// The claim protocol of this build (invariant "outdated workers do nothing" in
 /// services/push-worker/README.md).

@@ -232,7 +232,7 @@ fn incomplete_settings_name_their_key() {
     }
 }
 
-/// Catch-up would skip an event with a signed time of an hour ago, and push would try to renew it.
+/// Backfill would skip an event with a signed time of an hour ago, and push would try to renew it.
 #[test]
 fn key_set_that_accepts_every_customer_gets_a_warning() {
     let acme = json!({

@@ -40,7 +40,7 @@ struct Expectation {
     duplicates: Option<String>,
     /// For each alternative, the maximum age and the maximum time in the future, in seconds.
     limits: Vec<Option<(Option<i64>, Option<i64>)>>,
-    /// From what age in seconds catch-up skips an event, if that is less than the maximum age.
+    /// From what age in seconds backfill skips an event, if that is less than the maximum age.
     stale_after: Option<i64>,
     body_size_limit: Option<u64>,
     /// Where the provider publishes its keys. Recorded requests bring their own.
@@ -355,7 +355,7 @@ fn every_preset_matches_the_providers_documentation() {
     }
 }
 
-/// Listeners skip stale events on their first drain. They must use the same limit as ingest, unless
+/// Listeners skip stale events on their initial backfill. They must use the same limit as ingest, unless
 /// another is expected.
 #[test]
 fn max_age_is_the_limit_that_each_preset_enforces() {

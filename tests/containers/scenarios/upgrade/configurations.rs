@@ -2,7 +2,7 @@
 
 use super::releases::{self, SERVICES};
 use crate::report::say;
-use crate::stack::tag;
+use crate::stack::{Stack, tag};
 
 /// The previous release's `deploy/`, which `.ci/containers upgrade` extracts.
 const PREVIOUS_DEPLOY: &str = "./target/previous/deploy";
@@ -13,9 +13,20 @@ const SHIPPED_FILES: [&str; 4] = [
     "helm/hooks.yaml",
 ];
 
+/// Copies `unusual.yaml` with the one key that the upgrade guide renames, and returns its path.
+fn with_new_key_names(stack: &Stack) -> &'static str {
+    let path = "./target/previous/unusual.yaml";
+    let old_text = include_str!("../../upgrade/unusual.yaml");
+    let new_text = old_text.replace("catch_up_reads:", "backfill_reads:");
+    std::fs::write(stack.root().join(path), new_text).expect("a writable folder");
+    path
+}
+
 /// Every service must become ready with unusual settings, and with each shipped file.
 pub async fn upgrade_needs_no_change_of_configuration() {
     let stack = releases::start_previous("unusual.yaml").await;
+    let new_file = with_new_key_names(&stack);
+    let stack = stack.set("HOOKS_CONFIG_FILE", new_file);
     let mut stack = releases::upgrade(stack).await;
 
     stack = stack.set("HOOKS_SECRETS_FOLDER", "./tests/containers/upgrade/secrets");

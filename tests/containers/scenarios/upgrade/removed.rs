@@ -149,6 +149,8 @@ async fn assert_converted(stack: &Stack) {
         "event.replay event.replay event.replay_to_listeners delivery.retry \
          event.replay_to_listeners"
     );
+    let to_forwarder = "select count(*) from audit where details = '{\"own_forwarder\": true}'";
+    assert_eq!(stack.psql(to_forwarder).await, "1");
     stack.hooksctl(&["audit", "list"]).await;
     stack.hooksctl(&["status"]).await;
 }

@@ -12,6 +12,12 @@ const HANDSHAKE_SECRET: &str = "from-the-handshake";
 /// The HMAC of `{}` with that secret.
 const ASANA_SIGNATURE: &str = "674d5c5c138461430b6e5072c71ed3118e484a185a2501c07415ce24bd3a51d9";
 
+/// Stores values that 1.2.0 writes only after a shutdown, or after some minutes.
+const OLD_VALUES: &str = "update deliveries set due_reason = 'given_back';
+    insert into samples (series, subject, at, value)
+    values ('sequence', 'demo', now() - interval '1 day', 7),
+        ('total', 'sequence', now() - interval '1 day', 7)";
+
 /// Settings and audit entries get their new names, and all secrets can still be decrypted.
 pub async fn upgrade_converts_renamed_settings_and_keeps_secrets() {
     let stack = releases::start_previous("backlog.yaml").await;
@@ -21,9 +27,11 @@ pub async fn upgrade_converts_renamed_settings_and_keeps_secrets() {
     load::send(stack.ingest(), "before", 1, 1).await;
     ledger::until_delivered(&stack, 1, TIMEOUT).await;
     let export = stack.hooksctl(&["events", "export", "demo"]).await;
+    stack.psql(OLD_VALUES).await;
 
     let stack = releases::upgrade(stack).await;
 
+    assert_values_are_converted(&stack).await;
     assert_settings_are_converted(&stack).await;
     assert_handshakes_work(&stack).await;
     load::send(stack.ingest(), "after", 1, 1).await;
@@ -88,6 +96,18 @@ async fn add_subscriptions(stack: &Stack) {
 async fn show(stack: &Stack, noun: &str, name: &str) -> Value {
     let output = stack.operate(&[noun, "show", name, "--json"]).await;
     serde_json::from_str(&output).expect("JSON")
+}
+
+async fn assert_values_are_converted(stack: &Stack) {
+    let reason = "select due_reason from deliveries";
+    assert_eq!(stack.psql(reason).await, "released");
+
+    let samples = "select string_agg(series || '/' || subject, ' ' order by series) from samples
+        where at < now() - interval '23 hours'";
+    assert_eq!(
+        stack.psql(samples).await,
+        "event_count/demo total/event_count"
+    );
 }
 
 async fn assert_settings_are_converted(stack: &Stack) {

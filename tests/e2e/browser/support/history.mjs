@@ -19,8 +19,8 @@ export const PAST_SAMPLES = `
     select date_trunc('minute', now()) - make_interval(mins => 1440 - n) as t, n from generate_series(1, 1439) n
     where n not between 400 and 460)
   insert into samples (series, subject, at, value)
-  select 'sequence', 'orders', t, round((n - 1440 + 30 * (sin(n / 90.0) - sin(16)))::numeric) from day
-  union all select 'total', 'sequence', t, round((n - 1440 + 30 * (sin(n / 90.0) - sin(16)))::numeric) from day
+  select 'event_count', 'orders', t, round((n - 1440 + 30 * (sin(n / 90.0) - sin(16)))::numeric) from day
+  union all select 'total', 'event_count', t, round((n - 1440 + 30 * (sin(n / 90.0) - sin(16)))::numeric) from day
   union all select 'total', unnest(array['pending', 'lag_seconds']), t, greatest(0, round((90 * sin(n / 230.0))::numeric)) from day
   union all select 'total', 'rejected', t, greatest(0, round((9 * sin(n / 40.0) - 6)::numeric)) from day
   union all select 'alive', 'push-worker', t, case when n between 700 and 730 then 0 else 1 end from day

@@ -39,8 +39,8 @@ async fn until_delivered(relay: &Relay, count: usize) {
     relay.db.wait_for(delivered, &count.to_string()).await;
 }
 
-/// Waits until exactly these subscriptions are listed as set aside.
-async fn until_set_aside(relay: &Relay, expected: &[&str]) {
+/// Waits until exactly these subscriptions are listed as quarantined.
+async fn until_quarantined(relay: &Relay, expected: &[&str]) {
     until(TIMEOUT, "the list of problems", async || {
         let response = relay.get(ADMIN, "/api/problems").await;
         assert_eq!(response.status, 200, "{}", response.text());
@@ -50,7 +50,7 @@ async fn until_set_aside(relay: &Relay, expected: &[&str]) {
             .as_array()
             .expect("the problems")
             .iter()
-            .filter(|problem| problem["kind"] == "set_aside")
+            .filter(|problem| problem["kind"] == "quarantined")
             .filter_map(|problem| problem["subject"]["name"].as_str())
             .collect();
         if names == expected {
@@ -94,7 +94,7 @@ async fn locked_partition_stops_only_the_subscriptions_that_need_it() {
     vacuum.batch_execute(&lock).await.expect("the lock");
     relay.start(&[Program::PushWorker]).await;
 
-    until_set_aside(&relay, &["a-keyed", "a-plain", "b-keyed", "b-plain", "due"]).await;
+    until_quarantined(&relay, &["a-keyed", "a-plain", "b-keyed", "b-plain", "due"]).await;
     store(&relay, "shop").await;
     let delivered_to_others = "select count(*) from deliveries
         where state = 'delivered'
@@ -105,14 +105,14 @@ async fn locked_partition_stops_only_the_subscriptions_that_need_it() {
     let page: String = relay.db.query_one(page_of_due, &[]).await.get(0);
     for path in ["/", "/subscriptions", "/sources/archive", page.as_str()] {
         until(TIMEOUT, path, async || {
-            relay.get(ADMIN, path).await.text().contains("Set aside")
+            relay.get(ADMIN, path).await.text().contains("Quarantined")
         })
         .await;
     }
 
     vacuum.batch_execute("commit").await.expect("the commit");
     until_delivered(&relay, 6 + 5 * 2).await;
-    until_set_aside(&relay, &[]).await;
+    until_quarantined(&relay, &[]).await;
 }
 
 #[tokio::test]
@@ -130,7 +130,7 @@ async fn failing_statement_stops_no_subscription_at_the_same_position() {
     relay.start(&[Program::PushWorker]).await;
 
     until_delivered(&relay, 2).await;
-    until_set_aside(&relay, &["bad-keyed", "bad-plain"]).await;
+    until_quarantined(&relay, &["bad-keyed", "bad-plain"]).await;
 
     relay
         .db

@@ -136,7 +136,7 @@ async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
     let old = pay(&relay, "live-secret", "old", 200).await;
     relay
         .db
-        .wait_for("select due_reason from deliveries", "given_back")
+        .wait_for("select due_reason from deliveries", "released")
         .await;
     assert!(relay.receiver.requests().is_empty());
 

@@ -286,7 +286,7 @@ pub const INDEPENDENT: &[Case] = &[
         ..ALERTING
     },
     Case {
-        kind: "set_aside",
+        kind: "quarantined",
         cause: &[
             Sql("alter table deliveries add constraint broken check (source <> 'NAME') not valid"),
             Subscribe(""),

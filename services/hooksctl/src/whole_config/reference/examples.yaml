@@ -37,7 +37,7 @@ valid:
   - {retention: forever, dedupe_window: "off", skew_window: 0, body_size_limit: 25MB, trusted_proxies: 10.0.0.0/8}
   - {retention: 1d12h, body_size_limit: 1.5 MiB, listen_database_url: "off", public_url: null, push: null}
   - {retention: "${KEEP:-7d}", body_size_limit: "${LIMIT:-1}MiB", public_url: "${PUBLIC_URL}"}
-  - {ingest: {lanes: "${LANES:-2}", max_connections: "20"}, inspector: {secure_cookies: "${SECURE:-auto}"}}
+  - {ingest: {writers: "${WRITERS:-2}", max_connections: "20"}, inspector: {secure_cookies: "${SECURE:-auto}"}}
   - {inspector: {secure_cookies: true, audit_retention: forever}, push: {retry: {schedule: []}}}
   - sources: {a: {verifier: standard-webhooks, secrets: ["${NEW}", "${OLD}"], paused: "${PAUSED:-false}", methods: GET}}
   - sources: {a: {verifier: "${PRESET:-github}", secret_file: github-secret, secret: null}}
@@ -95,7 +95,7 @@ invalid:
   sources.a.verifier.header: {sources: {a: {verifier: {preset: github, header: X-Signature}, secret: s}}}
   sources.a.verifier.of: {sources: {a: {verifier: {combine: all, of: [github]}, secret: s}}}
   sources.a.verifier.timestamp.max_age: {sources: {a: {verifier: {preset: stripe, timestamp: {max_age: 5m}}, secret: s}}}
-  ingest.lanes: {ingest: {lanes: 65}}
+  ingest.writers: {ingest: {writers: 65}}
   subscribe.allow_origin: {subscribe: {allow_origin: ["https://example.com"]}}
   inspector.secure_cookies: {inspector: {secure_cookies: always}}
   push.retry: {push: {retry: [5s]}}

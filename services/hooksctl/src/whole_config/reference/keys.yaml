@@ -635,7 +635,7 @@ sections:
     read_by: [ingest]
     nullable: true
     keys:
-      lanes:
+      writers:
         unstable: true
         type: integer
         range: [1, 64]
@@ -649,7 +649,7 @@ sections:
         range: [4, 10000]
         default: 13
         about: >-
-          The [database connections](../guides/sizing.md) of one process. The default is `lanes` + 9. With too few,
+          The [database connections](../guides/sizing.md) of one process. The default is `writers` + 9. With too few,
           rejected requests and duplicates are recorded late.
       byte_budget:
         unstable: true
@@ -700,7 +700,7 @@ sections:
         about: >-
           The memory for the newest events of each source with listeners. If it is too small, slower listeners read from
           the database.
-      catch_up_reads:
+      backfill_reads:
         unstable: true
         type: integer
         range: [1, 1024]
@@ -714,7 +714,7 @@ sections:
         range: [3, 10000]
         default: 22
         about: >-
-          The [database connections](../guides/sizing.md) of one process. The default is `catch_up_reads` + 6. With too
+          The [database connections](../guides/sizing.md) of one process. The default is `backfill_reads` + 6. With too
           few, listeners wait to catch up.
 
   - id: inspector
@@ -966,7 +966,7 @@ sections:
         otherwise: "`max_age`"
         read_by: [ingest, subscribe]
         about: >-
-          Catch-up skips events that are older than this or than `max_age`. If it is less than `max_age`, ingest detects duplicates at
+          Backfill skips events that are older than this or than `max_age`. If it is less than `max_age`, ingest detects duplicates at
           least while a signature is valid, whatever `dedupe_window` is.
       sdk_max_age:
         type: seconds

@@ -266,7 +266,7 @@ impl SendConditions {
         key: Option<&str>,
     ) -> String {
         let Some(Timestamp(due)) = delivery.next_attempt_at else {
-            return self.waiting_for_turn(delivery, key);
+            return self.waiting_behind_head(delivery, key);
         };
 
         if due > self.now {
@@ -308,7 +308,7 @@ impl SendConditions {
         }
     }
 
-    fn waiting_for_turn(&self, delivery: &Delivery, key: Option<&str>) -> String {
+    fn waiting_behind_head(&self, delivery: &Delivery, key: Option<&str>) -> String {
         let Some(sequence) = self.blocker_sequence else {
             return "Next in the order of its key.".to_owned();
         };

@@ -28,7 +28,7 @@ pub async fn replay_to_listeners(
     let subject = format!("{source}/{sequence}");
     let mut entry = AuditEntry::new(AuditAction::EventReplayToListeners, subject);
     if only.is_some() {
-        entry = entry.details(json!({"own_laptop": true}));
+        entry = entry.details(json!({"own_forwarder": true}));
     }
 
     let listener_id = only.map(|listener| listener.id);

@@ -22,7 +22,7 @@ hooks_core::statements! {
          from hooks_relay.rate_limits where key = $key";
 
     /// Puts one attempt back into a bucket.
-    GIVE_BACK =
+    REFUND =
         "update hooks_relay.rate_limits set full_at = full_at - make_interval(secs => $seconds)
          where key = $key";
 }
@@ -77,8 +77,8 @@ async fn wait_seconds(
     Ok(row.map(|row| row.try_get("wait")).transpose()?)
 }
 
-pub(crate) async fn give_back(db: &Connection, key: &str, seconds: u32) -> Result<(), StoreError> {
+pub(crate) async fn refund(db: &Connection, key: &str, seconds: u32) -> Result<(), StoreError> {
     let seconds = f64::from(seconds);
-    db.run(query!(GIVE_BACK { key, seconds })).await?;
+    db.run(query!(REFUND { key, seconds })).await?;
     Ok(())
 }

@@ -448,7 +448,7 @@ fn operator_step(row: &AuditRow) -> Option<Step> {
     }
 
     let details = row.details.as_ref();
-    let is_for_forwarder = details.is_some_and(|details| details["own_laptop"] == true);
+    let is_for_forwarder = details.is_some_and(|details| details["own_forwarder"] == true);
     let recipient = if is_for_forwarder {
         "a laptop"
     } else {

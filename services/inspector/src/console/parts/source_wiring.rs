@@ -99,7 +99,7 @@ impl<'a> Wiring<'a> {
         let length = period::length(period);
 
         let db = context.connection().await?;
-        let sampled = series::span(&db, "sequence", &names, period).await?;
+        let sampled = series::span(&db, "event_count", &names, period).await?;
         let span = Span::fitted(length, Some(sampled.from), SPARK_POINTS);
 
         let only = if names.len() == 1 {
@@ -113,7 +113,7 @@ impl<'a> Wiring<'a> {
 
         let mut wirings = Vec::new();
         for &source in sources {
-            let rate = series::rate(&db, "sequence", &[&source.name], span).await?;
+            let rate = series::rate(&db, "event_count", &[&source.name], span).await?;
             wirings.push(Self {
                 source,
                 detail,

@@ -103,8 +103,8 @@ pub struct SubscriptionFacts {
     pub window_size: i32,
     pub window_reason: Option<WindowReason>,
     pub backoff_until: Option<OffsetDateTime>,
-    /// The database's error, while a worker has set it aside.
-    pub set_aside_error: Option<String>,
+    /// The database's error, while a worker has quarantined it.
+    pub quarantine_error: Option<String>,
     /// Deliveries that are pending or being sent.
     pub open: i64,
     #[from_row(flatten)]
@@ -164,7 +164,7 @@ impl SubscriptionFacts {
         self.retrying - self.requeued
     }
 
-    /// The events that the tab Pending lists, which wait for their first try.
+    /// The events that the tab Pending lists, which wait for their first attempt.
     pub fn untried(&self) -> Lag {
         Lag {
             events: (self.lag.events - self.retrying_now()).max(0),

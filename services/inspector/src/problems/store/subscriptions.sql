@@ -49,8 +49,8 @@ subscriptions as (
         case when not subscription.ordered then cursor_row.window_reason end as window_reason,
         case when cursor_row.backoff_until > now()
             then cursor_row.backoff_until end as backoff_until,
-        case when cursor_row.set_aside_expires_at > now()
-            then cursor_row.set_aside_error end as set_aside_error,
+        case when cursor_row.quarantine_expires_at > now()
+            then cursor_row.quarantine_error end as quarantine_error,
         coalesce(lag.open, 0) as open,
         coalesce(lag.events, 0) as events,
         lag.is_upper_bound is true as is_upper_bound,
@@ -125,7 +125,7 @@ left join lateral (
     select earlier.id
     from hooks_relay.deliveries blocker
     cross join lateral (
-        select id, sequence, key_hash, attempts + unsent_total as tries
+        select id, sequence, key_hash, attempts + unsent_total as history_length
         from hooks_relay.deliveries
         where subscription_id = blocker.subscription_id and source = blocker.source
             and sequence <= blocker.sequence
@@ -133,7 +133,7 @@ left join lateral (
         limit (select 1000)
     ) earlier
     where subscription.is_debounced and blocker.id = blocked.ids[1]
-        and earlier.key_hash = blocker.key_hash and earlier.tries > 0
+        and earlier.key_hash = blocker.key_hash and earlier.history_length > 0
     order by earlier.sequence desc
     limit 1
 ) last_tried on true
@@ -143,7 +143,7 @@ left join lateral (
 left join lateral (
     select candidate.id, failure.since
     from (
-        (select id, attempts + unsent_total as tries, unsent_history
+        (select id, attempts + unsent_total as history_length, unsent_history
          from hooks_relay.deliveries
          where subscription_id = subscription.id and state = 'pending'
          order by received_at, sequence
@@ -169,7 +169,7 @@ left join lateral (
          limit 10)
     ) candidate
     cross join lateral hooks_relay.first_failure(candidate.id, candidate.unsent_history) failure
-    where subscription.open > 0 and candidate.tries > 0 and failure.since is not null
+    where subscription.open > 0 and candidate.history_length > 0 and failure.since is not null
     order by failure.since
     limit 1
 ) retrying on true
@@ -178,7 +178,7 @@ cross join lateral (
     select count(*) as total, array_agg(id) as ids,
         count(*) filter (where retry_budget_used = 0) as requeued
     from (
-        select id, attempts + unsent_total as tries,
+        select id, attempts + unsent_total as history_length,
             hooks_relay.retry_budget_used(deliveries)
         from hooks_relay.deliveries
         where retrying.id is not null
@@ -187,7 +187,7 @@ cross join lateral (
         order by coalesce(claim_expires_at, next_attempt_at) desc
         limit (select 1001)
     ) due_last
-    where tries > 0
+    where history_length > 0
 ) retries
 -- Why a hundred of those fail.
 cross join lateral (
@@ -208,7 +208,7 @@ cross join lateral (
         and subscription.backoff_until is null
     ) is true as may_be_only_retries
 ) streak
--- The first try of that streak which those bad events don't explain.
+-- The first attempt of that streak which those bad events don't explain.
 cross join lateral (
     select min(at) as since
     from (
@@ -221,8 +221,8 @@ cross join lateral (
             from hooks_relay.attempts
             where delivery_id = retried.id
             union all
-            select (unsent_try->>'at')::timestamptz, 'unsent', null, null
-            from hooks_relay.deliveries, jsonb_array_elements(unsent_history) unsent_try
+            select (unsent_failure->>'at')::timestamptz, 'unsent', null, null
+            from hooks_relay.deliveries, jsonb_array_elements(unsent_history) unsent_failure
             where id = retried.id
             offset 0
         ) try
@@ -276,7 +276,7 @@ cross join lateral (
 where subscription.events > 0 or subscription.may_have_failed or subscription.state <> 'active'
     or subscription.source_paused or subscription.lacks_renewal_secret
     or subscription.sealed_certificates is not null or subscription.unmatched >= $min_unmatched
-    or subscription.set_aside_error is not null or script.cancels_all
+    or subscription.quarantine_error is not null or script.cancels_all
     or subscription.sent_types is not null
     or subscription.timeout_seconds > $longest_timeout_seconds::float8
     or subscription.source = any($short_lived_sources::text[])

@@ -150,7 +150,7 @@ pub(crate) async fn count_received(
     // Times in the far future would overflow, and have no events either.
     let since = since.min(OffsetDateTime::now_utc());
     let names: Vec<&str> = heads.iter().map(|head| head.source.as_str()).collect();
-    let samples = samples::first_sequences(db, &names, since).await?;
+    let samples = samples::first_event_counts(db, &names, since).await?;
     let first_samples: HashMap<&str, _> = samples
         .iter()
         .map(|sample| (sample.subject.as_str(), sample))
@@ -315,7 +315,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Json<SourceDetail>, 
     let db = context.connection().await?;
     let handshakes = store::sources::handshakes(&db, name).await?;
     let day_ago = OffsetDateTime::now_utc() - Duration::DAY;
-    let samples = samples::read(&db, "sequence", name, day_ago).await?;
+    let samples = samples::read(&db, "event_count", name, day_ago).await?;
     let recovery = last_runs(&context, &db, name).await?;
 
     Ok(Json(SourceDetail {

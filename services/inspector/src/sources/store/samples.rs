@@ -86,8 +86,8 @@ pub(crate) async fn beginning(
     Ok(row.at)
 }
 
-/// The first known sequence of each of these sources since then.
-pub(crate) async fn first_sequences(
+/// The first sampled event count of each of these sources since then.
+pub(crate) async fn first_event_counts(
     db: &Connection,
     sources: &[&str],
     since: OffsetDateTime,

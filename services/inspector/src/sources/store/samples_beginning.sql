@@ -1,10 +1,10 @@
 -- The first sampled minute since a time in which one of the subjects existed. The total of
--- `sequence` has a row in every sampled minute.
+-- `event_count` has a row in every sampled minute.
 select min(at) as at from hooks_relay.samples
-where series = 'total' and subject = 'sequence' and at >= (
+where series = 'total' and subject = 'event_count' and at >= (
     select min(greatest($since::timestamptz, case $series::text
         -- A source was new at its first sample if its counter begins at 0.
-        when 'sequence' then (
+        when 'event_count' then (
             select case when sample.value = 0 then sample.at end
             from hooks_relay.samples as sample
             where sample.series = $series and sample.subject = request.subject

@@ -6,15 +6,15 @@ select name as subject,
 from unnest($sources::text[]) as name
 left join lateral (
     select at, value from hooks_relay.samples
-    where series = 'sequence' and subject = name and at >= $since
+    where series = 'event_count' and subject = name and at >= $since
     order by at limit 1
 ) as sample_after on true
 left join lateral (
     select at, value from hooks_relay.samples
-    where series = 'sequence' and subject = name and at < $since
+    where series = 'event_count' and subject = name and at < $since
     order by at desc limit 1
 ) as sample_before on true
 where coalesce(sample_before.at, sample_after.at) is not null
     and (
-        select max(at) from hooks_relay.samples where series = 'total' and subject = 'sequence'
+        select max(at) from hooks_relay.samples where series = 'total' and subject = 'event_count'
     ) >= $since

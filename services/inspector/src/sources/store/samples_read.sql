@@ -4,7 +4,7 @@ select $subject::text as subject, at,
     -- In a minute without a row, a counter is unchanged and a gauge is 0.
     coalesce(
         value,
-        case when $series::text = 'sequence'
+        case when $series::text = 'event_count'
             then coalesce(max(value) over (order by at), min(value) over ()) end,
         0
     ) as value
@@ -14,7 +14,7 @@ from (
 ) as stored_samples
 full join (
     select at from hooks_relay.samples
-    where series = 'total' and subject = 'sequence' and at >= $since
+    where series = 'total' and subject = 'event_count' and at >= $since
         and $series not in ('total', 'alive')
 ) as sampled_minutes using (at)
 order by at

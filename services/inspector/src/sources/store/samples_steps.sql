@@ -3,7 +3,7 @@
 with steps as materialized (
     -- The last sampled minute of each step. Steps are counted back from the end of the period.
     select max(at) as at from hooks_relay.samples
-    where series = 'total' and subject = 'sequence'
+    where series = 'total' and subject = 'event_count'
         and at > $from::timestamptz - interval '1 minute' and at <= $until
     group by floor(extract(epoch from $until::timestamptz - at) / $step_seconds::float8)
 )

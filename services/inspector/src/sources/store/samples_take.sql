@@ -7,11 +7,11 @@
 -- overview does.
 --
 -- Idle subjects write nothing (ADR 32). The totals say in which minutes samples were taken. A gauge
--- without a row in such a minute was 0. The counter `sequence` has a row before and after each
+-- without a row in such a minute was 0. The counter `event_count` has a row before and after each
 -- change, and at least one.
 with readings (series, subject, value) as (
     -- The current value of every subject of every series.
-    select 'sequence', source, hooks_relay.count_events(source, 0, last_sequence)
+    select 'event_count', source, hooks_relay.count_events(source, 0, last_sequence)
     from hooks_relay.source_heads
     union all
     select gauge.series, backlog.subscription_id, gauge.value
@@ -34,7 +34,7 @@ with readings (series, subject, value) as (
 previous_minute as (
     -- When samples were last taken, and how many events all sources had then.
     select at, value as total from hooks_relay.samples
-    where series = 'total' and subject = 'sequence' and at <= now()
+    where series = 'total' and subject = 'event_count' and at <= now()
     order by at desc limit 1
 ),
 counters as (
@@ -43,11 +43,11 @@ counters as (
     from readings
     left join lateral (
         select sample.value from hooks_relay.samples as sample
-        where sample.series = 'sequence' and sample.subject = readings.subject
+        where sample.series = 'event_count' and sample.subject = readings.subject
             and sample.at <= now()
         order by sample.at desc limit 1
     ) as newest_sample on true
-    where readings.series = 'sequence'
+    where readings.series = 'event_count'
 ),
 changed_counters as (
     -- The counters that need a row. A source without a sample is new, or its rows have expired. It
@@ -64,16 +64,16 @@ new_samples (series, subject, at, value) as (
     select 'total', name, date_trunc('minute', now()),
         coalesce(
             case name when 'lag_seconds' then max(readings.value) else sum(readings.value) end, 0)
-    from unnest(array['sequence', 'pending', 'lag_seconds', 'rejected']) as name
+    from unnest(array['event_count', 'pending', 'lag_seconds', 'rejected']) as name
     left join readings on readings.series = name and readings.subject <> 'hooks.system'
     group by name
     union all
     select series, subject, date_trunc('minute', now()), value from readings
-    where series = 'alive' or series <> 'sequence' and value <> 0
+    where series = 'alive' or series <> 'event_count' and value <> 0
     union all
-    select 'sequence', subject, date_trunc('minute', now()), value from changed_counters
+    select 'event_count', subject, date_trunc('minute', now()), value from changed_counters
     union all
-    select 'sequence', subject, previous_minute.at, before from changed_counters, previous_minute
+    select 'event_count', subject, previous_minute.at, before from changed_counters, previous_minute
     where before is not null and previous_minute.at is not null
 )
 insert into hooks_relay.samples (series, subject, at, value)

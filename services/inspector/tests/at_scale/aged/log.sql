@@ -19,6 +19,6 @@ union all
 select source, -1, last_sequence, '', 3 from source_heads where last_sequence > 0;
 
 insert into samples (series, subject, at, value)
-select 'sequence', source, date_trunc('minute', at) as minute, max(sequence) from fixture.events
+select 'event_count', source, date_trunc('minute', at) as minute, max(sequence) from fixture.events
 where age <= 4
 group by source, minute order by minute;

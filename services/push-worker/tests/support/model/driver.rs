@@ -188,7 +188,7 @@ impl Play<'_> {
             Activity::Write(worker) => self.write(worker).await?,
             Activity::Claim(worker, budget) => self.claim(worker, budget).await?,
             Activity::Record(worker, response) => self.record(worker, response).await?,
-            Activity::GiveBack(worker) => self.give_back(worker).await?,
+            Activity::Release(worker) => self.release(worker).await?,
             Activity::LoseLeases(worker) => self.lose_leases(worker).await,
             Activity::Work(worker, response) => {
                 self.read(worker).await;
@@ -324,16 +324,16 @@ impl Play<'_> {
         self.compare(&[]).await
     }
 
-    async fn give_back(&mut self, worker: usize) -> Checked {
+    async fn release(&mut self, worker: usize) -> Checked {
         let Some(claim) = self.workers[worker].claims.pop_front() else {
             return Ok(());
         };
 
-        store::give_back(&self.driver.claiming, &[claim.id], &[claim.token])
+        store::release(&self.driver.claiming, &[claim.id], &[claim.token])
             .await
             .expect("given back");
         self.reference
-            .give_back(index_of(claim.sequence), claim.token);
+            .release(index_of(claim.sequence), claim.token);
         self.compare(&[]).await
     }
 

@@ -359,7 +359,7 @@ impl Reference {
         }
     }
 
-    pub fn give_back(&mut self, index: usize, token: Uuid) {
+    pub fn release(&mut self, index: usize, token: Uuid) {
         if self.events[index].state == State::Claimed(token) {
             self.events[index].state = State::Pending;
         }

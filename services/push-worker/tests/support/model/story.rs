@@ -92,7 +92,7 @@ pub enum Activity {
     /// Records the result of the worker's oldest request.
     Record(usize, Response),
     /// Gives back its oldest claim.
-    GiveBack(usize),
+    Release(usize),
     LoseLeases(usize),
     /// Reads, writes, claims, and records this response for all its requests.
     Work(usize, Response),
@@ -182,7 +182,7 @@ fn activities() -> impl Strategy<Value = Activity> {
         2 => workers().prop_map(Write),
         5 => (workers(), 1..4usize).prop_map(|(worker, budget)| Claim(worker, budget)),
         2 => (workers(), responses()).prop_map(|(worker, response)| Record(worker, response)),
-        1 => workers().prop_map(GiveBack),
+        1 => workers().prop_map(Release),
         2 => workers().prop_map(LoseLeases),
     ]
 }

@@ -112,7 +112,7 @@ const EVENTS: &[SystemEvent] = &[
             counts the webhooks that it \
             [held](../guides/failover.md#what-ingest-does-during-an-outage) and that are in the \
             log now. Those that it `dropped` or has `not_held` are lost unless the provider \
-            retries. `lost` lists the 20 sources with most of them. `set_aside` counts those that \
+            retries. `lost` lists the 20 sources with most of them. `quarantined` counts those that \
             it still holds because they fail alone; a later event, with `partial`, reports what \
             became of them.",
         subject: "7f0c1c9e-52f1-4b5e-9d0a-3f6f1f0f8a11",
@@ -120,7 +120,7 @@ const EVENTS: &[SystemEvent] = &[
         data: r#"{"instance": "7f0c1c9e-52f1-4b5e-9d0a-3f6f1f0f8a11", "since": null,
             "until": "2026-01-15T09:00:32Z", "seconds": 32, "cause": "unreachable",
             "error": "the database is unreachable", "stored": 101, "dropped": 0, "not_held": 2,
-            "set_aside": 0, "partial": false, "lost": [{"source": "slack", "count": 2}],
+            "quarantined": 0, "partial": false, "lost": [{"source": "slack", "count": 2}],
             "lost_sources": 1, "lost_since": "2026-01-15T09:00:04Z",
             "lost_until": "2026-01-15T09:00:19Z"}"#,
     },

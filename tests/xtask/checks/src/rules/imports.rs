@@ -15,7 +15,7 @@ use std::path::Path;
 const LAYERS: [(&str, &str); 6] = [
     (
         "ingest",
-        "app recover webhook publish intake side_tasks lane outage sources store metrics http",
+        "app recover webhook publish intake side_tasks writer outage sources store metrics http",
     ),
     (
         "subscribe",

@@ -40,7 +40,7 @@ select subscription.id, subscription.name, subscription.state, subscription.is_f
         select count(*) from (
             select 1 from due
             union all
-            select 1 from moving_keys, hooks_relay.waiting_for_turn(moving_keys.key_hash, 1000)
+            select 1 from moving_keys, hooks_relay.waiting_behind_head(moving_keys.key_hash, 1000)
             limit 1000
         ) waiting
     ) as untried,

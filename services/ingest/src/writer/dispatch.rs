@@ -1,10 +1,10 @@
-//! Gives work to lanes. One transaction for all sources costs less than one for each, so a second
-//! lane starts only if the first one is slow or could not take everything. Only a connected lane
-//! gets a batch, so no event waits for one particular lane to connect.
+//! Gives work to writers. One transaction for all sources costs less than one for each, so a second
+//! writer starts only if the first one is slow or could not take everything. Only a connected writer
+//! gets a batch, so no event waits for one particular writer to connect.
 
-use super::committer::Committer;
+use super::batch_writer::BatchWriter;
 use super::queue::{Batch, Queue};
-use super::{Job, LaneSettings};
+use super::{Job, WriterSettings};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use hooks_core::db::IDLE_LIMIT;
@@ -21,7 +21,7 @@ const STUCK_AFTER: Duration = Duration::from_secs(3);
 /// How often held events are checked for their age, and an outage for its end.
 const REVIEW_EVERY: Duration = Duration::from_millis(250);
 
-/// What a lane does next.
+/// What a writer does next.
 enum Work {
     Connect,
     Store(Batch),
@@ -29,33 +29,33 @@ enum Work {
     TestWrite,
 }
 
-/// Decides which lane does what, and when.
+/// Decides which writer does what, and when.
 struct Dispatcher {
-    settings: LaneSettings,
+    settings: WriterSettings,
     queue: Queue,
-    idle_lanes: Vec<Committer>,
-    /// When each lane that is in a transaction began it.
+    idle_writers: Vec<BatchWriter>,
+    /// When each writer that is in a transaction began it.
     writing_since: BTreeMap<usize, Instant>,
-    /// The number of lanes that are connecting.
+    /// The number of writers that are connecting.
     connecting: usize,
-    /// The lane whose commit new events wait for, so that they collect into one batch.
-    awaited_lane: Option<usize>,
+    /// The writer whose commit new events wait for, so that they collect into one batch.
+    awaited_writer: Option<usize>,
     reviewed_at: Instant,
     /// Whether all senders are dropped, so that no more jobs arrive.
     is_closed: bool,
 }
 
 /// Runs until all senders are dropped and all jobs are finished, or until `abandon`.
-pub async fn run(settings: LaneSettings, mut new_jobs: UnboundedReceiver<Job>) {
+pub async fn run(settings: WriterSettings, mut new_jobs: UnboundedReceiver<Job>) {
     let abandon = settings.abandon.clone();
     let outages = settings.outages.clone();
 
-    // One lane connects early, so that the first event does not wait. The others connect when
+    // One writer connects early, so that the first event does not wait. The others connect when
     // needed.
     let mut dispatcher = Dispatcher::new(settings);
     let mut running = FuturesUnordered::new();
-    if let Some((lane, work)) = dispatcher.connect_next() {
-        running.push(perform(lane, work, &abandon));
+    if let Some((writer, work)) = dispatcher.connect_next() {
+        running.push(perform(writer, work, &abandon));
     }
 
     let mut ticks = interval(SLOW_AFTER);
@@ -66,11 +66,11 @@ pub async fn run(settings: LaneSettings, mut new_jobs: UnboundedReceiver<Job>) {
         let is_busy = !running.is_empty();
         let needs_ticks = is_busy || outages.is_open() || !dispatcher.queue.is_empty();
         // New events wake this task only if they need not wait for a batch.
-        let wakes_for_events = dispatcher.awaited_lane.is_none() && !dispatcher.is_closed;
+        let wakes_for_events = dispatcher.awaited_writer.is_none() && !dispatcher.is_closed;
 
         tokio::select! {
             biased;
-            Some((lane, work)) = running.next() => dispatcher.finish_work(lane, work),
+            Some((writer, work)) = running.next() => dispatcher.finish_work(writer, work),
             _ = ticks.tick(), if needs_ticks => dispatcher.tick(),
             job = new_jobs.recv(), if wakes_for_events => match job {
                 Some(job) => dispatcher.queue.push(job),
@@ -83,49 +83,49 @@ pub async fn run(settings: LaneSettings, mut new_jobs: UnboundedReceiver<Job>) {
         while let Ok(job) = new_jobs.try_recv() {
             dispatcher.queue.push(job);
         }
-        while let Some((lane, work)) = dispatcher.next_work() {
-            running.push(perform(lane, work, &abandon));
+        while let Some((writer, work)) = dispatcher.next_work() {
+            running.push(perform(writer, work, &abandon));
         }
     }
 
     // Jobs remain only after `abandon`. It has interrupted all work, so the batches return at once.
     while !dispatcher.queue.is_empty()
-        && let Some((lane, work)) = running.next().await
+        && let Some((writer, work)) = running.next().await
     {
-        dispatcher.finish_work(lane, work);
+        dispatcher.finish_work(writer, work);
     }
     dispatcher.queue.abandon();
     outages.end();
 }
 
-/// Lets a lane do its work until that is done or abandoned, and hands both back.
+/// Lets a writer do its work until that is done or abandoned, and hands both back.
 async fn perform(
-    mut lane: Committer,
+    mut writer: BatchWriter,
     mut work: Work,
     abandon: &CancellationToken,
-) -> (Committer, Work) {
+) -> (BatchWriter, Work) {
     let working = async {
         match &mut work {
-            Work::Connect => lane.connect().await,
-            Work::Store(batch) => lane.store(&mut batch.jobs).await,
-            Work::TestWrite => lane.try_storing().await,
+            Work::Connect => writer.connect().await,
+            Work::Store(batch) => writer.store(&mut batch.jobs).await,
+            Work::TestWrite => writer.try_storing().await,
         }
     };
 
     abandon.run_until_cancelled(working).await;
-    (lane, work)
+    (writer, work)
 }
 
 impl Dispatcher {
-    fn new(settings: LaneSettings) -> Self {
+    fn new(settings: WriterSettings) -> Self {
         Self {
             queue: Queue::new(&settings),
-            idle_lanes: (0..settings.lanes)
-                .map(|number| Committer::new(number, settings.clone()))
+            idle_writers: (0..settings.writers)
+                .map(|number| BatchWriter::new(number, settings.clone()))
                 .collect(),
             writing_since: BTreeMap::new(),
             connecting: 0,
-            awaited_lane: None,
+            awaited_writer: None,
             reviewed_at: Instant::now(),
             is_closed: false,
             settings,
@@ -143,73 +143,74 @@ impl Dispatcher {
     }
 
     fn close_idle_connections(&mut self) {
-        // The last lane is the next to be used, and stays connected.
-        for lane in self.idle_lanes.iter_mut().rev().skip(1) {
-            lane.close_if_idle();
+        // The last writer is the next to be used, and stays connected.
+        for writer in self.idle_writers.iter_mut().rev().skip(1) {
+            writer.close_if_idle();
         }
     }
 
-    /// Returns the next work that can begin now, with the lane for it.
-    fn next_work(&mut self) -> Option<(Committer, Work)> {
-        let has_batch = self.awaited_lane.is_none() && self.queue.has_batch();
+    /// Returns the next work that can begin now, with the writer for it.
+    fn next_work(&mut self) -> Option<(BatchWriter, Work)> {
+        let has_batch = self.awaited_writer.is_none() && self.queue.has_batch();
         let is_quiet = self.queue.is_idle() && self.writing_since.is_empty();
         let needs_test_write = is_quiet && self.settings.outages.needs_test_write();
         if !has_batch && !needs_test_write {
             return None;
         }
 
-        // Prefer connected lanes: the server may reject new connections while it still serves open
-        // ones. Sorting moves them to the end, where the next lane is taken.
-        self.idle_lanes.sort_by_key(Committer::is_connected);
-        if !self.idle_lanes.last()?.is_connected() {
+        // Prefer connected writers: the server may reject new connections while it still serves open
+        // ones. Sorting moves them to the end, where the next writer is taken.
+        self.idle_writers.sort_by_key(BatchWriter::is_connected);
+        if !self.idle_writers.last()?.is_connected() {
             return self.connect_next();
         }
 
-        let lane = self.idle_lanes.pop()?;
-        self.writing_since.insert(lane.number(), Instant::now());
+        let writer = self.idle_writers.pop()?;
+        self.writing_since.insert(writer.number(), Instant::now());
         if !has_batch {
-            return Some((lane, Work::TestWrite));
+            return Some((writer, Work::TestWrite));
         }
 
-        // If the batch could not take everything, the next lane starts without waiting for it.
+        // If the batch could not take everything, the next writer starts without waiting for it.
         let batch = self.queue.take_batch();
         if !self.queue.has_batch() {
-            self.awaited_lane = Some(lane.number());
+            self.awaited_writer = Some(writer.number());
         }
-        Some((lane, Work::Store(batch)))
+        Some((writer, Work::Store(batch)))
     }
 
-    /// Picks a lane to connect. Lanes connect one at a time, so that a server that has just
+    /// Picks a writer to connect. WriterPool connect one at a time, so that a server that has just
     /// returned is not flooded.
-    fn connect_next(&mut self) -> Option<(Committer, Work)> {
+    fn connect_next(&mut self) -> Option<(BatchWriter, Work)> {
         if self.connecting > 0 {
             return None;
         }
 
-        let lane = self.idle_lanes.pop()?;
+        let writer = self.idle_writers.pop()?;
         self.connecting += 1;
-        Some((lane, Work::Connect))
+        Some((writer, Work::Connect))
     }
 
-    fn finish_work(&mut self, lane: Committer, work: Work) {
+    fn finish_work(&mut self, writer: BatchWriter, work: Work) {
         match work {
             Work::Connect => self.connecting -= 1,
             Work::Store(batch) => self.queue.release(batch),
             Work::TestWrite => {}
         }
 
-        self.writing_since.remove(&lane.number());
-        self.awaited_lane.take_if(|number| *number == lane.number());
-        self.idle_lanes.push(lane);
+        self.writing_since.remove(&writer.number());
+        self.awaited_writer
+            .take_if(|number| *number == writer.number());
+        self.idle_writers.push(writer);
     }
 
     fn tick(&mut self) {
         self.queue.settle_overdue();
 
-        if let Some(lane) = self.awaited_lane
-            && self.writing_since[&lane].elapsed() >= SLOW_AFTER
+        if let Some(writer) = self.awaited_writer
+            && self.writing_since[&writer].elapsed() >= SLOW_AFTER
         {
-            self.awaited_lane = None;
+            self.awaited_writer = None;
         }
 
         if self.reviewed_at.elapsed() >= REVIEW_EVERY {
@@ -220,11 +221,11 @@ impl Dispatcher {
 
     /// Expires and retries held webhooks, and updates the state of the outage.
     fn review(&mut self) {
-        let LaneSettings {
+        let WriterSettings {
             outages, metrics, ..
         } = &self.settings;
         self.queue.drop_expired();
-        self.queue.retry_set_aside();
+        self.queue.retry_quarantined();
 
         let held = self.queue.held();
         metrics.held_events.set(held.events as i64);
@@ -236,7 +237,7 @@ impl Dispatcher {
             .any(|began| began.elapsed() >= STUCK_AFTER)
         {
             outages.record_stuck_commit();
-        } else if held.events == self.queue.set_aside_count() {
+        } else if held.events == self.queue.quarantined_count() {
             outages.end_if_over(held.events);
         }
     }

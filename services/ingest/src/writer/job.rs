@@ -89,9 +89,9 @@ pub struct Job {
     /// the events of an application never overtake one another.
     pub failed_commits: u32,
     /// The time of its next attempt, if it fails alone.
-    pub set_aside_until: Option<Instant>,
+    pub quarantined_until: Option<Instant>,
     /// Whether it has ever failed alone.
-    pub was_set_aside: bool,
+    pub was_quarantined: bool,
     /// For how many seconds it had been held when it was last taken. None while its sender waits.
     pub held_seconds: Option<i64>,
 }
@@ -124,7 +124,7 @@ impl Job {
 
     /// Records what became of the job after its sender had stopped waiting.
     pub fn record_fate(&self, outages: &Outages, fate: Fate) {
-        if self.was_set_aside {
+        if self.was_quarantined {
             outages.begin_partial(self.waiting_since);
         }
 

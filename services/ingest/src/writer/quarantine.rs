@@ -16,13 +16,13 @@ const MAX_PAUSE: Duration = Duration::from_secs(600);
 /// How long before the end of its hold a job is tried for the last time.
 const LAST_ATTEMPT_MARGIN: Duration = Duration::from_secs(5);
 
-/// The jobs that are set aside until their next attempt.
+/// The jobs that are quarantined until their next attempt.
 #[derive(Debug, Default)]
-pub struct SetAside {
+pub struct Quarantine {
     by_source: HashMap<Arc<str>, HeldJobs>,
 }
 
-impl SetAside {
+impl Quarantine {
     pub fn len(&self) -> usize {
         self.by_source.values().map(HeldJobs::len).sum()
     }

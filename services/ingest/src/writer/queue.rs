@@ -1,10 +1,10 @@
-//! The events that wait for a lane. A source is in at most one batch at a time, and its held events
-//! come first, so its events keep their order. Only one that is [set aside](SetAside) loses its
+//! The events that wait for a writer. A source is in at most one batch at a time, and its held events
+//! come first, so its events keep their order. Only one that is [quarantined](Quarantine) loses its
 //! place.
 
 use super::held::HeldJobs;
-use super::set_aside::SetAside;
-use super::{Job, LaneSettings};
+use super::quarantine::Quarantine;
+use super::{Job, WriterSettings};
 use crate::outage::{Fate, Outages};
 use hooks_core::Clock;
 use hooks_core::db::MAX_KEPT_BUFFER_BYTES;
@@ -21,7 +21,7 @@ const MAX_ROWS: usize = 256;
 /// that.
 const MAX_BYTES: usize = MAX_KEPT_BUFFER_BYTES;
 
-/// The jobs of all sources, from which the lanes take their batches.
+/// The jobs of all sources, from which the writers take their batches.
 #[derive(Debug)]
 pub struct Queue {
     /// The queue of each source that is in `ready`, in `behind_large` or in a batch.
@@ -32,7 +32,7 @@ pub struct Queue {
     is_storing_large: bool,
     /// Sources that wait for that batch, because their next event is large too.
     behind_large: Vec<Arc<str>>,
-    set_aside: SetAside,
+    quarantine: Quarantine,
     is_stopping: bool,
     last_number: u64,
     holding: Holding,
@@ -54,7 +54,7 @@ struct SourceQueue {
 struct Holding {
     deadline: Duration,
     max_bytes: usize,
-    /// All held jobs: those in source queues, in batches and set aside.
+    /// All held jobs: those in source queues, in batches and quarantined.
     total: HeldAmount,
     clock: Clock,
     outages: Outages,
@@ -79,7 +79,7 @@ pub struct Batch {
 }
 
 impl Queue {
-    pub fn new(settings: &LaneSettings) -> Self {
+    pub fn new(settings: &WriterSettings) -> Self {
         let holding = Holding {
             deadline: settings.deadline,
             max_bytes: settings.max_held_bytes,
@@ -92,7 +92,7 @@ impl Queue {
             ready: VecDeque::new(),
             is_storing_large: false,
             behind_large: Vec::new(),
-            set_aside: SetAside::default(),
+            quarantine: Quarantine::default(),
             is_stopping: false,
             last_number: 0,
             holding,
@@ -120,34 +120,34 @@ impl Queue {
 
     /// Whether there is no job, neither here nor in a batch.
     pub fn is_empty(&self) -> bool {
-        self.is_idle() && self.set_aside_count() == 0
+        self.is_idle() && self.quarantined_count() == 0
     }
 
-    /// Whether there is no job, apart from those that are set aside.
+    /// Whether there is no job, apart from those that are quarantined.
     pub fn is_idle(&self) -> bool {
         self.by_source.is_empty()
     }
 
-    pub fn set_aside_count(&self) -> usize {
-        self.set_aside.len()
+    pub fn quarantined_count(&self) -> usize {
+        self.quarantine.len()
     }
 
-    /// Gives each job that is set aside one last attempt. The port is closed, so waiting for it
+    /// Gives each job that is quarantined one last attempt. The port is closed, so waiting for it
     /// would lose other webhooks.
     pub fn prepare_to_stop(&mut self) {
         self.is_stopping = true;
-        self.retry_set_aside();
+        self.retry_quarantined();
     }
 
     /// Puts the jobs whose pause is over back into the queues of their sources.
-    pub fn retry_set_aside(&mut self) {
+    pub fn retry_quarantined(&mut self) {
         let now = Instant::now();
         let due_jobs = self
-            .set_aside
-            .remove_where(|job| self.is_stopping || job.set_aside_until <= Some(now));
+            .quarantine
+            .remove_where(|job| self.is_stopping || job.quarantined_until <= Some(now));
 
         for mut job in due_jobs {
-            job.set_aside_until = None;
+            job.quarantined_until = None;
             self.holding.total.subtract(HeldAmount::of(&job));
 
             let queue = queue_for(&mut self.by_source, &mut self.ready, &job);
@@ -228,13 +228,13 @@ impl Queue {
     fn requeue(&mut self, mut job: Job, now: Instant) {
         job.has_failed = true;
         let queue = self.by_source.entry(job.event.source.clone()).or_default();
-        let is_set_aside = job.set_aside_until.is_some();
+        let is_quarantined = job.quarantined_until.is_some();
 
-        if is_set_aside && self.is_stopping {
+        if is_quarantined && self.is_stopping {
             job.record_fate(&self.holding.outages, Fate::Stopped);
-        } else if is_set_aside {
-            let set_aside = self.set_aside.of_source(&job.event.source);
-            self.holding.hold_or_drop(set_aside, job);
+        } else if is_quarantined {
+            let quarantine = self.quarantine.of_source(&job.event.source);
+            self.holding.hold_or_drop(quarantine, job);
         } else if job.is_held() || self.holding.is_overdue(&job, now) {
             self.holding.hold_or_drop(&mut queue.held, job);
         } else {
@@ -257,7 +257,7 @@ impl Queue {
     /// Drops the held jobs whose time is over. This reads all of them.
     pub fn drop_expired(&mut self) {
         let now = self.holding.clock.now();
-        for job in self.set_aside.remove_where(|job| has_expired(job, now)) {
+        for job in self.quarantine.remove_where(|job| has_expired(job, now)) {
             self.holding.drop_held(&job, Fate::Expired);
         }
         for queue in self.by_source.values_mut() {
@@ -271,7 +271,7 @@ impl Queue {
 
     /// Drops everything, because the process stops.
     pub fn abandon(mut self) {
-        for job in self.set_aside.remove_where(|_| true) {
+        for job in self.quarantine.remove_where(|_| true) {
             job.record_fate(&self.holding.outages, Fate::Stopped);
         }
         for queue in self.by_source.values_mut() {
@@ -288,12 +288,12 @@ impl Queue {
 
     /// Drops held jobs until they fit into their memory.
     ///
-    /// Jobs that are set aside go first, because they are the least likely to be stored. Then the
+    /// Jobs that are quarantined go first, because they are the least likely to be stored. Then the
     /// source with the most bytes loses its newest jobs, so that one busy source cannot displace
     /// the others.
     fn make_room(&mut self) {
         while self.holding.total.bytes > self.holding.max_bytes
-            && let Some(job) = self.set_aside.pop_newest()
+            && let Some(job) = self.quarantine.pop_newest()
         {
             self.holding.drop_held(&job, Fate::NoCapacity);
         }

@@ -12,11 +12,11 @@ use hooks_testkit::proxy::{At, Cut, Proxy};
 use hooks_testkit::relay::Relay;
 
 /// Both sources have one event. The deadline is so long that a test fails before an event expires.
-async fn behind_a_proxy(lanes: usize) -> (Relay, Proxy) {
+async fn behind_a_proxy(writers: usize) -> (Relay, Proxy) {
     let db = TestDb::create().await;
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
-    let yaml = format!("ingest: {{lanes: {lanes}, commit_deadline: 60s}}{SOURCES}");
+    let yaml = format!("ingest: {{writers: {writers}, commit_deadline: 60s}}{SOURCES}");
     let relay = ingest_on(db, &proxy.url(&url), &yaml).await;
 
     assert_eq!(store_plain(&relay, "0").await, 1);
@@ -31,7 +31,7 @@ async fn to_hub(relay: &Relay, id: &str) -> RawResponse {
         .await
 }
 
-/// Keeps the only lane busy with the second event of `plain`, until `requests` has sent bodies of
+/// Keeps the only writer busy with the second event of `plain`, until `requests` has sent bodies of
 /// this total size.
 async fn in_one_batch<T>(
     relay: &Relay,
@@ -55,13 +55,13 @@ async fn in_one_batch<T>(
 }
 
 #[tokio::test]
-async fn one_source_needs_only_one_connected_lane() {
+async fn one_source_needs_only_one_connected_writer() {
     let relay = start_ingest().await;
     store_plain(&relay, "first").await;
 
-    let lanes = "select count(*) from pg_stat_activity
-        where datname = current_database() and application_name = 'hooks-ingest lane'";
-    let connected: i64 = relay.db.query_one(lanes, &[]).await.get(0);
+    let writers = "select count(*) from pg_stat_activity
+        where datname = current_database() and application_name = 'hooks-ingest writer'";
+    let connected: i64 = relay.db.query_one(writers, &[]).await.get(0);
     assert_eq!(connected, 1);
 }
 
@@ -158,7 +158,7 @@ async fn slow_batch_does_not_hold_up_other_sources() {
             assert_eq!(
                 event_count(&relay, "hub").await,
                 1,
-                "the free lane must not overtake the slow one"
+                "the free writer must not overtake the slow one"
             );
             gate.open();
         };
@@ -249,10 +249,10 @@ async fn shared_batch_whose_commit_is_cut_is_stored_once() {
 }
 
 #[tokio::test]
-async fn connected_lane_takes_over_from_one_that_cannot_reconnect() {
+async fn connected_writer_takes_over_from_one_that_cannot_reconnect() {
     let (relay, proxy) = behind_a_proxy(2).await;
 
-    // Use both lanes, so that both are connected.
+    // Use both writers, so that both are connected.
     let gate = Gate::closed();
     let held = proxy.pause_when(At::commit(), gate.clone());
     join(to_hub(&relay, "1"), async {
@@ -279,7 +279,7 @@ async fn connected_lane_takes_over_from_one_that_cannot_reconnect() {
 /// Replaces PostgreSQL's clock functions in this database, so that the clock can be moved for
 /// ingest.
 #[tokio::test]
-async fn lane_prepares_its_statement_again_on_the_next_day() {
+async fn writer_prepares_its_statement_again_on_the_next_day() {
     let db = TestDb::create().await;
     let mut sql =
         "create table shift as select interval '0' as amount; grant select on shift to public;"

@@ -1,5 +1,5 @@
-//! One lane: keeps its connection, and sends a batch once. The queue gives a batch that has failed
-//! to the next free lane.
+//! One writer: keeps its connection, and sends a batch once. The queue gives a batch that has failed
+//! to the next free writer.
 //!
 //! The events keep their keys, so an earlier attempt that did commit is found instead of stored
 //! twice. A query for the rows could miss them while the commit of a lost connection is still being
@@ -7,7 +7,7 @@
 
 use super::burst::{self, LogPosition, burst};
 use super::direct::DirectWriter;
-use super::{Job, LaneSettings, StoreOutcome, set_aside};
+use super::{Job, StoreOutcome, WriterSettings, quarantine};
 use crate::outage::Fate;
 use crate::sources::rows::record_credentials;
 use crate::store::event::NewEvent;
@@ -25,7 +25,7 @@ use tokio_postgres::Error;
 
 const CONNECTION_OPTIONS: ConnectionOptions = ConnectionOptions {
     generic_plans: true,
-    ..ConnectionOptions::service("hooks-ingest lane")
+    ..ConnectionOptions::service("hooks-ingest writer")
 };
 
 /// How many times to repair the cause of an empty response before returning a batch to the queue.
@@ -38,22 +38,22 @@ const MIN_TEST_WRITE_PAUSE: Duration = Duration::from_millis(250);
 /// After this many failed commits, a webhook is sent alone, and only after a test write has shown that
 /// the database works.
 const SUSPECT_AFTER: u32 = 2;
-/// After this many failed commits, a webhook is set aside. It has then failed twice right after a
+/// After this many failed commits, a webhook is quarantined. It has then failed twice right after a
 /// successful test write. A single such failure could be a second outage.
-const SET_ASIDE_AFTER: u32 = SUSPECT_AFTER + 2;
+const QUARANTINE_AFTER: u32 = SUSPECT_AFTER + 2;
 
-/// One lane: a connection, and the logic that commits batches on it.
-pub struct Committer {
+/// One writer: a connection, and the logic that commits batches on it.
+pub struct BatchWriter {
     number: usize,
-    settings: LaneSettings,
+    settings: WriterSettings,
     database: ReconnectingConnection,
     direct: DirectWriter,
     pause: ReconnectBackoff,
     last_used_at: Instant,
 }
 
-impl Committer {
-    pub fn new(number: usize, settings: LaneSettings) -> Self {
+impl BatchWriter {
+    pub fn new(number: usize, settings: WriterSettings) -> Self {
         Self {
             number,
             database: ReconnectingConnection::new(settings.target.clone(), CONNECTION_OPTIONS),
@@ -148,8 +148,8 @@ impl Committer {
             && first.failed_commits >= SUSPECT_AFTER
         {
             self.try_source(&connection, &first.event.source).await?;
-            if first.failed_commits >= SET_ASIDE_AFTER {
-                self.set_aside(first);
+            if first.failed_commits >= QUARANTINE_AFTER {
+                self.quarantine(first);
                 return Ok(());
             }
             batch_size = 1;
@@ -202,7 +202,7 @@ impl Committer {
             }
 
             if batch_size > 1 {
-                log::warn!(lane = self.number, rows = batch_size;
+                log::warn!(writer = self.number, rows = batch_size;
                     "the database rejects a batch, storing it row by row: {error}");
                 batch_size = 1;
             } else {
@@ -229,16 +229,16 @@ impl Committer {
     }
 
     /// Tells the queue to let newer events pass this job.
-    fn set_aside(&mut self, job: &mut Job) {
+    fn quarantine(&mut self, job: &mut Job) {
         log::error!(source = job.event.source.as_ref(), event_id = job.event.event_id.as_str(),
             bytes = job.event.body.len();
             "the database fails to store this webhook but stores others, so newer ones pass it; \
              check the database's log and memory");
-        job.set_aside_until = Some(set_aside::next_attempt(job, self.settings.clock.now()));
-        job.was_set_aside = true;
+        job.quarantined_until = Some(quarantine::next_attempt(job, self.settings.clock.now()));
+        job.was_quarantined = true;
 
-        // One more failure sets it aside again.
-        job.failed_commits = SET_ASIDE_AFTER - 1;
+        // One more failure quarantines it again.
+        job.failed_commits = QUARANTINE_AFTER - 1;
         self.record_success();
     }
 
@@ -278,7 +278,7 @@ impl Committer {
             Ok(None) => burst(connection, batch).await,
             // For example, a partition is gone, or may not be read.
             Err(error) if failure_kind(&error) == FailureKind::Other => {
-                log::debug!(lane = self.number;
+                log::debug!(writer = self.number;
                     "storing a batch with a burst: {}", describe(&error));
                 burst(connection, batch).await
             }
@@ -319,7 +319,7 @@ impl Committer {
         self.settings.outages.record_failure(&error);
 
         match error.failure() {
-            // Neither needs a pause: the lane has already waited for the lock, and the queue splits
+            // Neither needs a pause: the writer has already waited for the lock, and the queue splits
             // a batch with a bad value by source.
             FailureKind::Contended | FailureKind::BadValue => return,
             // A demoted server accepts connections but rejects every write.

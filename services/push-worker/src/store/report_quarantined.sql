@@ -1,4 +1,4 @@
--- Reports that subscriptions are set aside, or, with a null error, that they no longer are. Only
+-- Reports that subscriptions are quarantined, or, with a null error, that they no longer are. Only
 -- the list of problems reads this.
 --
 -- A report expires unless it is renewed, so it ends with its worker, and locked rows can be skipped.
@@ -10,13 +10,13 @@ with locked as materialized (
         select stored.subscription_id
         from hooks_relay.subscription_cursors stored
         where stored.subscription_id = report.subscription_id
-            and (stored.set_aside_error is distinct from report.error
-                or stored.set_aside_expires_at < now() + interval '12 seconds')
+            and (stored.quarantine_error is distinct from report.error
+                or stored.quarantine_expires_at < now() + interval '12 seconds')
         for no key update skip locked
     ) cursor_row
 )
 update hooks_relay.subscription_cursors cursor_row
-set set_aside_error = locked.error,
-    set_aside_expires_at = case when locked.error is not null then now() + interval '15 seconds' end
+set quarantine_error = locked.error,
+    quarantine_expires_at = case when locked.error is not null then now() + interval '15 seconds' end
 from locked
 where cursor_row.subscription_id = locked.subscription_id

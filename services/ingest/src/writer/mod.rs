@@ -1,4 +1,4 @@
-//! Group commit. A lane is one connection. It stores the waiting events of all sources in one
+//! Group commit. A writer is one connection. It stores the waiting events of all sources in one
 //! transaction, and replies when the commit is flushed. The next batch collects while the current
 //! one commits.
 //!
@@ -6,14 +6,14 @@
 //! a request that has waited too long interrupts nobody else's work (ADR 27).
 
 mod batch;
+mod batch_writer;
 mod burst;
-mod committer;
 mod direct;
 mod dispatch;
 mod held;
 mod job;
+mod quarantine;
 mod queue;
-mod set_aside;
 
 pub use job::{Origin, StoreOutcome, Webhook};
 
@@ -32,20 +32,20 @@ use tokio::time::timeout_at;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// Handle to the lanes of a process. Cheap to clone.
+/// Handle to the writers of a process. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Lanes {
+pub struct WriterPool {
     queue: mpsc::UnboundedSender<Job>,
     deadline: Duration,
     outages: Outages,
     holdable: TaskTracker,
 }
 
-/// What all lanes share.
+/// What all writers share.
 #[derive(Debug, Clone)]
-pub struct LaneSettings {
+pub struct WriterSettings {
     pub target: Target,
-    pub lanes: usize,
+    pub writers: usize,
     /// How long a sender waits.
     pub deadline: Duration,
     /// The memory for held webhooks.
@@ -57,23 +57,23 @@ pub struct LaneSettings {
     pub clock: Clock,
     /// Tracks the unfinished webhooks that are held or may be, also those in a batch that hangs.
     pub holdable: TaskTracker,
-    /// Tells the lanes to drop what they have not stored.
+    /// Tells the writers to drop what they have not stored.
     pub abandon: CancellationToken,
 }
 
-impl Lanes {
-    /// Returns the lanes and the task that runs them. It ends when all clones are dropped and all
+impl WriterPool {
+    /// Returns the writers and the task that runs them. It ends when all clones are dropped and all
     /// events are finished, or at `abandon`.
-    pub fn new(settings: LaneSettings) -> (Self, impl Future<Output = ()> + use<>) {
+    pub fn new(settings: WriterSettings) -> (Self, impl Future<Output = ()> + use<>) {
         // Unbounded, because the memory budget already limits the jobs.
         let (queue, new_jobs) = mpsc::unbounded_channel();
-        let lanes = Self {
+        let writers = Self {
             queue,
             deadline: settings.deadline,
             outages: settings.outages.clone(),
             holdable: settings.holdable.clone(),
         };
-        (lanes, dispatch::run(settings, new_jobs))
+        (writers, dispatch::run(settings, new_jobs))
     }
 
     /// Queues an event immediately. The future waits for the result; dropping it does not cancel
@@ -106,12 +106,12 @@ impl Lanes {
             number: 0,
             has_failed: false,
             failed_commits: 0,
-            set_aside_until: None,
-            was_set_aside: false,
+            quarantined_until: None,
+            was_quarantined: false,
             held_seconds: None,
         };
 
-        // If the lanes have ended, this drops the job, and `result` ends.
+        // If the writers have ended, this drops the job, and `result` ends.
         let _ = self.queue.send(job);
 
         async move {
