@@ -121,10 +121,10 @@ impl OpenStream {
 
 /// The open streams of this process. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Registry(Arc<Shared>);
+pub struct Registry(Arc<RegistryState>);
 
 #[derive(Debug)]
-struct Shared {
+struct RegistryState {
     streams: Mutex<Streams>,
     metrics: SubscribeMetrics,
     forwarders_changed: Notify,
@@ -145,7 +145,7 @@ pub struct Registration {
 
 impl Registry {
     pub fn new(metrics: SubscribeMetrics) -> Self {
-        Self(Arc::new(Shared {
+        Self(Arc::new(RegistryState {
             streams: Mutex::default(),
             metrics,
             forwarders_changed: Notify::new(),

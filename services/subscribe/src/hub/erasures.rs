@@ -58,10 +58,10 @@ impl Hub {
                 continue;
             }
 
-            let connection = self.link.connection().await;
+            let connection = self.pinned.connection().await;
             let began = Instant::now();
             let reading = LogRevision::read(&connection);
-            if let Some(revision) = self.link.run(&connection, reading).await {
+            if let Some(revision) = self.pinned.run(&connection, reading).await {
                 self.apply_check(ErasureCheck { revision, began });
             }
         }

@@ -1,11 +1,11 @@
 //! State that all listeners of one source share: its ring, replays, newest known head and wake-up.
 
-use super::entry::{Entry, EntryPage};
-use super::ring::{InitialPage, Lookup, Ring};
-use super::selection::Selectors;
+use super::filters::ActiveFilters;
+use super::prepared::{PreparedEvent, PreparedPage};
+use super::ring::{InitialPage, Lookup, RingBuffer};
 use crate::metrics::SourceMetrics;
 use crate::rules::SourceRules;
-use crate::store::{EventKey, Head};
+use crate::store::{EventKey, SourceHead};
 use parking_lot::{Mutex, RwLock};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,42 +23,42 @@ const MAX_REPLAY_BYTES: usize = 8 << 20;
 pub struct Feed {
     pub source: Arc<str>,
     pub metrics: SourceMetrics,
-    pub selectors: Selectors,
+    pub filters: ActiveFilters,
     rules: Mutex<SourceRules>,
     /// The maximum size of the ring in bytes.
     ring_limit: usize,
-    ring: RwLock<Option<Ring>>,
-    replays: Mutex<Replays>,
-    head: watch::Sender<Head>,
-    resets: AtomicU64,
-    /// The highest [`Head::credential_locations`] so far.
+    ring: RwLock<Option<RingBuffer>>,
+    replays: Mutex<ReplayBuffer>,
+    head: watch::Sender<SourceHead>,
+    generation: AtomicU64,
+    /// The highest [`SourceHead::credential_locations`] so far.
     credential_locations: Mutex<i32>,
     wake: watch::Sender<()>,
-    usage: Mutex<Usage>,
+    listeners: Mutex<ListenerCount>,
 }
 
 /// The newest replays. They are numbered, so that each listener can track which it has sent.
 #[derive(Debug, Default)]
-struct Replays {
+struct ReplayBuffer {
     /// The number of the oldest entry.
     first: u64,
     /// Each with the only listener that gets it, if there is one.
-    entries: VecDeque<(Arc<Entry>, Option<Uuid>)>,
+    events: VecDeque<(Arc<PreparedEvent>, Option<Uuid>)>,
     bytes: usize,
 }
 
-impl Replays {
+impl ReplayBuffer {
     fn next_number(&self) -> u64 {
-        self.first + self.entries.len() as u64
+        self.first + self.events.len() as u64
     }
 
     /// Adds a replay, and drops the oldest ones above the limits.
-    fn push(&mut self, entry: Arc<Entry>, recipient: Option<Uuid>) {
-        self.bytes += entry.message_bytes();
-        self.entries.push_back((entry, recipient));
+    fn push(&mut self, event: Arc<PreparedEvent>, recipient: Option<Uuid>) {
+        self.bytes += event.message_bytes();
+        self.events.push_back((event, recipient));
 
-        while self.entries.len() > MAX_REPLAYS || self.bytes > MAX_REPLAY_BYTES {
-            let Some((oldest, _)) = self.entries.pop_front() else {
+        while self.events.len() > MAX_REPLAYS || self.bytes > MAX_REPLAY_BYTES {
+            let Some((oldest, _)) = self.events.pop_front() else {
                 break;
             };
             self.bytes -= oldest.message_bytes();
@@ -69,17 +69,17 @@ impl Replays {
     /// Empties the replays of these events. The entries stay, because their positions are the
     /// numbers of the replays.
     fn erase(&mut self, events: &[EventKey]) {
-        for (entry, _) in &mut self.entries {
-            if events.contains(&entry.key()) {
-                self.bytes -= entry.message_bytes();
-                *entry = entry.to_erased();
+        for (event, _) in &mut self.events {
+            if events.contains(&event.key()) {
+                self.bytes -= event.message_bytes();
+                *event = event.to_erased();
             }
         }
     }
 }
 
 #[derive(Debug)]
-struct Usage {
+struct ListenerCount {
     listeners: usize,
     has_feeder: bool,
     idle_since: Instant,
@@ -87,9 +87,9 @@ struct Usage {
 
 /// A replayed event with its number.
 #[derive(Debug)]
-pub struct Replay {
+pub struct NumberedReplay {
     pub number: u64,
-    pub entry: Arc<Entry>,
+    pub event: Arc<PreparedEvent>,
     /// The only listener that gets it. None for all.
     pub recipient: Option<Uuid>,
 }
@@ -108,16 +108,16 @@ impl Feed {
         Self {
             source: source.into(),
             metrics,
-            selectors: Selectors::default(),
+            filters: ActiveFilters::default(),
             rules: Mutex::new(rules),
             ring_limit,
             ring: RwLock::new(None),
             replays: Mutex::default(),
-            head: watch::Sender::new(Head::NONE),
-            resets: AtomicU64::new(0),
+            head: watch::Sender::new(SourceHead::NONE),
+            generation: AtomicU64::new(0),
             credential_locations: Mutex::new(0),
             wake: watch::Sender::new(()),
-            usage: Mutex::new(Usage {
+            listeners: Mutex::new(ListenerCount {
                 listeners: 0,
                 has_feeder: false,
                 idle_since: Instant::now(),
@@ -137,11 +137,11 @@ impl Feed {
 
     /// Counts one more listener, and calls `start_feeder` if no feeder runs yet.
     pub fn attach(self: &Arc<Self>, start_feeder: impl FnOnce()) -> Attachment {
-        let mut usage = self.usage.lock();
-        usage.listeners += 1;
+        let mut listeners = self.listeners.lock();
+        listeners.listeners += 1;
         self.metrics.listeners.inc();
-        let had_feeder = std::mem::replace(&mut usage.has_feeder, true);
-        drop(usage);
+        let had_feeder = std::mem::replace(&mut listeners.has_feeder, true);
+        drop(listeners);
 
         if !had_feeder {
             start_feeder();
@@ -151,28 +151,28 @@ impl Feed {
 
     /// Whether a feeder runs: from the first listener until the ring is dropped.
     pub fn is_active(&self) -> bool {
-        self.usage.lock().has_feeder
+        self.listeners.lock().has_feeder
     }
 
     /// Drops the ring if the source has had no listener for `limit`. Returns true if it did; the
     /// feeder must end then.
     pub(super) fn retire(&self, limit: Duration) -> bool {
-        let mut usage = self.usage.lock();
-        if usage.listeners > 0 || usage.idle_since.elapsed() < limit {
+        let mut listeners = self.listeners.lock();
+        if listeners.listeners > 0 || listeners.idle_since.elapsed() < limit {
             return false;
         }
 
-        // Keep `usage` locked, so that the next listener either finds the ring or starts a new
+        // Keep `listeners` locked, so that the next listener either finds the ring or starts a new
         // feeder.
         *self.ring.write() = None;
         self.metrics.ring_bytes.set(0);
-        usage.has_feeder = false;
+        listeners.has_feeder = false;
         true
     }
 
     /// Stores a newer head and ignores an older one, because several tasks read heads. Only
     /// [`Feed::reset`] lowers it.
-    pub fn advance_head(&self, head: Head) {
+    pub fn advance_head(&self, head: SourceHead) {
         self.follow_credentials(head.credential_locations);
 
         if head.has_other_log_than(self.head()) {
@@ -202,7 +202,7 @@ impl Feed {
     }
 
     /// Replaces the head and reloads the events, because a failover or a restore may have lost some.
-    pub fn reset(&self, head: Head) {
+    pub fn reset(&self, head: SourceHead) {
         self.drop_ring(|current| *current = head);
     }
 
@@ -212,7 +212,7 @@ impl Feed {
         self.drop_ring(|_| {});
     }
 
-    fn drop_ring(&self, change_head: impl FnOnce(&mut Head)) {
+    fn drop_ring(&self, change_head: impl FnOnce(&mut SourceHead)) {
         // Counting under both locks keeps `load` and `add_replay` from storing what was read
         // before.
         let mut ring = self.ring.write();
@@ -221,7 +221,7 @@ impl Feed {
         *ring = None;
         // The feeder watches the head, so this wakes it.
         self.head.send_modify(change_head);
-        self.resets.fetch_add(1, Ordering::SeqCst);
+        self.generation.fetch_add(1, Ordering::SeqCst);
     }
 
     pub(super) fn wake_listeners(&self) {
@@ -230,15 +230,15 @@ impl Feed {
 
     /// How often the events in memory were dropped. What was read before a change must be read
     /// again.
-    pub fn resets(&self) -> u64 {
-        self.resets.load(Ordering::SeqCst)
+    pub fn generation(&self) -> u64 {
+        self.generation.load(Ordering::SeqCst)
     }
 
-    pub fn head(&self) -> Head {
+    pub fn head(&self) -> SourceHead {
         *self.head.borrow()
     }
 
-    pub(super) fn watch_head(&self) -> watch::Receiver<Head> {
+    pub(super) fn watch_head(&self) -> watch::Receiver<SourceHead> {
         self.head.subscribe()
     }
 
@@ -251,44 +251,44 @@ impl Feed {
     pub(super) fn replayed_events(&self) -> Vec<EventKey> {
         self.replays
             .lock()
-            .entries
+            .events
             .iter()
-            .map(|(entry, _)| entry.key())
+            .map(|(event, _)| event.key())
             .collect()
     }
 
     /// Creates the ring, and empties the replays of the events that are `gone`.
     ///
-    /// `resets` is the value of [`Feed::resets`] before both were read. If it has changed since,
+    /// `generation` is the value of [`Feed::generation`] before both were read. If it has changed since,
     /// this stores nothing and returns false.
-    pub(super) fn load(&self, resets: u64, initial: InitialPage, gone: &[EventKey]) -> bool {
+    pub(super) fn load(&self, generation: u64, initial: InitialPage, gone: &[EventKey]) -> bool {
         let mut ring = self.ring.write();
-        if resets != self.resets() {
+        if generation != self.generation() {
             return false;
         }
 
         self.replays.lock().erase(gone);
-        let new_ring = Ring::new(self.ring_limit, initial.base, initial.page);
-        let weight = ring.insert(new_ring).weight();
+        let new_ring = RingBuffer::new(self.ring_limit, initial.base, initial.page);
+        let memory_bytes = ring.insert(new_ring).memory_bytes();
         drop(ring);
 
-        self.metrics.ring_bytes.set(weight as i64);
+        self.metrics.ring_bytes.set(memory_bytes as i64);
         self.wake.send_replace(());
         true
     }
 
     /// Appends new events to the ring, and wakes the listeners.
-    pub(super) fn extend(&self, page: EntryPage) {
+    pub(super) fn extend(&self, page: PreparedPage) {
         if let Some(ring) = self.ring.write().as_mut() {
             ring.extend(page);
-            self.metrics.ring_bytes.set(ring.weight() as i64);
+            self.metrics.ring_bytes.set(ring.memory_bytes() as i64);
         }
         self.wake.send_replace(());
     }
 
     /// The last sequence that the ring covers. None while there is no ring.
     pub(super) fn tail(&self) -> Option<i64> {
-        self.ring.read().as_ref().map(Ring::tail)
+        self.ring.read().as_ref().map(RingBuffer::tail)
     }
 
     /// When the newest event in the ring arrived.
@@ -297,7 +297,7 @@ impl Feed {
             .read()
             .as_ref()?
             .newest()
-            .map(|entry| entry.received_at)
+            .map(|event| event.received_at)
     }
 
     /// Looks up the event after `cursor` in the ring.
@@ -318,19 +318,19 @@ impl Feed {
         self.replays.lock().next_number()
     }
 
-    /// Adds a replay, and wakes the listeners. `resets` and the result are as in [`Feed::load`].
+    /// Adds a replay, and wakes the listeners. `generation` and the result are as in [`Feed::load`].
     pub(super) fn add_replay(
         &self,
-        resets: u64,
-        entry: Arc<Entry>,
+        generation: u64,
+        event: Arc<PreparedEvent>,
         recipient: Option<Uuid>,
     ) -> bool {
         let mut replays = self.replays.lock();
-        if resets != self.resets() {
+        if generation != self.generation() {
             return false;
         }
 
-        replays.push(entry, recipient);
+        replays.push(event, recipient);
         drop(replays);
 
         self.wake.send_replace(());
@@ -338,7 +338,7 @@ impl Feed {
     }
 
     /// Returns the replay with this number, or the oldest one left if that was dropped.
-    pub fn replay_from(&self, number: u64) -> Option<Replay> {
+    pub fn replay_from(&self, number: u64) -> Option<NumberedReplay> {
         if self.rules().paused {
             return None;
         }
@@ -351,10 +351,10 @@ impl Feed {
 
         let replays = self.replays.lock();
         let number = number.max(replays.first);
-        let (entry, recipient) = replays.entries.get((number - replays.first) as usize)?;
-        Some(Replay {
+        let (event, recipient) = replays.events.get((number - replays.first) as usize)?;
+        Some(NumberedReplay {
             number,
-            entry: Arc::clone(entry),
+            event: Arc::clone(event),
             recipient: *recipient,
         })
     }
@@ -362,9 +362,9 @@ impl Feed {
 
 impl Drop for Attachment {
     fn drop(&mut self) {
-        let mut usage = self.0.usage.lock();
-        usage.listeners -= 1;
-        usage.idle_since = Instant::now();
+        let mut listeners = self.0.listeners.lock();
+        listeners.listeners -= 1;
+        listeners.idle_since = Instant::now();
         self.0.metrics.listeners.dec();
     }
 }

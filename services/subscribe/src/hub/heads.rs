@@ -2,7 +2,7 @@
 //! also polls slowly, because notifications can be lost. Also reopens the link when it breaks.
 
 use super::Hub;
-use crate::store::{self, Head};
+use crate::store::{self, SourceHead};
 use hooks_core::db::{Connection, Hint, ListenState};
 use hooks_core::timing::backoff::ReconnectBackoff;
 use std::collections::HashMap;
@@ -22,7 +22,7 @@ pub(super) struct HeadWatcher {
     pub hints: Option<mpsc::Receiver<Hint>>,
     pub listen: ListenState,
     /// The heads that this task read last. A lower one means that the log became shorter.
-    pub last_heads: HashMap<String, Head>,
+    pub last_heads: HashMap<String, SourceHead>,
     /// Heads that a feed already had but the last read did not reach. That happens when a new
     /// listener reads the head shortly after this task. If the next read does not reach it either,
     /// the log became shorter.
@@ -35,7 +35,7 @@ enum WakeUp {
     Sources(Vec<String>),
     /// A poll is due, or any source may have new events.
     AllSources,
-    LinkLost,
+    ConnectionLost,
 }
 
 impl HeadWatcher {
@@ -49,7 +49,7 @@ impl HeadWatcher {
     async fn watch(&mut self) {
         let mut pause = ReconnectBackoff::default();
         loop {
-            let connection = self.hub.link.open(&mut pause).await;
+            let connection = self.hub.pinned.open(&mut pause).await;
             let opened_at = Instant::now();
             self.follow(&connection).await;
 
@@ -57,10 +57,10 @@ impl HeadWatcher {
             // reconnect too fast.
             if opened_at.elapsed() > STABLE_AFTER {
                 pause.reset();
-                self.hub.link.clear_error();
+                self.hub.pinned.clear_error();
             }
 
-            self.hub.link.discard(&connection);
+            self.hub.pinned.discard(&connection);
             pause.wait().await;
         }
     }
@@ -77,7 +77,7 @@ impl HeadWatcher {
                     polled_at = Instant::now();
                     self.hub.active_sources()
                 }
-                WakeUp::LinkLost => return,
+                WakeUp::ConnectionLost => return,
             };
 
             let is_usable = self.read_heads(connection, names).await;
@@ -116,7 +116,7 @@ impl HeadWatcher {
                     Hint::ManagedSources => self.hub.live.hint(),
                     Hint::Push => {}
                 },
-                () = self.hub.link.lost(connection) => return WakeUp::LinkLost,
+                () = self.hub.pinned.lost(connection) => return WakeUp::ConnectionLost,
                 () = sleep_until(next_poll) => {}
             }
         }
@@ -130,7 +130,7 @@ impl HeadWatcher {
 
         self.hub.metrics.head_reads.inc();
         let reading = store::heads(connection, &names);
-        let Some(rows) = self.hub.link.run(connection, reading).await else {
+        let Some(rows) = self.hub.pinned.run(connection, reading).await else {
             return false;
         };
 
@@ -146,7 +146,7 @@ impl HeadWatcher {
     }
 
     /// Passes a head on to its feed, or resets the feed if the log has become shorter.
-    fn update(&mut self, source: String, head: Head) {
+    fn update(&mut self, source: String, head: SourceHead) {
         let Some(feed) = self.hub.feed(&source) else {
             return;
         };

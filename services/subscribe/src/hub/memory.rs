@@ -1,7 +1,7 @@
 //! The memory that one listener keeps until its client has read it: a page of events, and the
 //! server's copy of the message that is being sent.
 
-use super::entry::EntryPage;
+use super::prepared::PreparedPage;
 use crate::frame::MAX_MESSAGE_BYTES;
 use hooks_core::server::quota::{Quota, Share};
 use tokio_util::task::AbortOnDropHandle;
@@ -16,17 +16,17 @@ const UNCOUNTED_MESSAGE_BYTES: usize = 32 << 10;
 /// A page for one listener, with the memory to keep and send it.
 #[derive(Debug)]
 pub struct ReservedPage {
-    pub page: EntryPage,
+    pub page: PreparedPage,
     pub memory: Share,
 }
 
 impl ReservedPage {
     /// Resizes `memory` to what the page needs. That includes the copy of its largest message, so
     /// that listeners never wait for each other's pages.
-    pub(super) fn new(page: EntryPage, mut memory: Share) -> Self {
-        let weights = page.entries.iter().map(|entry| entry.weight());
-        let lengths = page.entries.iter().map(|entry| entry.message.len());
-        memory.resize(weights.sum::<usize>() + lengths.max().unwrap_or(0));
+    pub(super) fn new(page: PreparedPage, mut memory: Share) -> Self {
+        let sizes = page.events.iter().map(|event| event.memory_bytes());
+        let lengths = page.events.iter().map(|event| event.message.len());
+        memory.resize(sizes.sum::<usize>() + lengths.max().unwrap_or(0));
 
         Self { page, memory }
     }

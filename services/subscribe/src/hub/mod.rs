@@ -2,31 +2,32 @@
 //! and one ring per source that has listeners. The load on the database does not depend on the
 //! number of listeners.
 
-mod entry;
+mod connection;
 mod erasures;
 mod feed;
-mod feeder;
+mod fill;
+mod filters;
 mod heads;
-mod link;
 mod memory;
+mod prepared;
 mod reader;
 mod replays;
 mod ring;
-mod selection;
 
-pub use entry::{Entry, EntryPage};
-pub use feed::{Attachment, Feed, Replay};
+pub use feed::{Attachment, Feed, NumberedReplay};
+pub use filters::{FilterSet, SharedFilter};
 pub use memory::{MessageMemory, ReservedPage};
+pub use prepared::{PreparedEvent, PreparedPage};
 pub use reader::PageRequest;
 pub use ring::Lookup;
-pub use selection::{Selection, Selector};
 
 use crate::document::document;
 use crate::metrics::SubscribeMetrics;
 use crate::rules::Rules;
-use crate::store::{self, Database, Head, Token};
+use crate::store::{self, Database, SourceHead, Token};
+use connection::PinnedConnection;
 use erasures::ErasureCheck;
-use feeder::Feeder;
+use fill::Feeder;
 use heads::HeadWatcher;
 use hooks_core::db::{ListenState, StoreError, Target, listen};
 use hooks_core::event::body_memory;
@@ -36,7 +37,6 @@ use hooks_core::tasks::{EssentialTasks, restarting};
 use hooks_core::telemetry::gauge::GaugeGuard;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_core::timing::day::Day;
-use link::Link;
 use parking_lot::{Mutex, RwLock};
 use replays::ReplayWatcher;
 use std::collections::HashMap;
@@ -79,7 +79,7 @@ pub struct Hub {
     is_loaded: watch::Sender<bool>,
     settings: HubSettings,
     database: Database,
-    link: Link,
+    pinned: PinnedConnection,
     /// Limits the concurrent reads for listeners that are behind.
     backfill_permits: Arc<Semaphore>,
     /// Limits the pages of listeners.
@@ -110,7 +110,7 @@ impl Hub {
             live,
             rules: Mutex::default(),
             is_loaded: watch::Sender::new(false),
-            link: Link::new(settings.target.clone()),
+            pinned: PinnedConnection::new(settings.target.clone()),
             backfill_permits: Arc::new(Semaphore::new(settings.backfill_reads)),
             page_memory: Quota::of_memory("memory for streams that catch up", PAGE_MEMORY_BYTES),
             message_memory: Quota::of_memory("memory for streams", MESSAGE_MEMORY_BYTES),
@@ -240,14 +240,14 @@ impl Hub {
     }
 
     /// Reads the newest sequence of a source from the database.
-    pub async fn read_head(&self, source: &str) -> Result<Head, StoreError> {
+    pub async fn read_head(&self, source: &str) -> Result<SourceHead, StoreError> {
         let names = vec![source.to_owned()];
         let rows = self
             .database
             .run(async move |connection| store::heads(&connection, &names).await)
             .await?;
 
-        Ok(rows.first().map_or(Head::NONE, |row| row.head))
+        Ok(rows.first().map_or(SourceHead::NONE, |row| row.head))
     }
 
     /// Returns the number that the newest replay request had at the first call.
@@ -263,7 +263,7 @@ impl Hub {
 
     /// Waits until the database is reachable.
     pub async fn reachable(&self) {
-        self.link.connection().await;
+        self.pinned.connection().await;
     }
 
     /// Counts a listener of `feed`, and starts the feeder if it does not run yet.
@@ -274,7 +274,7 @@ impl Hub {
     fn spawn_feeder(&self, feed: &Arc<Feed>) {
         let feeder = Feeder {
             feed: Arc::clone(feed),
-            link: self.link.clone(),
+            pinned: self.pinned.clone(),
             ring_idle: self.settings.ring_idle,
             initial_bytes: i64::try_from(self.settings.ring_bytes / 2).unwrap_or(i64::MAX),
         };
@@ -290,9 +290,9 @@ impl Hub {
     /// It uses the connection that reads new events. Anybody can keep the pool busy, and a revoked
     /// token would then go on getting events.
     pub async fn valid_tokens(&self, ids: &[Uuid]) -> Option<Vec<Token>> {
-        let connection = self.link.connection().await;
+        let connection = self.pinned.connection().await;
         let reading = store::valid_tokens(&connection, ids);
-        self.link.run(&connection, reading).await
+        self.pinned.run(&connection, reading).await
     }
 
     /// Checks a large event against filters, with its body from the database. Retries until that
@@ -300,11 +300,17 @@ impl Hub {
     pub fn check_large(
         &self,
         feed: Arc<Feed>,
-        entry: Arc<Entry>,
-        selector: Arc<Selector>,
-        selection: Selection,
+        event: Arc<PreparedEvent>,
+        shared_filter: Arc<SharedFilter>,
+        filter_set: FilterSet,
     ) -> AbortOnDropHandle<()> {
-        let checking = load_and_check(self.database.clone(), feed, entry, selector, selection);
+        let checking = load_and_check(
+            self.database.clone(),
+            feed,
+            event,
+            shared_filter,
+            filter_set,
+        );
         self.database.spawn(checking)
     }
 
@@ -334,19 +340,19 @@ impl Hub {
 async fn load_and_check(
     database: Database,
     feed: Arc<Feed>,
-    entry: Arc<Entry>,
-    selector: Arc<Selector>,
-    selection: Selection,
+    event: Arc<PreparedEvent>,
+    shared_filter: Arc<SharedFilter>,
+    filter_set: FilterSet,
 ) {
-    let sequence = entry.sequence;
-    let day = Day::containing(entry.received_at);
+    let sequence = event.sequence;
+    let day = Day::containing(event.received_at);
     let mut pause = ReconnectBackoff::default();
 
     let (body, permit) = loop {
         let permit = body_memory::permit().await;
 
         // Another listener may have checked the event while this one waited for the permit.
-        if entry.verdicts.get(&selector).is_some() {
+        if event.filter_matches.get(&shared_filter).is_some() {
             return;
         }
 
@@ -368,10 +374,10 @@ async fn load_and_check(
 
     let checking = tokio::task::spawn_blocking(move || {
         let _permit = permit;
-        let build_document = || document(&entry.message, Some(body));
-        entry
-            .verdicts
-            .check(&selector, &selection, build_document, &feed.metrics);
+        let build_document = || document(&event.message, Some(body));
+        event
+            .filter_matches
+            .check(&shared_filter, &filter_set, build_document, &feed.metrics);
     });
     let _ = checking.await;
 }
@@ -381,7 +387,7 @@ async fn read_page_with_retries(
     permits: Arc<Semaphore>,
     metrics: SubscribeMetrics,
     request: PageRequest,
-) -> EntryPage {
+) -> PreparedPage {
     let mut pause = ReconnectBackoff::default();
     loop {
         let result = {

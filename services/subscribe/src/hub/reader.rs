@@ -1,9 +1,9 @@
 //! Reads ranges of the log into pages.
 
-use super::entry::{Entry, EntryPage};
+use super::prepared::{PreparedEvent, PreparedPage};
 use super::ring::InitialPage;
 use crate::frame::MAX_INLINE_BODY_BYTES;
-use crate::store::{self, DayQuery, Head};
+use crate::store::{self, DayQuery, SourceHead};
 use hooks_core::db::Connection;
 use hooks_core::timing::day::Day;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub struct PageRequest {
     pub source: Arc<str>,
     pub after: i64,
     /// A head that was read earlier, so all events up to it are visible.
-    pub head: Head,
+    pub head: SourceHead,
     /// Events signed before this are stale: their headers and body are not read.
     pub fresh_from: Option<OffsetDateTime>,
     /// Whether a client resumes at `after`. The page then says which later events retention has
@@ -39,10 +39,10 @@ pub struct PageRequest {
 }
 
 /// Reads the next page after a cursor of any age.
-pub async fn page(connection: &Connection, request: &PageRequest) -> Result<EntryPage, Error> {
+pub async fn page(connection: &Connection, request: &PageRequest) -> Result<PreparedPage, Error> {
     let mut page = match store::day_after(connection, &request.source, request.after).await? {
-        None => EntryPage {
-            entries: Vec::new(),
+        None => PreparedPage {
+            events: Vec::new(),
             through: request.head.sequence.max(request.after),
             expired: None,
         },
@@ -53,8 +53,8 @@ pub async fn page(connection: &Connection, request: &PageRequest) -> Result<Entr
     };
 
     if request.resumes {
-        let next = match page.entries.first() {
-            Some(entry) => entry.sequence,
+        let next = match page.events.first() {
+            Some(event) => event.sequence,
             None => page.through + 1,
         };
         if next > request.after + 1 {
@@ -70,7 +70,7 @@ pub async fn tail(
     connection: &Connection,
     request: &PageRequest,
     newest_at: Option<OffsetDateTime>,
-) -> Result<EntryPage, Error> {
+) -> Result<PreparedPage, Error> {
     let day = Day::containing(request.head.received_at);
     if newest_at.map(Day::containing) == Some(day) {
         // Arrival times never decrease within a source, so all new events arrived on this day.
@@ -95,14 +95,14 @@ pub async fn newest(
     };
 
     let rows = store::newest(connection, &query).await?;
-    let entries: Vec<_> = rows.iter().map(Entry::from_row).collect();
+    let events: Vec<_> = rows.iter().map(PreparedEvent::from_row).collect();
 
-    let base = match entries.first() {
+    let base = match events.first() {
         Some(first) => first.sequence - 1,
         None => head.sequence,
     };
-    let page = EntryPage {
-        entries,
+    let page = PreparedPage {
+        events,
         through: head.sequence,
         expired: None,
     };
@@ -115,10 +115,10 @@ pub async fn replay(
     source: &str,
     sequence: i64,
     received_at: OffsetDateTime,
-) -> Result<Option<Arc<Entry>>, Error> {
+) -> Result<Option<Arc<PreparedEvent>>, Error> {
     let day = Day::containing(received_at);
     let stored = store::event(connection, source, sequence, day, MAX_INLINE_BODY_BYTES).await?;
-    Ok(stored.as_ref().map(Entry::replay))
+    Ok(stored.as_ref().map(PreparedEvent::replay))
 }
 
 /// Reads the next page within one day, whose events end at `last_sequence`.
@@ -128,7 +128,7 @@ async fn read_day(
     day: Day,
     last_sequence: i64,
     max_bytes: i64,
-) -> Result<EntryPage, Error> {
+) -> Result<PreparedPage, Error> {
     let max_rows = if request.fresh_from.is_some() {
         PAGE_ROWS
     } else {
@@ -141,16 +141,16 @@ async fn read_day(
     };
 
     let rows = store::page(connection, &query).await?;
-    let entries: Vec<_> = rows.iter().map(Entry::from_row).collect();
+    let events: Vec<_> = rows.iter().map(PreparedEvent::from_row).collect();
 
     // A page with events may have hit a limit; an empty page proves that the day has no more
     // events.
-    let through = match entries.last() {
+    let through = match events.last() {
         Some(last) => last.sequence,
         None => last_sequence.max(request.after),
     };
-    Ok(EntryPage {
-        entries,
+    Ok(PreparedPage {
+        events,
         through,
         expired: None,
     })

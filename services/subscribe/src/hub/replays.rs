@@ -26,7 +26,7 @@ impl ReplayWatcher {
 
     async fn watch(&mut self) {
         loop {
-            let connection = self.hub.link.connection().await;
+            let connection = self.hub.pinned.connection().await;
             while self.process_new(&connection).await == Some(true) {}
 
             tokio::select! {
@@ -38,13 +38,13 @@ impl ReplayWatcher {
 
     /// Processes the next requests. Returns whether there were any, or None if the link was lost.
     async fn process_new(&mut self, connection: &Arc<Connection>) -> Option<bool> {
-        let link = self.hub.link.clone();
+        let pinned = self.hub.pinned.clone();
         let Some(last_number) = self.last_number else {
             self.last_number = Some(self.hub.replay_start().await.ok()?);
             return Some(false);
         };
 
-        let rows = link
+        let rows = pinned
             .run(connection, store::replays(connection, last_number))
             .await?;
         for row in &rows {
@@ -61,15 +61,15 @@ impl ReplayWatcher {
 
         // The event is read again if the feed was reset during the read.
         loop {
-            let resets = feed.resets();
+            let generation = feed.generation();
             let reading = reader::replay(connection, &row.source, row.sequence, row.received_at);
-            let Some(entry) = self.hub.link.run(connection, reading).await? else {
+            let Some(event) = self.hub.pinned.run(connection, reading).await? else {
                 log::warn!(source = row.source, seq = row.sequence;
                     "skipping a replay: the event is no longer stored");
                 return Some(());
             };
 
-            if feed.add_replay(resets, entry, row.listener_id) {
+            if feed.add_replay(generation, event, row.listener_id) {
                 feed.metrics.replays.inc();
                 return Some(());
             }

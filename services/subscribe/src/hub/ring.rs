@@ -1,17 +1,17 @@
 //! An in-memory buffer of a source's newest events, serialised and limited in bytes.
 
-use super::entry::{Entry, EntryPage};
+use super::prepared::{PreparedEvent, PreparedPage};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// Contains all stored events with a sequence in `(base, tail]`, in order. Sequences may have gaps.
 #[derive(Debug)]
-pub struct Ring {
-    entries: VecDeque<Arc<Entry>>,
+pub struct RingBuffer {
+    events: VecDeque<Arc<PreparedEvent>>,
     base: i64,
     tail: i64,
     /// The approximate memory of the entries, in bytes.
-    weight: usize,
+    memory_bytes: usize,
     /// The maximum weight, in bytes.
     limit: usize,
 }
@@ -21,14 +21,14 @@ pub struct Ring {
 pub struct InitialPage {
     /// The sequence before the first event.
     pub base: i64,
-    pub page: EntryPage,
+    pub page: PreparedPage,
 }
 
 /// The result of looking up a cursor in the ring.
 #[derive(Debug)]
 pub enum Lookup {
     /// The next event after the cursor.
-    Next(Arc<Entry>),
+    Next(Arc<PreparedEvent>),
     /// No event after the cursor, up to and including this sequence.
     NothingUpTo(i64),
     /// The cursor is older than the ring: read the log.
@@ -39,21 +39,21 @@ impl Lookup {
     /// Whether the sequence right after `cursor` is missing although later ones were assigned.
     pub fn skips_from(&self, cursor: i64) -> bool {
         match self {
-            Self::Next(entry) => entry.sequence > cursor + 1,
+            Self::Next(event) => event.sequence > cursor + 1,
             Self::NothingUpTo(tail) => *tail > cursor,
             Self::BeforeRing => false,
         }
     }
 }
 
-impl Ring {
+impl RingBuffer {
     /// Creates a ring with the events of `page`, which start after `base`.
-    pub fn new(limit: usize, base: i64, page: EntryPage) -> Self {
+    pub fn new(limit: usize, base: i64, page: PreparedPage) -> Self {
         let mut ring = Self {
-            entries: VecDeque::new(),
+            events: VecDeque::new(),
             base,
             tail: base,
-            weight: 0,
+            memory_bytes: 0,
             limit,
         };
         ring.extend(page);
@@ -64,12 +64,12 @@ impl Ring {
         self.tail
     }
 
-    pub fn weight(&self) -> usize {
-        self.weight
+    pub fn memory_bytes(&self) -> usize {
+        self.memory_bytes
     }
 
-    pub fn newest(&self) -> Option<&Entry> {
-        self.entries.back().map(Arc::as_ref)
+    pub fn newest(&self) -> Option<&PreparedEvent> {
+        self.events.back().map(Arc::as_ref)
     }
 
     /// Looks up the first event after `cursor`.
@@ -79,31 +79,31 @@ impl Ring {
         }
 
         let index = self
-            .entries
-            .partition_point(|entry| entry.sequence <= cursor);
-        match self.entries.get(index) {
-            Some(entry) => Lookup::Next(Arc::clone(entry)),
+            .events
+            .partition_point(|event| event.sequence <= cursor);
+        match self.events.get(index) {
+            Some(event) => Lookup::Next(Arc::clone(event)),
             None => Lookup::NothingUpTo(self.tail),
         }
     }
 
     /// Appends the next events and evicts the oldest ones above the limit. The newest event always
     /// stays.
-    pub fn extend(&mut self, page: EntryPage) {
+    pub fn extend(&mut self, page: PreparedPage) {
         let old_tail = self.tail;
-        for entry in page.entries {
-            if entry.sequence <= old_tail {
+        for event in page.events {
+            if event.sequence <= old_tail {
                 continue;
             }
-            self.tail = entry.sequence;
-            self.weight += entry.weight();
-            self.entries.push_back(entry);
+            self.tail = event.sequence;
+            self.memory_bytes += event.memory_bytes();
+            self.events.push_back(event);
         }
         self.tail = self.tail.max(page.through);
 
-        while self.weight > self.limit && self.entries.len() > 1 {
-            if let Some(oldest) = self.entries.pop_front() {
-                self.weight -= oldest.weight();
+        while self.memory_bytes > self.limit && self.events.len() > 1 {
+            if let Some(oldest) = self.events.pop_front() {
+                self.memory_bytes -= oldest.memory_bytes();
                 self.base = oldest.sequence;
             }
         }
@@ -112,13 +112,13 @@ impl Ring {
 
 #[cfg(test)]
 mod tests {
-    use super::super::selection::Verdicts;
+    use super::super::filters::FilterMatches;
     use super::*;
     use bytes::Bytes;
     use time::OffsetDateTime;
 
-    fn entry(sequence: &i64) -> Arc<Entry> {
-        Arc::new(Entry {
+    fn event(sequence: &i64) -> Arc<PreparedEvent> {
+        Arc::new(PreparedEvent {
             sequence: *sequence,
             received_at: OffsetDateTime::UNIX_EPOCH,
             provider_timestamp: None,
@@ -127,28 +127,28 @@ mod tests {
             with_credentials: None,
             is_erased: false,
             is_large: false,
-            verdicts: Verdicts::default(),
+            filter_matches: FilterMatches::default(),
         })
     }
 
-    fn page(sequences: &[i64], through: i64) -> EntryPage {
-        EntryPage {
-            entries: sequences.iter().map(entry).collect(),
+    fn page(sequences: &[i64], through: i64) -> PreparedPage {
+        PreparedPage {
+            events: sequences.iter().map(event).collect(),
             through,
             expired: None,
         }
     }
 
-    fn next(ring: &Ring, cursor: i64) -> Result<i64, String> {
+    fn next(ring: &RingBuffer, cursor: i64) -> Result<i64, String> {
         match ring.next_after(cursor) {
-            Lookup::Next(entry) => Ok(entry.sequence),
+            Lookup::Next(event) => Ok(event.sequence),
             other => Err(format!("{other:?}")),
         }
     }
 
     #[test]
     fn next_event_is_found_across_gaps() {
-        let ring = Ring::new(1 << 20, 3, page(&[4, 5, 1_000_009], 1_000_020));
+        let ring = RingBuffer::new(1 << 20, 3, page(&[4, 5, 1_000_009], 1_000_020));
 
         assert_eq!(next(&ring, 3), Ok(4));
         assert_eq!(next(&ring, 5), Ok(1_000_009));
@@ -166,11 +166,11 @@ mod tests {
 
     #[test]
     fn oldest_events_are_evicted_above_the_limit() {
-        let mut ring = Ring::new(4_000, 0, page(&[1, 2, 3], 3));
+        let mut ring = RingBuffer::new(4_000, 0, page(&[1, 2, 3], 3));
 
         ring.extend(page(&[4, 5], 5));
 
-        assert!(ring.weight() <= 4_000);
+        assert!(ring.memory_bytes() <= 4_000);
         assert_eq!(next(&ring, 5), Err("NothingUpTo(5)".to_owned()));
         assert_eq!(next(&ring, 4), Ok(5));
         assert_eq!(next(&ring, 0), Err("BeforeRing".to_owned()));
@@ -178,7 +178,7 @@ mod tests {
 
     #[test]
     fn overlapping_pages_add_each_event_once() {
-        let mut ring = Ring::new(1 << 20, 0, page(&[1, 2], 2));
+        let mut ring = RingBuffer::new(1 << 20, 0, page(&[1, 2], 2));
 
         ring.extend(page(&[2, 3], 3));
 

@@ -80,7 +80,7 @@ hooks_core::statements! {
 
 /// The newest sequence of a source and its arrival time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Head {
+pub struct SourceHead {
     pub sequence: i64,
     pub received_at: OffsetDateTime,
     /// Changes when the log may have lost events. 0 if it is not known.
@@ -89,9 +89,9 @@ pub struct Head {
     pub credential_locations: i32,
 }
 
-impl Head {
+impl SourceHead {
     /// The head of a source without events.
-    pub const NONE: Head = Head {
+    pub const NONE: SourceHead = SourceHead {
         sequence: 0,
         received_at: OffsetDateTime::UNIX_EPOCH,
         log_version: 0,
@@ -112,7 +112,7 @@ impl Head {
 #[derive(Debug)]
 pub struct HeadRow {
     pub source: String,
-    pub head: Head,
+    pub head: SourceHead,
     /// Whether that server is a standby, whose heads may be behind.
     pub is_standby: bool,
 }
@@ -124,7 +124,7 @@ pub async fn heads(connection: &Connection, sources: &[String]) -> Result<Vec<He
 }
 
 fn head_row(row: &Row) -> Result<HeadRow, Error> {
-    let head = Head {
+    let head = SourceHead {
         sequence: row.try_get("last_sequence")?,
         received_at: row.try_get("last_received_at")?,
         log_version: row.try_get("log_version")?,

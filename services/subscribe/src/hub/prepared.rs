@@ -1,6 +1,6 @@
 //! An event that is ready to send, and a page of them.
 
-use super::selection::Verdicts;
+use super::filters::FilterMatches;
 use crate::document::is_large;
 use crate::frame::{self, MessageKind};
 use crate::store::{EventKey, PageRow, StoredEvent};
@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 
 /// An event with its serialised message and the fields that decide whether a listener gets it.
 #[derive(Debug)]
-pub struct Entry {
+pub struct PreparedEvent {
     pub sequence: i64,
     pub received_at: OffsetDateTime,
     pub provider_timestamp: Option<OffsetDateTime>,
@@ -25,13 +25,13 @@ pub struct Entry {
     pub is_erased: bool,
     /// Whether the event is too large to be filtered on a thread that serves clients.
     pub is_large: bool,
-    pub verdicts: Verdicts,
+    pub filter_matches: FilterMatches,
 }
 
 /// Approximate memory of an entry in addition to its message and provider id.
-const OVERHEAD_BYTES: usize = size_of::<Entry>() + 64;
+const OVERHEAD_BYTES: usize = size_of::<PreparedEvent>() + 64;
 
-impl Entry {
+impl PreparedEvent {
     pub fn from_row(row: &PageRow) -> Arc<Self> {
         let kind = if row.stale || row.is_erased {
             None
@@ -56,7 +56,7 @@ impl Entry {
             message: Bytes::new(),
             with_credentials: None,
             is_erased: true,
-            verdicts: Verdicts::default(),
+            filter_matches: FilterMatches::default(),
             ..*self
         })
     }
@@ -76,7 +76,7 @@ impl Entry {
             message,
             with_credentials: stored.with_credentials().as_ref().and_then(serialise),
             is_erased: false,
-            verdicts: Verdicts::default(),
+            filter_matches: FilterMatches::default(),
         }
     }
 
@@ -93,7 +93,7 @@ impl Entry {
     }
 
     /// Approximate memory in bytes.
-    pub fn weight(&self) -> usize {
+    pub fn memory_bytes(&self) -> usize {
         self.message_bytes() + self.provider_id.len() + OVERHEAD_BYTES
     }
 }
@@ -101,8 +101,8 @@ impl Entry {
 /// A range of a source's events: all stored events after the requested cursor, up to and including
 /// `through`.
 #[derive(Debug)]
-pub struct EntryPage {
-    pub entries: Vec<Arc<Entry>>,
+pub struct PreparedPage {
+    pub events: Vec<Arc<PreparedEvent>>,
     pub through: i64,
     /// Events that retention removed between the cursor and the first entry. Only set if the
     /// request has `resumes`.

@@ -1,7 +1,7 @@
 //! Fills the ring of one source while it has listeners.
 
+use super::connection::PinnedConnection;
 use super::feed::Feed;
-use super::link::Link;
 use super::reader::{self, PageRequest};
 use crate::store;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 /// The task that reads a source's new events into its ring.
 pub(super) struct Feeder {
     pub feed: Arc<Feed>,
-    pub link: Link,
+    pub pinned: PinnedConnection,
     /// How long to keep the ring after the last listener has left.
     pub ring_idle: Duration,
     /// How many bytes of stored events a new ring starts with.
@@ -58,8 +58,8 @@ impl Feeder {
     /// Creates the ring from the newest events. Retries until that succeeds.
     async fn load(&self) {
         loop {
-            let connection = self.link.connection().await;
-            let resets = self.feed.resets();
+            let connection = self.pinned.connection().await;
+            let generation = self.feed.generation();
             let request = self.request(0);
 
             let reading = async {
@@ -69,8 +69,8 @@ impl Feeder {
                 Ok((page, gone))
             };
 
-            if let Some((page, gone)) = self.link.run(&connection, reading).await
-                && self.feed.load(resets, page, &gone)
+            if let Some((page, gone)) = self.pinned.run(&connection, reading).await
+                && self.feed.load(generation, page, &gone)
             {
                 return;
             }
@@ -79,11 +79,11 @@ impl Feeder {
 
     /// Reads one page of new events into the ring.
     async fn extend(&self) {
-        let connection = self.link.connection().await;
+        let connection = self.pinned.connection().await;
         let request = self.request(self.feed.tail().unwrap_or(0));
 
         let reading = reader::tail(&connection, &request, self.feed.newest_at());
-        if let Some(page) = self.link.run(&connection, reading).await {
+        if let Some(page) = self.pinned.run(&connection, reading).await {
             self.feed.extend(page);
         }
     }

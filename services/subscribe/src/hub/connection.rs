@@ -13,14 +13,14 @@ use tokio::sync::watch;
 /// Cheap to clone. Only the head watcher opens the connection. All clones may use it concurrently:
 /// statements are pipelined.
 #[derive(Debug, Clone)]
-pub struct Link {
+pub struct PinnedConnection {
     target: Target,
     connection: watch::Sender<Option<Arc<Connection>>>,
     /// The last error that was logged as a warning. If it recurs, it is logged at debug level.
     last_error: Arc<Mutex<String>>,
 }
 
-impl Link {
+impl PinnedConnection {
     pub fn new(target: Target) -> Self {
         Self {
             target,

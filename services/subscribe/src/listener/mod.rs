@@ -8,11 +8,11 @@ use crate::backfill::FreshnessWindow;
 use crate::document::document;
 use crate::frame::{KEEPALIVE, StreamUpdate};
 use crate::hub::{
-    Attachment, Entry, Feed, Hub, Lookup, MessageMemory, PageRequest, Replay, ReservedPage,
-    Selection, Selector,
+    Attachment, Feed, FilterSet, Hub, Lookup, MessageMemory, NumberedReplay, PageRequest,
+    PreparedEvent, ReservedPage, SharedFilter,
 };
 use crate::registry::{OpenStream, Registration};
-use crate::store::Head;
+use crate::store::SourceHead;
 use bytes::Bytes;
 use futures_util::Stream;
 use hooks_core::server::quota::Share;
@@ -37,7 +37,7 @@ const FILTERED_PER_YIELD: u64 = 64;
 pub struct StreamOptions {
     pub cursor: i64,
     /// The newest event when the client connected.
-    pub head: Head,
+    pub head: SourceHead,
     /// Decides which events the initial backfill skips. None if events of this source never become
     /// stale.
     pub window: Option<FreshnessWindow>,
@@ -68,11 +68,11 @@ pub struct Listener {
     resumes: bool,
 
     /// Events read from the log for this listener alone, because they are older than the ring.
-    page: VecDeque<Arc<Entry>>,
+    page: VecDeque<Arc<PreparedEvent>>,
     /// The last sequence that the page covers.
     page_end: i64,
     /// The feed's resets when the page was read.
-    resets: u64,
+    generation: u64,
     /// The read of the next page, while it runs.
     page_read: Option<AbortOnDropHandle<ReservedPage>>,
     /// Reserved until the page's last message is written.
@@ -80,7 +80,7 @@ pub struct Listener {
     /// The memory for a message from the ring, or for a replay.
     message_memory: MessageMemory,
 
-    selector: Option<Arc<Selector>>,
+    shared_filter: Option<Arc<SharedFilter>>,
     /// The check of a large event that comes next.
     filter_check: Option<AbortOnDropHandle<()>>,
     /// What the filter left out since the last message.
@@ -112,7 +112,7 @@ enum Phase {
 
 /// The result of [`Listener::read_next`].
 enum ReadOutcome {
-    Entry(Arc<Entry>),
+    Event(Arc<PreparedEvent>),
     /// No event after the cursor, up to and including this sequence.
     NothingUpTo(i64),
     /// The ring is being loaded, the source is paused, or the check for erasures is overdue.
@@ -157,11 +157,11 @@ impl Listener {
             resumes: options.cursor > 0,
             page: VecDeque::new(),
             page_end: options.cursor,
-            resets: feed.resets(),
+            generation: feed.generation(),
             page_read: None,
             page_memory: None,
             message_memory,
-            selector: options.filter.map(|filter| feed.selectors.add(filter)),
+            shared_filter: options.filter.map(|filter| feed.filters.add(filter)),
             filter_check: None,
             filtered: MissedEvents::default(),
             next_notice: Instant::now(),
@@ -230,8 +230,8 @@ impl Listener {
             match read {
                 // Send the queued chunks first. A message must not wait behind them, where an
                 // erasure would not reach it.
-                ReadOutcome::Entry(_) if !self.send_queue.is_empty() => {}
-                ReadOutcome::Entry(entry) => self.queue_unless_stale(&entry, window).await,
+                ReadOutcome::Event(_) if !self.send_queue.is_empty() => {}
+                ReadOutcome::Event(event) => self.queue_unless_stale(&event, window).await,
                 // After a failover the log can end before the event that was the newest at the
                 // start.
                 ReadOutcome::NothingUpTo(sequence)
@@ -253,15 +253,19 @@ impl Listener {
     }
 
     /// Queues an event of the initial backfill, unless it is stale or the filter leaves it out.
-    async fn queue_unless_stale(&mut self, entry: &Arc<Entry>, window: Option<FreshnessWindow>) {
+    async fn queue_unless_stale(
+        &mut self,
+        event: &Arc<PreparedEvent>,
+        window: Option<FreshnessWindow>,
+    ) {
         if let Some(window) = window
-            && let Some(age) = window.age_if_stale(entry.provider_timestamp)
+            && let Some(age) = window.age_if_stale(event.provider_timestamp)
         {
-            self.skip_stale(entry, age, window.skew());
+            self.skip_stale(event, age, window.skew());
             return;
         }
 
-        if let Some(message) = self.take_message(entry).await {
+        if let Some(message) = self.take_message(event).await {
             self.keepalive_at = Instant::now() + self.keepalive;
             self.send_queue.push_back(message);
         }
@@ -293,7 +297,7 @@ impl Listener {
             };
 
             match read {
-                ReadOutcome::Entry(entry) => match self.take_message(&entry).await {
+                ReadOutcome::Event(event) => match self.take_message(&event).await {
                     Some(message) => return message,
                     None => continue,
                 },
@@ -341,8 +345,8 @@ impl Listener {
                 return ReadOutcome::NotReady;
             };
             match lookup {
-                Lookup::Next(entry) if entry.is_erased => self.set_cursor(entry.sequence),
-                Lookup::Next(entry) => return ReadOutcome::Entry(entry),
+                Lookup::Next(event) if event.is_erased => self.set_cursor(event.sequence),
+                Lookup::Next(event) => return ReadOutcome::Event(event),
                 Lookup::NothingUpTo(tail) => return ReadOutcome::NothingUpTo(tail),
                 Lookup::BeforeRing => {
                     // The event may have left the ring while it waited for this memory.
@@ -357,8 +361,8 @@ impl Listener {
     /// ring is not ready.
     fn next_in_memory(&mut self) -> Option<Lookup> {
         self.trim_page();
-        if let Some(entry) = self.page.front() {
-            return Some(Lookup::Next(Arc::clone(entry)));
+        if let Some(event) = self.page.front() {
+            return Some(Lookup::Next(Arc::clone(event)));
         }
         if self.page_end > self.cursor {
             self.set_cursor(self.page_end);
@@ -377,13 +381,13 @@ impl Listener {
     /// Drops the events that the cursor has passed, or the whole page if the feed was reset since
     /// it was read.
     fn trim_page(&mut self) {
-        if self.resets != self.feed.resets() {
-            self.resets = self.feed.resets();
+        if self.generation != self.feed.generation() {
+            self.generation = self.feed.generation();
             self.drop_page();
         }
 
-        while let Some(entry) = self.page.front()
-            && entry.sequence <= self.cursor
+        while let Some(event) = self.page.front()
+            && event.sequence <= self.cursor
         {
             self.page.pop_front();
         }
@@ -418,7 +422,7 @@ impl Listener {
         }
 
         self.page_end = page.through;
-        self.page = page.entries.into();
+        self.page = page.events.into();
         self.page_memory = Some(memory);
     }
 
@@ -468,17 +472,17 @@ impl Listener {
     /// Returns the message of the next replay that passes the filter, if one is ready.
     fn take_replay(&mut self) -> Option<Bytes> {
         while self.hub.may_send() {
-            let Replay {
+            let NumberedReplay {
                 number,
-                entry,
+                event,
                 recipient,
             } = self.feed.replay_from(self.next_replay)?;
             let is_for_us = recipient.is_none_or(|id| id == self.registration.stream.id);
 
             // A large event is checked in the background first. Until then, no replay is ready.
             let is_selected =
-                is_for_us && !entry.is_erased && self.selects(&entry, Audience::AllListeners)?;
-            if is_selected && !self.message_memory.try_reserve(entry.message.len()) {
+                is_for_us && !event.is_erased && self.selects(&event, Audience::AllListeners)?;
+            if is_selected && !self.message_memory.try_reserve(event.message.len()) {
                 return None;
             }
 
@@ -487,7 +491,7 @@ impl Listener {
             self.next_replay = number + 1;
 
             if is_selected {
-                return Some(self.message_to_send(&entry));
+                return Some(self.message_to_send(&event));
             }
         }
         None
@@ -495,28 +499,28 @@ impl Listener {
 
     /// Moves the cursor past the next event and returns its message. None if the filter leaves it
     /// out, or if it is large and has to wait for its check or for memory.
-    async fn take_message(&mut self, entry: &Arc<Entry>) -> Option<Bytes> {
+    async fn take_message(&mut self, event: &Arc<PreparedEvent>) -> Option<Bytes> {
         let audience = if self.page.is_empty() {
             Audience::AllListeners
         } else {
             Audience::ThisListener
         };
-        let is_selected = self.selects(entry, audience)?;
+        let is_selected = self.selects(event, audience)?;
 
         // A page has the memory for its messages already.
         let needs_memory = is_selected && self.page.is_empty();
-        if needs_memory && !self.message_memory.try_reserve(entry.message.len()) {
+        if needs_memory && !self.message_memory.try_reserve(event.message.len()) {
             return None;
         }
 
-        self.set_cursor(entry.sequence);
+        self.set_cursor(event.sequence);
         if is_selected {
             self.filtered = MissedEvents::default();
-            return Some(self.message_to_send(entry));
+            return Some(self.message_to_send(event));
         }
 
         self.feed.metrics.filtered.inc();
-        self.filtered.add(entry.sequence);
+        self.filtered.add(event.sequence);
         if self.filtered.count.is_multiple_of(FILTERED_PER_YIELD) {
             tokio::task::yield_now().await;
         }
@@ -529,44 +533,46 @@ impl Listener {
     /// Whether the client's filter matches the event.
     ///
     /// For a large event, this starts the check and returns `None`. `read_next` then waits for it.
-    fn selects(&mut self, entry: &Arc<Entry>, audience: Audience) -> Option<bool> {
-        let Some(selector) = &self.selector else {
+    fn selects(&mut self, event: &Arc<PreparedEvent>, audience: Audience) -> Option<bool> {
+        let Some(shared_filter) = &self.shared_filter else {
             return Some(true);
         };
-        if let Some(matches) = entry.verdicts.get(selector) {
+        if let Some(matches) = event.filter_matches.get(shared_filter) {
             return Some(matches);
         }
 
-        let selection = match audience {
-            Audience::AllListeners => self.feed.selectors.all(),
-            Audience::ThisListener => Selection::only(selector),
+        let filter_set = match audience {
+            Audience::AllListeners => self.feed.filters.all(),
+            Audience::ThisListener => FilterSet::only(shared_filter),
         };
 
-        if entry.is_large {
+        if event.is_large {
             if self.filter_check.is_none() {
                 self.filter_check = Some(self.hub.check_large(
                     Arc::clone(&self.feed),
-                    Arc::clone(entry),
-                    Arc::clone(selector),
-                    selection,
+                    Arc::clone(event),
+                    Arc::clone(shared_filter),
+                    filter_set,
                 ));
             }
             return None;
         }
 
-        let build_document = || document(&entry.message, None);
-        let matches =
-            entry
-                .verdicts
-                .check(selector, &selection, build_document, &self.feed.metrics);
+        let build_document = || document(&event.message, None);
+        let matches = event.filter_matches.check(
+            shared_filter,
+            &filter_set,
+            build_document,
+            &self.feed.metrics,
+        );
         Some(matches)
     }
 
     /// Returns the version of the message that this client may see, and counts it as sent.
-    fn message_to_send(&self, entry: &Entry) -> Bytes {
-        let message = match &entry.with_credentials {
+    fn message_to_send(&self, event: &PreparedEvent) -> Bytes {
+        let message = match &event.with_credentials {
             Some(unmasked) if self.registration.stream.has_credentials => unmasked,
-            _ => &entry.message,
+            _ => &event.message,
         };
 
         self.feed.metrics.messages.inc();
@@ -609,17 +615,17 @@ impl Listener {
         self.registration.stream.set_cursor(cursor);
     }
 
-    fn skip_stale(&mut self, entry: &Entry, age: Duration, skew_window: Duration) {
-        self.set_cursor(entry.sequence);
-        self.skipped.add(entry.sequence);
+    fn skip_stale(&mut self, event: &PreparedEvent, age: Duration, skew_window: Duration) {
+        self.set_cursor(event.sequence);
+        self.skipped.add(event.sequence);
         self.feed.metrics.skipped.inc();
 
         log::debug!(
             target: hooks_core::telemetry::logging::target::STALE_EVENT,
             source:% = self.feed.source,
-            seq = entry.sequence,
+            seq = event.sequence,
             // The original design gives the provider's id this name.
-            delivery_id = &*entry.provider_id,
+            delivery_id = &*event.provider_id,
             age:? = age,
             skew_window:? = skew_window;
             "skipping a stale event in an initial backfill"

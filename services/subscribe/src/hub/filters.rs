@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 
 /// A filter in use. Listeners with equal filters share it.
 #[derive(Debug)]
-pub struct Selector {
+pub struct SharedFilter {
     /// Identifies the filter. Later filters get higher numbers.
     number: u64,
     filter: Filter,
@@ -17,76 +17,74 @@ pub struct Selector {
 
 /// The distinct filters in use.
 #[derive(Debug, Default)]
-pub struct Selectors(Mutex<ActiveFilters>);
+pub struct ActiveFilters(Mutex<FilterTable>);
 
 #[derive(Debug, Default)]
-struct ActiveFilters {
+struct FilterTable {
     next_number: u64,
-    by_filter: HashMap<Filter, Weak<Selector>>,
+    by_filter: HashMap<Filter, Weak<SharedFilter>>,
 }
 
 /// The filters to check an event against: all in use, or the one of the only listener that gets the
 /// event.
 #[derive(Debug, Clone)]
-pub struct Selection {
-    selectors: Vec<Arc<Selector>>,
+pub struct FilterSet {
+    filters: Vec<Arc<SharedFilter>>,
     /// Higher than the numbers of all filters that were in use when the selection was made.
     number_limit: u64,
 }
 
-impl Selectors {
+impl ActiveFilters {
     /// Returns the selector for a filter, which is shared if an equal filter is in use.
-    pub fn add(&self, filter: Filter) -> Arc<Selector> {
+    pub fn add(&self, filter: Filter) -> Arc<SharedFilter> {
         let mut filters = self.0.lock();
-        if let Some(selector) = filters.by_filter.get(&filter).and_then(Weak::upgrade) {
-            return selector;
+        if let Some(shared_filter) = filters.by_filter.get(&filter).and_then(Weak::upgrade) {
+            return shared_filter;
         }
 
         filters
             .by_filter
-            .retain(|_, selector| selector.strong_count() > 0);
+            .retain(|_, shared_filter| shared_filter.strong_count() > 0);
 
-        let selector = Arc::new(Selector {
+        let shared_filter = Arc::new(SharedFilter {
             number: filters.next_number,
             filter: filter.clone(),
         });
         filters.next_number += 1;
-        filters.by_filter.insert(filter, Arc::downgrade(&selector));
-        selector
+        filters
+            .by_filter
+            .insert(filter, Arc::downgrade(&shared_filter));
+        shared_filter
     }
 
-    pub fn all(&self) -> Selection {
-        let filters = self.0.lock();
-        let selectors = filters
-            .by_filter
-            .values()
-            .filter_map(Weak::upgrade)
-            .collect();
-        Selection {
-            selectors,
-            number_limit: filters.next_number,
+    pub fn all(&self) -> FilterSet {
+        let table = self.0.lock();
+        let filters = table.by_filter.values().filter_map(Weak::upgrade).collect();
+        FilterSet {
+            filters,
+            number_limit: table.next_number,
         }
     }
 }
 
-impl Selection {
-    pub fn only(selector: &Arc<Selector>) -> Self {
+impl FilterSet {
+    pub fn only(shared_filter: &Arc<SharedFilter>) -> Self {
         Self {
-            selectors: vec![Arc::clone(selector)],
-            number_limit: selector.number + 1,
+            filters: vec![Arc::clone(shared_filter)],
+            number_limit: shared_filter.number + 1,
         }
     }
 
     fn contains(&self, number: u64) -> bool {
-        self.selectors
+        self.filters
             .iter()
-            .any(|selector| selector.number == number)
+            .any(|shared_filter| shared_filter.number == number)
     }
 }
 
 /// Which filters match an event.
 #[derive(Debug, Default)]
-pub struct Verdicts(Mutex<FilterResults>);
+pub struct FilterMatches(Mutex<FilterResults>);
 
 #[derive(Debug, Default)]
 struct FilterResults {
@@ -96,31 +94,31 @@ struct FilterResults {
     matching: Vec<u64>,
 }
 
-impl Verdicts {
+impl FilterMatches {
     /// Whether the filter matches. None if that is not known yet. Does not wait for a check on
     /// another thread.
-    pub fn get(&self, selector: &Selector) -> Option<bool> {
+    pub fn get(&self, shared_filter: &SharedFilter) -> Option<bool> {
         let results = self.0.try_lock()?;
-        if selector.number >= results.number_limit {
+        if shared_filter.number >= results.number_limit {
             return None;
         }
-        Some(results.matching.contains(&selector.number))
+        Some(results.matching.contains(&shared_filter.number))
     }
 
     /// Checks the event against those filters of the selection that have not been checked. Returns
-    /// whether `selector`, which is one of them, matches.
+    /// whether `shared_filter`, which is one of them, matches.
     pub fn check(
         &self,
-        selector: &Selector,
-        selection: &Selection,
+        shared_filter: &SharedFilter,
+        filter_set: &FilterSet,
         build_document: impl FnOnce() -> Document,
         metrics: &SourceMetrics,
     ) -> bool {
         let mut results = self.0.lock();
-        let unchecked: Vec<_> = selection
-            .selectors
+        let unchecked: Vec<_> = filter_set
+            .filters
             .iter()
-            .filter(|selector| selector.number >= results.number_limit)
+            .filter(|shared_filter| shared_filter.number >= results.number_limit)
             .collect();
 
         if !unchecked.is_empty() {
@@ -128,8 +126,8 @@ impl Verdicts {
             metrics.filter_checks.inc_by(unchecked.len() as u64);
             let new_matches: Vec<u64> = unchecked
                 .iter()
-                .filter(|selector| selector.filter.matches(&document))
-                .map(|selector| selector.number)
+                .filter(|shared_filter| shared_filter.filter.matches(&document))
+                .map(|shared_filter| shared_filter.number)
                 .collect();
             if document.has_broken_body() {
                 metrics.broken_bodies.inc();
@@ -138,11 +136,11 @@ impl Verdicts {
             // Forget the filters that are no longer in use, so that the list stays short.
             results
                 .matching
-                .retain(|number| selection.contains(*number));
+                .retain(|number| filter_set.contains(*number));
             results.matching.extend(new_matches);
-            results.number_limit = selection.number_limit;
+            results.number_limit = filter_set.number_limit;
         }
 
-        results.matching.contains(&selector.number)
+        results.matching.contains(&shared_filter.number)
     }
 }
