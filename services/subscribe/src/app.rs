@@ -28,12 +28,12 @@ use uuid::Uuid;
 /// The memory for connections whose token is not checked yet: about 5,000 listeners that reconnect
 /// at once.
 const UNAUTHENTICATED_BYTES: u64 = 128 << 20;
-/// The memory for downloads and exports. The quarter that one client leaves to others holds the
-/// largest body of GitHub.
+/// The memory for downloads and exports. One client may take three quarters of it, and the rest
+/// still holds GitHub's largest body, which has 25 MiB.
 const DOWNLOAD_BYTES: usize = 100 << 20;
 /// The connections outside of the pool: one for LISTEN, one for new events.
 const FIXED_CONNECTIONS: u32 = 2;
-/// Backfill reads leave one in this many connections of the pool to other requests.
+/// Backfill reads leave a part of the pool to other requests. With 5, that part is a fifth.
 const RESERVED_CONNECTION_RATIO: usize = 5;
 /// The most connections that are reserved in this way.
 const MAX_RESERVED_CONNECTIONS: usize = 4;
@@ -54,7 +54,7 @@ pub struct Dependencies {
     pub ring_idle: Duration,
     /// How many new streams may wait for the database at the same time.
     pub max_waiting_streams: usize,
-    /// How long each of them waits.
+    /// How long each of those streams may wait.
     pub max_stream_wait: Duration,
 }
 

@@ -28,7 +28,7 @@ pub fn merge(listeners: Vec<Listener>) -> impl Stream<Item = Result<Bytes, Infal
     });
 
     select_all(streams).filter_map(move |(index, chunk)| {
-        // The client reads, so none of its listeners is stalled.
+        // The client has taken a chunk, which counts as progress for all of its streams.
         for stream in &open_streams {
             stream.count_poll();
         }

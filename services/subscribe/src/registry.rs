@@ -1,4 +1,5 @@
-//! The open streams of this process: their tokens, sources and cursors, and how to cut them.
+//! Lists the open streams of this process, so that background tasks can inspect them. Those tasks
+//! *cut* a stream, which means closing its connection, if it has stalled or lost its token.
 
 use crate::metrics::SubscribeMetrics;
 use crate::socket::StreamSocket;
@@ -46,13 +47,13 @@ pub struct ReadProgress {
 pub struct OpenStream {
     pub id: Uuid,
     pub token_id: Uuid,
-    /// Whose quotas it uses.
+    /// The client whose memory quotas the stream uses.
     pub client_id: Uuid,
-    /// Whether its messages have reusable credentials unmasked.
+    /// Whether the stream's messages show credentials instead of masking them.
     pub has_credentials: bool,
     pub source: Arc<str>,
     pub since: OffsetDateTime,
-    /// Set if the client is a forwarder that reports its results.
+    /// Where the client forwards events to, if it is a forwarder that reports its results.
     pub forward_target: Option<String>,
     cursor: AtomicI64,
     /// How often the server polled the stream for the next chunk.
@@ -136,13 +137,6 @@ struct Streams {
     is_closed: bool,
 }
 
-/// Keeps a stream in the registry until dropped.
-#[derive(Debug)]
-pub struct Registration {
-    registry: Registry,
-    pub stream: Arc<OpenStream>,
-}
-
 impl Registry {
     pub fn new(metrics: SubscribeMetrics) -> Self {
         Self(Arc::new(RegistryState {
@@ -152,8 +146,9 @@ impl Registry {
         }))
     }
 
-    /// Adds a stream. Returns None if the process is stopping.
-    pub fn register(&self, stream: OpenStream) -> Option<Registration> {
+    /// Adds a stream, which its listener must [remove](Self::remove) again. Returns None if the
+    /// process is stopping.
+    pub fn add(&self, stream: OpenStream) -> Option<Arc<OpenStream>> {
         let stream = Arc::new(stream);
         let mut streams = self.lock();
         if streams.is_closed {
@@ -162,15 +157,18 @@ impl Registry {
 
         streams.open.insert(stream.id, Arc::clone(&stream));
         drop(streams);
-        self.note_change(&stream);
 
-        Some(Registration {
-            registry: self.clone(),
-            stream,
-        })
+        self.note_change(&stream);
+        Some(stream)
     }
 
-    /// Waits until a forwarder has connected or left. Its user is watching the console.
+    pub fn remove(&self, stream: &OpenStream) {
+        self.lock().open.remove(&stream.id);
+        self.note_change(stream);
+    }
+
+    /// Waits until a forwarder has connected or left. The console should show that promptly,
+    /// because the forwarder's user is probably watching it.
     pub async fn forwarders_changed(&self) {
         self.0.forwarders_changed.notified().await;
     }
@@ -225,12 +223,5 @@ impl Registry {
 
     fn lock(&self) -> MutexGuard<'_, Streams> {
         self.0.streams.lock()
-    }
-}
-
-impl Drop for Registration {
-    fn drop(&mut self) {
-        self.registry.lock().open.remove(&self.stream.id);
-        self.registry.note_change(&self.stream);
     }
 }

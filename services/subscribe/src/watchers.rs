@@ -15,13 +15,13 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-/// How often to check the tokens of open streams. Those of a revoked token must end within ten
-/// seconds, even if the notification is lost.
+/// How often to check the tokens of open streams. A stream must end within ten seconds after its
+/// token is revoked, even if the notification is lost.
 const TOKEN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// How often to update the `listeners` table.
 const LISTENER_WRITE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long to wait with an update after a forwarder has connected or left, so that a client that
-/// keeps reconnecting causes few.
+/// When a forwarder connects or leaves, the table is updated after this delay. The delay limits the
+/// writes that a client can cause by reconnecting again and again.
 const FORWARD_WRITE_DELAY: Duration = Duration::from_millis(500);
 /// How often to update the last use of the tokens of open streams.
 const TOKEN_USE_INTERVAL: Duration = Duration::from_secs(60);
@@ -91,8 +91,8 @@ pub async fn watch_stalls(registry: Registry, limit: Duration, shutdown: Cancell
     shutdown.run_until_cancelled(watching).await;
 }
 
-/// Cuts the stalled streams of a client early while its other streams wait for memory. Otherwise a
-/// few stalled members of a fleet would stop the rest for a whole `stall_timeout`.
+/// Cuts the stalled streams of a client early while its other streams wait for memory. Otherwise,
+/// if many machines share a token, a few stalled ones would block the rest for `stall_timeout`.
 pub async fn watch_memory(hub: Arc<Hub>, registry: Registry, shutdown: CancellationToken) {
     let watching = async {
         let mut samples = HashMap::new();

@@ -1,5 +1,6 @@
-//! The pinned connection that reads heads, new events and replays. It bypasses the pool, which
-//! checks a connection before each use and may be busy with backfill reads.
+//! The connection on which the hub reads heads, new events and replays. It is *pinned*, which means
+//! that it stays outside the pool. The pool checks a connection before each use, and may be busy
+//! with backfill reads.
 
 use hooks_core::db::{Connection, ConnectionOptions, Target, connect, describe};
 use hooks_core::timing::backoff::ReconnectBackoff;
@@ -88,8 +89,8 @@ impl PinnedConnection {
         }
     }
 
-    /// Forgets the last error, so that the next one is a warning again. Call this when the link has
-    /// worked for a while.
+    /// Forgets the last error, so that the next one is a warning again. Call this when the connection
+    /// has worked for a while.
     pub fn clear_error(&self) {
         self.last_error.lock().clear();
     }

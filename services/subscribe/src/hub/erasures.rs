@@ -1,6 +1,6 @@
-//! Keeps erased or lost events from being sent from memory. The hub polls the log's revision, and
-//! reads its events again when that changes. Listeners pause while the revision cannot be read. No
-//! notification is involved.
+//! Keeps erased or lost events from being sent from memory. The hub polls the log's revision,
+//! which changes with every erasure and every restart of the database, and then reloads all feeds.
+//! Listeners pause while the revision cannot be read.
 
 use super::Hub;
 use hooks_core::db::StoreError;

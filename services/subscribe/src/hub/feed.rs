@@ -1,4 +1,5 @@
-//! State that all listeners of one source share: its ring, replays, newest known head and wake-up.
+//! What all listeners of one source share: its newest events in a ring buffer, recent replays, the
+//! newest known head, and a channel that wakes them. The task in `fill.rs` keeps the ring current.
 
 use super::filters::ActiveFilters;
 use super::prepared::{PreparedEvent, PreparedPage};
@@ -34,15 +35,15 @@ pub struct Feed {
     /// The highest [`SourceHead::credential_locations`] so far.
     credential_locations: Mutex<i32>,
     wake: watch::Sender<()>,
-    listeners: Mutex<ListenerCount>,
+    activity: Mutex<Activity>,
 }
 
 /// The newest replays. They are numbered, so that each listener can track which it has sent.
 #[derive(Debug, Default)]
 struct ReplayBuffer {
-    /// The number of the oldest entry.
+    /// The number of the oldest replay.
     first: u64,
-    /// Each with the only listener that gets it, if there is one.
+    /// Each event with the id of its recipient, if the replay is for only one listener.
     events: VecDeque<(Arc<PreparedEvent>, Option<Uuid>)>,
     bytes: usize,
 }
@@ -66,8 +67,8 @@ impl ReplayBuffer {
         }
     }
 
-    /// Empties the replays of these events. The entries stay, because their positions are the
-    /// numbers of the replays.
+    /// Empties the replays of these events. They stay in the buffer, because a replay's number
+    /// follows from its position.
     fn erase(&mut self, events: &[EventKey]) {
         for (event, _) in &mut self.events {
             if events.contains(&event.key()) {
@@ -79,9 +80,9 @@ impl ReplayBuffer {
 }
 
 #[derive(Debug)]
-struct ListenerCount {
+struct Activity {
     listeners: usize,
-    has_feeder: bool,
+    is_active: bool,
     idle_since: Instant,
 }
 
@@ -90,13 +91,9 @@ struct ListenerCount {
 pub struct NumberedReplay {
     pub number: u64,
     pub event: Arc<PreparedEvent>,
-    /// The only listener that gets it. None for all.
+    /// The id of the only listener that gets the replay. None if all listeners get it.
     pub recipient: Option<Uuid>,
 }
-
-/// Counts one listener of a feed until dropped.
-#[derive(Debug)]
-pub struct Attachment(Arc<Feed>);
 
 impl Feed {
     pub fn new(
@@ -117,9 +114,9 @@ impl Feed {
             generation: AtomicU64::new(0),
             credential_locations: Mutex::new(0),
             wake: watch::Sender::new(()),
-            listeners: Mutex::new(ListenerCount {
+            activity: Mutex::new(Activity {
                 listeners: 0,
-                has_feeder: false,
+                is_active: false,
                 idle_since: Instant::now(),
             }),
         }
@@ -135,38 +132,42 @@ impl Feed {
         self.wake.send_replace(());
     }
 
-    /// Counts one more listener, and calls `start_feeder` if no feeder runs yet.
-    pub fn attach(self: &Arc<Self>, start_feeder: impl FnOnce()) -> Attachment {
-        let mut listeners = self.listeners.lock();
-        listeners.listeners += 1;
+    /// Counts one more listener. Returns true if that makes the feed active, in which case the
+    /// caller must start the task that fills it.
+    pub(super) fn add_listener(&self) -> bool {
+        let mut activity = self.activity.lock();
+        activity.listeners += 1;
         self.metrics.listeners.inc();
-        let had_feeder = std::mem::replace(&mut listeners.has_feeder, true);
-        drop(listeners);
 
-        if !had_feeder {
-            start_feeder();
-        }
-        Attachment(Arc::clone(self))
+        let was_active = std::mem::replace(&mut activity.is_active, true);
+        !was_active
     }
 
-    /// Whether a feeder runs: from the first listener until the ring is dropped.
+    pub fn remove_listener(&self) {
+        let mut activity = self.activity.lock();
+        activity.listeners -= 1;
+        activity.idle_since = Instant::now();
+        self.metrics.listeners.dec();
+    }
+
+    /// Whether a task fills the feed, as it does from the first listener until [`Self::retire`].
     pub fn is_active(&self) -> bool {
-        self.listeners.lock().has_feeder
+        self.activity.lock().is_active
     }
 
-    /// Drops the ring if the source has had no listener for `limit`. Returns true if it did; the
-    /// feeder must end then.
+    /// Drops the ring if the source has had no listener for `limit`. Returns true if it did, in
+    /// which case the task that fills the feed must end.
     pub(super) fn retire(&self, limit: Duration) -> bool {
-        let mut listeners = self.listeners.lock();
-        if listeners.listeners > 0 || listeners.idle_since.elapsed() < limit {
+        let mut activity = self.activity.lock();
+        if activity.listeners > 0 || activity.idle_since.elapsed() < limit {
             return false;
         }
 
-        // Keep `listeners` locked, so that the next listener either finds the ring or starts a new
-        // feeder.
+        // Keep `activity` locked, so that the next listener either finds the ring or starts a new
+        // task.
         *self.ring.write() = None;
         self.metrics.ring_bytes.set(0);
-        listeners.has_feeder = false;
+        activity.is_active = false;
         true
     }
 
@@ -190,10 +191,10 @@ impl Feed {
         });
     }
 
-    /// Drops the ring when the source has a new location for credentials, which its messages do not
-    /// mask yet.
+    /// Drops the ring if the source now has credentials in another header or parameter, because the
+    /// messages in the ring don't mask those.
     fn follow_credentials(&self, locations: i32) {
-        // Stays locked, so that no new listener passes before the ring is gone.
+        // The lock is held throughout, so that no new listener can read from the old ring.
         let mut highest = self.credential_locations.lock();
         if locations > *highest {
             *highest = locations;
@@ -206,20 +207,20 @@ impl Feed {
         self.drop_ring(|current| *current = head);
     }
 
-    /// Drops the ring, because its messages may be out of date. Replays wait until the feeder has
-    /// loaded it again, and has checked that their events still exist.
+    /// Drops the ring, because its messages may be out of date. Replays wait until the ring is
+    /// loaded again, which also checks that their events still exist.
     pub(super) fn reload(&self) {
         self.drop_ring(|_| {});
     }
 
     fn drop_ring(&self, change_head: impl FnOnce(&mut SourceHead)) {
-        // Counting under both locks keeps `load` and `add_replay` from storing what was read
-        // before.
+        // The generation changes under both locks, so that `load` and `add_replay` can't store
+        // what was read in the old one.
         let mut ring = self.ring.write();
         let _replays = self.replays.lock();
 
         *ring = None;
-        // The feeder watches the head, so this wakes it.
+        // The task that fills the feed watches the head, so this wakes it.
         self.head.send_modify(change_head);
         self.generation.fetch_add(1, Ordering::SeqCst);
     }
@@ -228,8 +229,8 @@ impl Feed {
         self.wake.send_replace(());
     }
 
-    /// How often the events in memory were dropped. What was read before a change must be read
-    /// again.
+    /// A number that increases whenever the ring is dropped as out of date. Events that were read in
+    /// an earlier generation must be read again.
     pub fn generation(&self) -> u64 {
         self.generation.load(Ordering::SeqCst)
     }
@@ -259,8 +260,8 @@ impl Feed {
 
     /// Creates the ring, and empties the replays of the events that are `gone`.
     ///
-    /// `generation` is the value of [`Feed::generation`] before both were read. If it has changed since,
-    /// this stores nothing and returns false.
+    /// `generation` is the feed's generation before `initial` and `gone` were read. If it has
+    /// changed since, this stores nothing and returns false.
     pub(super) fn load(&self, generation: u64, initial: InitialPage, gone: &[EventKey]) -> bool {
         let mut ring = self.ring.write();
         if generation != self.generation() {
@@ -313,12 +314,12 @@ impl Feed {
             .map(|ring| ring.next_after(cursor))
     }
 
-    /// The number of the next replay.
     pub fn next_replay_number(&self) -> u64 {
         self.replays.lock().next_number()
     }
 
-    /// Adds a replay, and wakes the listeners. `generation` and the result are as in [`Feed::load`].
+    /// Adds a replay, and wakes the listeners. Like [`Feed::load`], it returns false instead if
+    /// `generation` is outdated.
     pub(super) fn add_replay(
         &self,
         generation: u64,
@@ -357,14 +358,5 @@ impl Feed {
             event: Arc::clone(event),
             recipient: *recipient,
         })
-    }
-}
-
-impl Drop for Attachment {
-    fn drop(&mut self) {
-        let mut listeners = self.0.listeners.lock();
-        listeners.listeners -= 1;
-        listeners.idle_since = Instant::now();
-        self.0.metrics.listeners.dec();
     }
 }

@@ -25,17 +25,17 @@ struct FilterTable {
     by_filter: HashMap<Filter, Weak<SharedFilter>>,
 }
 
-/// The filters to check an event against: all in use, or the one of the only listener that gets the
-/// event.
+/// The filters to check an event against. These are all filters in use, unless the event was read
+/// for a single listener.
 #[derive(Debug, Clone)]
 pub struct FilterSet {
     filters: Vec<Arc<SharedFilter>>,
-    /// Higher than the numbers of all filters that were in use when the selection was made.
+    /// Higher than the numbers of all filters that were in use when the set was made.
     number_limit: u64,
 }
 
 impl ActiveFilters {
-    /// Returns the selector for a filter, which is shared if an equal filter is in use.
+    /// Adds a filter, or returns the equal filter that is already in use.
     pub fn add(&self, filter: Filter) -> Arc<SharedFilter> {
         let mut filters = self.0.lock();
         if let Some(shared_filter) = filters.by_filter.get(&filter).and_then(Weak::upgrade) {
@@ -90,7 +90,7 @@ pub struct FilterMatches(Mutex<FilterResults>);
 struct FilterResults {
     /// All filters in use with lower numbers have been checked.
     number_limit: u64,
-    /// The numbers of those that match.
+    /// The numbers of the filters that match.
     matching: Vec<u64>,
 }
 
@@ -105,8 +105,8 @@ impl FilterMatches {
         Some(results.matching.contains(&shared_filter.number))
     }
 
-    /// Checks the event against those filters of the selection that have not been checked. Returns
-    /// whether `shared_filter`, which is one of them, matches.
+    /// Checks the event against those filters of the set that have not been checked yet. Returns
+    /// whether `shared_filter`, which is in the set, matches.
     pub fn check(
         &self,
         shared_filter: &SharedFilter,

@@ -1,5 +1,6 @@
 //! Keeps the heads of all sources with listeners current. Reads them on every notification, and
-//! also polls slowly, because notifications can be lost. Also reopens the link when it breaks.
+//! also polls slowly, because notifications can be lost. Also reopens the pinned connection
+//! when it breaks.
 
 use super::Hub;
 use crate::store::{self, SourceHead};
@@ -21,11 +22,11 @@ pub(super) struct HeadWatcher {
     /// The notifications from LISTEN. None if the service only polls.
     pub hints: Option<mpsc::Receiver<Hint>>,
     pub listen: ListenState,
-    /// The heads that this task read last. A lower one means that the log became shorter.
+    /// The heads that this task read last. A lower head means that a failover has lost events.
     pub last_heads: HashMap<String, SourceHead>,
-    /// Heads that a feed already had but the last read did not reach. That happens when a new
-    /// listener reads the head shortly after this task. If the next read does not reach it either,
-    /// the log became shorter.
+    /// The sequences of feeds that were ahead of this task's last read. That is normal if a new
+    /// listener has read the head just after this task did. But if the next read is still behind,
+    /// the log has become shorter.
     pub unconfirmed: HashMap<String, i64>,
 }
 
@@ -65,7 +66,7 @@ impl HeadWatcher {
         }
     }
 
-    /// Reads heads until the link is lost.
+    /// Reads heads until the connection is lost.
     async fn follow(&mut self, connection: &Arc<Connection>) {
         let mut wake_up = WakeUp::AllSources;
         let mut polled_at = Instant::now();
@@ -89,7 +90,7 @@ impl HeadWatcher {
         }
     }
 
-    /// Waits for a notification, the next poll, or the loss of the link.
+    /// Waits for a notification, the next poll, or the loss of the connection.
     ///
     /// Only a read of all heads postpones the next poll. Otherwise a busy source would hide a lost
     /// notification of another.

@@ -7,10 +7,10 @@ use hooks_core::server::quota::{Quota, Share};
 use tokio_util::task::AbortOnDropHandle;
 use uuid::Uuid;
 
-/// What a page reserves until its size is known: the largest message with and without credentials,
-/// and its copy.
+/// What a page reserves until its size is known. That is enough for the largest message in its
+/// masked and its unmasked form, and for the server's copy of it.
 pub(super) const PAGE_ESTIMATE_BYTES: usize = 3 * MAX_MESSAGE_BYTES;
-/// A message up to this size never waits. It is the size of the server's write buffer.
+/// Messages up to this size need no reservation, because they fit into the server's write buffer.
 const UNCOUNTED_MESSAGE_BYTES: usize = 32 << 10;
 
 /// A page for one listener, with the memory to keep and send it.
@@ -32,13 +32,14 @@ impl ReservedPage {
     }
 }
 
-/// The memory for the copy of a message that all listeners share.
+/// One listener's reservation for the server's copy of a message from the feed.
 #[derive(Debug)]
 pub struct MessageMemory {
     quota: Quota,
     client: Uuid,
     reserved: Option<Share>,
-    /// A task, because a stalled listener is not polled, and would block its client's queue.
+    /// Waits for the quota. This is a task, because nobody polls a stalled listener, whose place in
+    /// the quota's queue would then block the other streams of its client.
     waiting: Option<AbortOnDropHandle<Share>>,
 }
 

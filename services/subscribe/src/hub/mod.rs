@@ -1,6 +1,8 @@
-//! Shared by all listeners of the process: one LISTEN connection, one pinned database connection,
-//! and one ring per source that has listeners. The load on the database does not depend on the
-//! number of listeners.
+//! The hub connects the listeners of this process to the database. It has a [`Feed`] for each
+//! source, and runs the tasks that watch for new events, replays and erasures.
+//!
+//! These tasks use two connections: one for LISTEN, and a [`PinnedConnection`] for reading. So the
+//! load on the database does not depend on the number of listeners, unless they fall behind.
 
 mod connection;
 mod erasures;
@@ -14,7 +16,7 @@ mod reader;
 mod replays;
 mod ring;
 
-pub use feed::{Attachment, Feed, NumberedReplay};
+pub use feed::{Feed, NumberedReplay};
 pub use filters::{FilterSet, SharedFilter};
 pub use memory::{MessageMemory, ReservedPage};
 pub use prepared::{PreparedEvent, PreparedPage};
@@ -27,7 +29,6 @@ use crate::rules::Rules;
 use crate::store::{self, Database, SourceHead, Token};
 use connection::PinnedConnection;
 use erasures::ErasureCheck;
-use fill::Feeder;
 use heads::HeadWatcher;
 use hooks_core::db::{ListenState, StoreError, Target, listen};
 use hooks_core::event::body_memory;
@@ -50,11 +51,11 @@ use uuid::Uuid;
 /// How long a request waits for the first load of the sources: as long as it would for a database
 /// connection.
 const LOAD_WAIT: Duration = Duration::from_secs(3);
-/// The memory for the pages of listeners that are behind. One client's part is enough for the
-/// default of `backfill_reads`.
+/// The memory for the pages of listeners that are behind. Even the share that a single client may
+/// take is enough for the default number of `backfill_reads`.
 const PAGE_MEMORY_BYTES: usize = 64 << 20;
-/// The memory for the copies of large messages from the ring. One client's part holds 24 of the
-/// largest.
+/// The memory for the server's copies of large messages from a feed. The share that a single client
+/// may take holds 24 messages of the largest size.
 const MESSAGE_MEMORY_BYTES: usize = 32 << 20;
 
 #[derive(Debug, Clone)]
@@ -82,7 +83,7 @@ pub struct Hub {
     pinned: PinnedConnection,
     /// Limits the concurrent reads for listeners that are behind.
     backfill_permits: Arc<Semaphore>,
-    /// Limits the pages of listeners.
+    /// Limits the memory for the pages of listeners that are behind.
     pub page_memory: Quota,
     /// Limits the copies of large messages. It is separate, so that backfill delays no new event.
     pub message_memory: Quota,
@@ -159,7 +160,7 @@ impl Hub {
         });
     }
 
-    /// Switches to the newest snapshot of the sources and returns those that were removed.
+    /// Switches to the newest snapshot of the sources, and returns the feeds of removed sources.
     pub fn update_sources(&self) -> Vec<Arc<Feed>> {
         let mut all_rules = self.rules.lock();
         let snapshot = self.live.current();
@@ -188,7 +189,7 @@ impl Hub {
     /// Waits briefly until the managed sources are known.
     ///
     /// # Errors
-    /// They were never loaded, so a name without a feed may still exist.
+    /// If they have not been loaded yet. A source without a feed may then still exist.
     pub async fn sources_loaded(&self) -> Result<(), StoreError> {
         let mut is_loaded = self.is_loaded.subscribe();
         let loading = is_loaded.wait_for(|is_loaded| *is_loaded);
@@ -266,28 +267,32 @@ impl Hub {
         self.pinned.connection().await;
     }
 
-    /// Counts a listener of `feed`, and starts the feeder if it does not run yet.
-    pub fn attach(&self, feed: &Arc<Feed>) -> Attachment {
-        feed.attach(|| self.spawn_feeder(feed))
+    /// Counts a new listener of `feed`, which must later call [`Feed::remove_listener`]. The first
+    /// listener starts the task that fills the feed.
+    pub fn add_listener(&self, feed: &Arc<Feed>) {
+        let is_first = feed.add_listener();
+        if is_first {
+            self.start_filling(Arc::clone(feed));
+        }
     }
 
-    fn spawn_feeder(&self, feed: &Arc<Feed>) {
-        let feeder = Feeder {
-            feed: Arc::clone(feed),
-            pinned: self.pinned.clone(),
-            ring_idle: self.settings.ring_idle,
-            initial_bytes: i64::try_from(self.settings.ring_bytes / 2).unwrap_or(i64::MAX),
-        };
-
-        // A feeder is not essential, so that one source's events cannot end the streams of others.
+    fn start_filling(&self, feed: Arc<Feed>) {
+        let pinned = self.pinned.clone();
+        let initial_bytes = i64::try_from(self.settings.ring_bytes / 2).unwrap_or(i64::MAX);
+        let ring_idle = self.settings.ring_idle;
         let shutdown = self.shutdown.clone();
-        let feeding = restarting("feeder", async move || feeder.run(&shutdown).await);
-        self.database.spawn(feeding).detach();
+
+        // The task is not essential, so that one source's events cannot end the streams of others.
+        let task = restarting("feed", async move || {
+            let filling = fill::fill(&feed, &pinned, initial_bytes, ring_idle);
+            shutdown.run_until_cancelled(filling).await;
+        });
+        self.database.spawn(task).detach();
     }
 
     /// Returns those of the tokens that are valid, or `None` if the statement fails.
     ///
-    /// It uses the connection that reads new events. Anybody can keep the pool busy, and a revoked
+    /// This uses the pinned connection, because any client can keep the pool busy, and a revoked
     /// token would then go on getting events.
     pub async fn valid_tokens(&self, ids: &[Uuid]) -> Option<Vec<Token>> {
         let connection = self.pinned.connection().await;

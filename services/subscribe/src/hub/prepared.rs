@@ -17,7 +17,7 @@ pub struct PreparedEvent {
     pub provider_timestamp: Option<OffsetDateTime>,
     pub provider_id: Box<str>,
     /// The message with masked credentials, which all filters see. Empty if the event was erased,
-    /// or read as stale.
+    /// or if it is stale and so its content was not read.
     pub message: Bytes,
     /// The message for tokens with the scope `credentials`. None if it is the same.
     pub with_credentials: Option<Bytes>,
@@ -28,7 +28,7 @@ pub struct PreparedEvent {
     pub filter_matches: FilterMatches,
 }
 
-/// Approximate memory of an entry in addition to its message and provider id.
+/// Approximate memory of an event in addition to its message and provider id.
 const OVERHEAD_BYTES: usize = size_of::<PreparedEvent>() + 64;
 
 impl PreparedEvent {
@@ -49,7 +49,7 @@ impl PreparedEvent {
         Arc::new(Self::new(stored, Some(MessageKind::Replay)))
     }
 
-    /// Copies the entry without its messages, and marks it as erased.
+    /// Copies the event without its messages, and marks it as erased.
     pub fn to_erased(&self) -> Arc<Self> {
         Arc::new(Self {
             provider_id: self.provider_id.clone(),
@@ -61,7 +61,7 @@ impl PreparedEvent {
         })
     }
 
-    /// Serialises an event. Without a `kind`, the entry has no message.
+    /// Serialises an event. Without a `kind`, the result has no message.
     fn new(stored: &StoredEvent, kind: Option<MessageKind>) -> Self {
         let event = &stored.event;
         let serialise = |stored: &StoredEvent| kind.map(|kind| frame::message(stored, kind));
@@ -104,7 +104,7 @@ impl PreparedEvent {
 pub struct PreparedPage {
     pub events: Vec<Arc<PreparedEvent>>,
     pub through: i64,
-    /// Events that retention removed between the cursor and the first entry. Only set if the
+    /// Events that retention removed between the cursor and the first event. Only set if the
     /// request has `resumes`.
     pub expired: Option<MissedEvents>,
 }

@@ -13,8 +13,8 @@ use tokio_postgres::Error;
 /// Maximum rows per read if stale events are skipped. A thousand skipped events cost as little as a
 /// few sent ones.
 const PAGE_ROWS: i64 = 1_000;
-/// The assumed size of an event, which turns a read's byte limit into a row limit. That must be
-/// tight, because PostgreSQL reads all rows before it applies the limit in bytes.
+/// The assumed size of an event, which turns a read's byte limit into a row limit. The row limit
+/// must be low, because PostgreSQL reads all those rows before it applies the byte limit.
 const TYPICAL_EVENT_BYTES: i64 = 1 << 10;
 /// Maximum bytes per read. Small, because every listener that catches up keeps a page until its
 /// client has read it.
@@ -29,12 +29,12 @@ const FIRST_ROWS: i64 = 1_000;
 pub struct PageRequest {
     pub source: Arc<str>,
     pub after: i64,
-    /// A head that was read earlier, so all events up to it are visible.
+    /// A head that was read before this request, so the read can see all events up to it.
     pub head: SourceHead,
     /// Events signed before this are stale: their headers and body are not read.
     pub fresh_from: Option<OffsetDateTime>,
-    /// Whether a client resumes at `after`. The page then says which later events retention has
-    /// removed.
+    /// Whether a client has reconnected with `after` as its cursor. The page then also says which of
+    /// the next events retention has deleted.
     pub resumes: bool,
 }
 

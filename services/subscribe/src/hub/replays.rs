@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 pub(super) struct ReplayWatcher {
     pub hub: Arc<Hub>,
     pub listen: ListenState,
-    /// The newest request that was processed. None until the newest number was first read: requests
-    /// from before this process started are ignored.
+    /// The number of the last request that was processed. It starts at [`Hub::replay_start`], so
+    /// that requests from before the start of this process are ignored.
     pub last_number: Option<i64>,
 }
 
@@ -36,7 +36,7 @@ impl ReplayWatcher {
         }
     }
 
-    /// Processes the next requests. Returns whether there were any, or None if the link was lost.
+    /// Processes the next requests. Returns whether there were any, or None if a read failed.
     async fn process_new(&mut self, connection: &Arc<Connection>) -> Option<bool> {
         let pinned = self.hub.pinned.clone();
         let Some(last_number) = self.last_number else {
@@ -54,12 +54,12 @@ impl ReplayWatcher {
         Some(!rows.is_empty())
     }
 
-    /// Adds one replay to its feed, if that is active. Returns `None` if the link was lost.
+    /// Adds one replay to its feed, if that is active. Returns `None` if the connection was lost.
     async fn publish(&self, connection: &Arc<Connection>, row: &ReplayRow) -> Option<()> {
         let feed = self.hub.feed(&row.source).filter(|feed| feed.is_active());
         let Some(feed) = feed else { return Some(()) };
 
-        // The event is read again if the feed was reset during the read.
+        // The event is read again if the feed has got a new generation during the read.
         loop {
             let generation = feed.generation();
             let reading = reader::replay(connection, &row.source, row.sequence, row.received_at);

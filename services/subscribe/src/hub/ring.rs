@@ -10,9 +10,9 @@ pub struct RingBuffer {
     events: VecDeque<Arc<PreparedEvent>>,
     base: i64,
     tail: i64,
-    /// The approximate memory of the entries, in bytes.
+    /// The approximate memory of the events.
     memory_bytes: usize,
-    /// The maximum weight, in bytes.
+    /// The maximum for `memory_bytes`.
     limit: usize,
 }
 
@@ -31,13 +31,13 @@ pub enum Lookup {
     Next(Arc<PreparedEvent>),
     /// No event after the cursor, up to and including this sequence.
     NothingUpTo(i64),
-    /// The cursor is older than the ring: read the log.
+    /// The cursor is older than the ring, so the next events must be read from the database.
     BeforeRing,
 }
 
 impl Lookup {
     /// Whether the sequence right after `cursor` is missing although later ones were assigned.
-    pub fn skips_from(&self, cursor: i64) -> bool {
+    pub fn has_gap_after(&self, cursor: i64) -> bool {
         match self {
             Self::Next(event) => event.sequence > cursor + 1,
             Self::NothingUpTo(tail) => *tail > cursor,

@@ -115,7 +115,7 @@ async fn list_sources(
 /// The stream that a client requests.
 struct StreamRequest {
     sources: Vec<String>,
-    /// Cursors and notices name their source. If false, there is exactly one source.
+    /// Whether cursors and notices name their source. If not, there is exactly one source.
     is_merged: bool,
     query: Result<StreamQuery, FieldError>,
     last_event_id: LastEventId,
@@ -142,8 +142,8 @@ impl StreamRequest {
 /// Opens a stream, and waits for the database if necessary.
 ///
 /// An `EventSource` never reconnects after a 503. While the database is unreachable, requests that
-/// accept an event stream therefore wait. If that takes too long, or if the process is full, the
-/// service starts a stream and cuts it, so that the client reconnects.
+/// accept an event stream therefore wait. If that takes too long, or if the process has too many
+/// connections, the service starts a stream and cuts it, so that the client reconnects.
 async fn respond(
     context: &RequestContext,
     request: &StreamRequest,
@@ -175,7 +175,7 @@ async fn respond(
                 "cannot start a stream, the client will reconnect: {error}");
             error
         }
-        // This was logged already.
+        // The cause was logged where it occurred.
         Err(error @ RequestError::Exhausted) => error,
         other => return other,
     };
@@ -242,10 +242,6 @@ async fn open(
         let cursor = start.cursor(head.sequence);
         let stream = OpenStream::new(&token, Arc::clone(&feed.source), cursor, Arc::clone(socket))
             .with_forward_target(forward_target.clone());
-        let registration = service
-            .registry
-            .register(stream)
-            .ok_or(RequestError::Stopping)?;
 
         let skew = feed.rules().skew;
         let options = StreamOptions {
@@ -258,8 +254,9 @@ async fn open(
             keepalive: service.settings.keepalive,
         };
 
-        let listener = Listener::new(Arc::clone(&service.hub), feed, registration, options);
-        listeners.push(listener);
+        let hub = Arc::clone(&service.hub);
+        let listener = Listener::open(hub, feed, service.registry.clone(), stream, options);
+        listeners.push(listener.ok_or(RequestError::Stopping)?);
     }
 
     if request.is_merged {
