@@ -1,4 +1,7 @@
-//! What happened to an event, in order.
+//! The timeline on an event's page: its arrival, its attempts and replays, and what is planned.
+//!
+//! Most items come from the *history* of a delivery, whose entries are attempts and unsent failures.
+//! Successive entries with the same result are grouped into one item.
 
 use super::detail_data::EventData;
 use super::forward_results::VisibleResult;
@@ -24,76 +27,76 @@ use hooks_push_api::Outcome;
 use maud::{Markup, html};
 use time::OffsetDateTime;
 
-/// How many of the newest steps are shown at first. Earlier ones are folded.
-const MAX_STEPS: usize = 20;
+/// How many of the newest items are shown at first. Earlier ones are folded.
+const MAX_RECENT_ITEMS: usize = 20;
 
 /// Something that happened, or is planned.
 #[derive(Debug)]
-struct Step {
+struct TimelineItem {
     /// None for the state of a listener, whose times are not recorded.
     at: Option<OffsetDateTime>,
     /// The name and the CSS class of its icon.
     icon: (&'static str, &'static str),
     name: String,
-    /// What the short timeline leaves out.
+    /// Details that only the full timeline shows.
     note: Markup,
-    tries: Option<Tries>,
+    result: Option<RequestResult>,
 }
 
-/// The result of one try, or of several equal ones.
+/// The result of one history entry, or of a group of entries that ended alike.
 #[derive(Debug)]
-struct Tries {
+struct RequestResult {
     /// A status code, or a word such as `timeout`.
     status: String,
     is_success: bool,
-    /// The time that a single try took, or else their number.
-    effort: String,
+    /// Such as `120 ms` for a single attempt, or `× 5` for a group.
+    duration_or_count: String,
     /// The request and the response.
     exchange: Markup,
 }
 
-impl Step {
+impl TimelineItem {
     fn new(at: Option<OffsetDateTime>, icon: &'static str, name: &str, note: Markup) -> Self {
         Self {
             at,
             icon: (icon, "quiet"),
             name: name.to_owned(),
             note,
-            tries: None,
+            result: None,
         }
     }
 
     fn status(&self) -> Markup {
-        html! { @if let Some(tries) = &self.tries {
-            " " span.status.end.bad[!tries.is_success] { (tries.status) }
+        html! { @if let Some(result) = &self.result {
+            " " span.status.end.bad[!result.is_success] { (result.status) }
         } }
     }
 
     fn full(&self) -> Markup {
         let words = html! { b { (self.name) } " " span.quiet { (self.note) } };
 
-        html! { @match &self.tries {
-            Some(tries) => details.fold {
+        html! { @match &self.result {
+            Some(result) => details.fold {
                 summary {
-                    span.cut { (words) } (self.status()) " " span.took { (tries.effort) }
+                    span.cut { (words) } (self.status()) " " span.took { (result.duration_or_count) }
                     (styled_icon("right", "small turn"))
                 }
-                (tries.exchange)
+                (result.exchange)
             },
             None => p { (words) },
         } }
     }
 }
 
-/// The steps from the arrival of an event to what is planned for it.
+/// The items from the arrival of an event to what is planned for it.
 #[derive(Debug)]
 pub struct Timeline {
     received_at: OffsetDateTime,
-    arrival: Step,
+    arrival: TimelineItem,
     /// Oldest first.
-    past: Vec<Step>,
+    past: Vec<TimelineItem>,
     /// Planned attempts, and where the listeners are.
-    outlook: Vec<Step>,
+    upcoming: Vec<TimelineItem>,
 }
 
 impl Timeline {
@@ -104,25 +107,25 @@ impl Timeline {
 
     pub fn of_event(data: &EventData) -> Self {
         let event = &data.event;
-        let actions = data.actions.iter().filter_map(operator_step);
+        let actions = data.actions.iter().filter_map(operator_item);
         let duplicates = data.duplicates.latest.iter();
-        let duplicates =
-            duplicates.map(|at| Step::new(Some(at.0), "inbox", "Duplicate received", html! {}));
-        let forward_results = data.forward_results.results.iter().map(forward_result_step);
-        let other_steps = actions.chain(duplicates).chain(forward_results).collect();
+        let duplicates = duplicates
+            .map(|at| TimelineItem::new(Some(at.0), "inbox", "Duplicate received", html! {}));
+        let forward_results = data.forward_results.results.iter().map(forward_result_item);
+        let other_items = actions.chain(duplicates).chain(forward_results).collect();
 
         let mut timeline = Self::new(
             event.received_at,
             &data.deliveries,
             &data.actions,
-            other_steps,
+            other_items,
         );
         timeline.arrival.note =
             html! { @if let Some(address) = event.remote_addr { "from " (address) } };
         for listener in data.targeted_listeners() {
             timeline
-                .outlook
-                .push(listener_step(listener, event.sequence));
+                .upcoming
+                .push(listener_item(listener, event.sequence));
         }
         timeline
     }
@@ -131,52 +134,52 @@ impl Timeline {
         received_at: OffsetDateTime,
         deliveries: &[DeliveryDetail],
         actions: &[AuditRow],
-        other_steps: Vec<Step>,
+        other_items: Vec<TimelineItem>,
     ) -> Self {
-        let mut past: Vec<Step> = deliveries
+        let mut past: Vec<TimelineItem> = deliveries
             .iter()
-            .flat_map(|detail| delivery_steps(detail, actions))
+            .flat_map(|detail| delivery_items(detail, actions))
             .collect();
-        past.extend(other_steps);
-        past.sort_by_key(|step| step.at);
+        past.extend(other_items);
+        past.sort_by_key(|item| item.at);
 
         Self {
             received_at,
-            arrival: Step::new(Some(received_at), "inbox", "Received", html! {}),
+            arrival: TimelineItem::new(Some(received_at), "inbox", "Received", html! {}),
             past,
-            outlook: deliveries.iter().filter_map(next_attempt).collect(),
+            upcoming: deliveries.iter().filter_map(next_attempt).collect(),
         }
     }
 
-    /// Renders all steps. Each attempt opens to its request and response.
+    /// Renders all items. Each attempt opens to its request and response.
     pub fn full(&self) -> Markup {
-        self.render(&Step::full)
+        self.render(&TimelineItem::full)
     }
 
     /// Renders only names and results, each as a link to the full timeline at `path`.
     pub fn brief(&self, path: &str) -> Markup {
-        self.render(&|step| html! { a.line href=(path) { b.cut { (step.name) } (step.status()) } })
+        self.render(&|item| html! { a.line href=(path) { b.cut { (item.name) } (item.status()) } })
     }
 
-    fn render(&self, describe: &dyn Fn(&Step) -> Markup) -> Markup {
-        let row = |step: &Step, time: Markup| {
-            let (icon, class) = step.icon;
-            html! { li { (time) (styled_icon(icon, class)) (describe(step)) } }
+    fn render(&self, describe: &dyn Fn(&TimelineItem) -> Markup) -> Markup {
+        let row = |item: &TimelineItem, time: Markup| {
+            let (icon, class) = item.icon;
+            html! { li { (time) (styled_icon(icon, class)) (describe(item)) } }
         };
-        let past_row = |step: &Step| row(step, time_since(self.received_at, step.at));
+        let past_row = |item: &TimelineItem| row(item, time_since(self.received_at, item.at));
         let (folded, recent) = self
             .past
-            .split_at(self.past.len().saturating_sub(MAX_STEPS));
+            .split_at(self.past.len().saturating_sub(MAX_RECENT_ITEMS));
 
         html! { ol.timeline {
             (row(&self.arrival, short_time(self.received_at)))
             @if !folded.is_empty() { li.earlier { details {
                 summary { (counted(folded.len() as i64, "earlier step")) }
-                ol.timeline { @for step in folded { (past_row(step)) } }
+                ol.timeline { @for item in folded { (past_row(item)) } }
             } } }
-            @for step in recent { (past_row(step)) }
-            @for step in &self.outlook {
-                (row(step, step.at.map_or_else(|| html! { span {} }, time_ago)))
+            @for item in recent { (past_row(item)) }
+            @for item in &self.upcoming {
+                (row(item, item.at.map_or_else(|| html! { span {} }, time_ago)))
             }
         } }
     }
@@ -189,19 +192,19 @@ fn time_since(received: OffsetDateTime, at: Option<OffsetDateTime>) -> Markup {
     } }
 }
 
-fn listener_step(listener: &Listener, sequence: i64) -> Step {
+fn listener_item(listener: &Listener, sequence: i64) -> TimelineItem {
     let name = forwarder::listener_name(listener);
     if listener.cursor >= sequence {
         let words = format!("Sent to {}", name.unwrap_or("a listener"));
-        return Step::new(None, "laptop", &words, html! {});
+        return TimelineItem::new(None, "laptop", &words, html! {});
     }
 
     let note = html! { "is " (counted(listener.events_until(sequence), "event")) " behind" };
-    Step::new(None, "clock", name.unwrap_or("A listener"), note)
+    TimelineItem::new(None, "clock", name.unwrap_or("A listener"), note)
 }
 
 /// What a forwarder says about one of its requests.
-fn forward_result_step(result: &VisibleResult) -> Step {
+fn forward_result_item(result: &VisibleResult) -> TimelineItem {
     let reported = &result.reported;
     let is_success = reported.is_success();
 
@@ -226,21 +229,21 @@ fn forward_result_step(result: &VisibleResult) -> Step {
         }
     } };
 
-    Step {
+    TimelineItem {
         at: Some(reported.reported_at),
         icon: ("laptop", if is_success { "good" } else { "bad" }),
         name: result.name.clone(),
         note: html! { (without_scheme(&reported.target)) @if reported.is_replay { " · sent again" } },
-        tries: Some(Tries {
+        result: Some(RequestResult {
             status: short_outcome(reported.status, reported.error.as_deref()),
             is_success,
-            effort: took(reported.duration_ms),
+            duration_or_count: took(reported.duration_ms),
             exchange,
         }),
     }
 }
 
-/// When a try began.
+/// When an attempt began, or when an unsent failure happened.
 fn time_of(entry: &HistoryEntry<'_>) -> OffsetDateTime {
     match entry {
         HistoryEntry::Sent(attempt) => attempt.started_at.0,
@@ -248,7 +251,7 @@ fn time_of(entry: &HistoryEntry<'_>) -> OffsetDateTime {
     }
 }
 
-/// Whether two tries ended alike, so that they can share a step.
+/// Whether two entries ended alike, so that they can share an item.
 fn same_result(a: &HistoryEntry<'_>, b: &HistoryEntry<'_>) -> bool {
     match (a, b) {
         (HistoryEntry::Sent(a), HistoryEntry::Sent(b)) => {
@@ -265,21 +268,21 @@ fn same_result(a: &HistoryEntry<'_>, b: &HistoryEntry<'_>) -> bool {
     }
 }
 
-/// The tries of a delivery, and its end if it did not succeed.
-fn delivery_steps(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<Step> {
+/// The items for a delivery's history, and for its end if it did not succeed.
+fn delivery_items(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<TimelineItem> {
     let delivery = &detail.delivery;
 
-    // Successive tries with the same result are one step, unless an operator acted in between.
-    let all_tries = detail.history();
-    let runs = all_tries.chunk_by(|(_, earlier), (_, later)| {
+    // Successive entries with the same result are one item, unless an operator acted in between.
+    let history = detail.history();
+    let groups = history.chunk_by(|(_, earlier), (_, later)| {
         let between = time_of(earlier)..time_of(later);
         let has_action = actions
             .iter()
             .any(|row| row.subject == delivery.id.as_str() && between.contains(&row.at));
-        let has_same_origin = origin(detail, earlier) == origin(detail, later);
-        same_result(earlier, later) && has_same_origin && !has_action
+        let has_same_reason = resend_reason(detail, earlier) == resend_reason(detail, later);
+        same_result(earlier, later) && has_same_reason && !has_action
     });
-    let mut steps: Vec<Step> = runs.map(|run| run_step(detail, run)).collect();
+    let mut items: Vec<TimelineItem> = groups.map(|group| group_item(detail, group)).collect();
 
     let name = &delivery.subscription_name;
     let (end, note) = match (delivery.state, delivery.replaced_by) {
@@ -293,25 +296,26 @@ fn delivery_steps(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<Step> {
         }
         (DeliveryState::Cancelled, _) => ("Cancelled", html! { "for " (name) }),
         (DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Delivered, _) => {
-            return steps;
+            return items;
         }
     };
     if let Some(at) = delivery.completed_at {
-        steps.push(Step::new(Some(at.0), "idle", end, note));
+        items.push(TimelineItem::new(Some(at.0), "idle", end, note));
     }
-    steps
+    items
 }
 
-/// Why a request was sent, unless it belongs to the event's ordinary delivery.
+/// Why a request was sent again, as opposed to being part of the ordinary delivery.
 #[derive(PartialEq)]
-enum Origin {
+enum ResendReason {
     Replay,
-    /// After failures, a replay and an operator's retry leave the same traces.
+    /// If earlier attempts had failed, the stored data can't tell a replay from an operator's retry.
     ReplayOrRetry,
 }
 
-/// Derives the origin of a try from the delivery's history, because attempts do not store it.
-fn origin(detail: &DeliveryDetail, this_try: &HistoryEntry<'_>) -> Option<Origin> {
+/// Derives why an entry was sent again from the delivery's history, because attempts don't store
+/// that.
+fn resend_reason(detail: &DeliveryDetail, entry: &HistoryEntry<'_>) -> Option<ResendReason> {
     let delivery = &detail.delivery;
     if !delivery.replayed {
         return None;
@@ -320,43 +324,43 @@ fn origin(detail: &DeliveryDetail, this_try: &HistoryEntry<'_>) -> Option<Origin
     let follows_success = detail.attempt_history.iter().any(|attempt| {
         attempt.outcome == Outcome::Succeeded
             && !attempt.late
-            && attempt.started_at.0 < time_of(this_try)
+            && attempt.started_at.0 < time_of(entry)
     });
     if follows_success {
-        return Some(Origin::Replay);
+        return Some(ResendReason::Replay);
     }
 
-    let HistoryEntry::Sent(attempt) = this_try else {
+    let HistoryEntry::Sent(attempt) = entry else {
         return None;
     };
     let earlier_attempts = delivery.attempts - delivery.cycle_attempts;
     if attempt.number <= earlier_attempts {
         None
     } else if earlier_attempts == 0 && delivery.unsent_total == 0 {
-        Some(Origin::Replay)
+        Some(ResendReason::Replay)
     } else {
-        Some(Origin::ReplayOrRetry)
+        Some(ResendReason::ReplayOrRetry)
     }
 }
 
-/// One step for equal tries, at the time of the first.
-fn run_step(detail: &DeliveryDetail, run: &[(i32, HistoryEntry<'_>)]) -> Step {
-    let (number, first) = &run[0];
+/// The item for a group of numbered entries that ended alike, at the time of the first.
+fn group_item(detail: &DeliveryDetail, group: &[(i32, HistoryEntry<'_>)]) -> TimelineItem {
+    let (number, first) = &group[0];
 
     let mut notes = Vec::new();
     if let HistoryEntry::Sent(attempt) = first {
         notes.extend(host(&attempt.url));
         notes.extend(attempt.late.then(|| "late".to_owned()));
     }
-    match origin(detail, first) {
-        Some(Origin::Replay) => notes.push("replay".to_owned()),
-        Some(Origin::ReplayOrRetry) => notes.push("sent again".to_owned()),
-        None if *number > 1 && run.len() == 1 => notes.push(format!("attempt {number}")),
+    match resend_reason(detail, first) {
+        Some(ResendReason::Replay) => notes.push("replay".to_owned()),
+        Some(ResendReason::ReplayOrRetry) => notes.push("sent again".to_owned()),
+        None if *number > 1 && group.len() == 1 => notes.push(format!("attempt {number}")),
         None => {}
     }
 
-    let mut tries = match first {
-        HistoryEntry::Sent(attempt) => Tries {
+    let mut result = match first {
+        HistoryEntry::Sent(attempt) => RequestResult {
             status: short_response(
                 attempt.status,
                 Some(attempt.outcome.into()),
@@ -364,33 +368,33 @@ fn run_step(detail: &DeliveryDetail, run: &[(i32, HistoryEntry<'_>)]) -> Step {
             )
             .unwrap_or_default(),
             is_success: attempt.outcome == Outcome::Succeeded,
-            effort: took(attempt.duration_ms),
-            exchange: exchange(run, attempt_details(attempt)),
+            duration_or_count: took(attempt.duration_ms),
+            exchange: exchange(group, attempt_details(attempt)),
         },
-        HistoryEntry::Unsent(unsent) => Tries {
+        HistoryEntry::Unsent(unsent) => RequestResult {
             status: "not sent".to_owned(),
             is_success: false,
-            effort: String::new(),
+            duration_or_count: String::new(),
             exchange: exchange(
-                run,
+                group,
                 html! { div { dt { "Reason" } dd { (unsent.reason) } } },
             ),
         },
     };
-    if run.len() > 1 {
-        tries.effort = format!("× {}", run.len());
+    if group.len() > 1 {
+        result.duration_or_count = format!("× {}", group.len());
     }
 
-    Step {
+    TimelineItem {
         at: Some(time_of(first)),
-        icon: if tries.is_success {
+        icon: if result.is_success {
             ("ok", "good")
         } else {
             ("failed", "bad")
         },
         name: detail.delivery.subscription_name.clone(),
         note: html! { (notes.join(" · ")) },
-        tries: Some(tries),
+        result: Some(result),
     }
 }
 
@@ -398,13 +402,13 @@ fn host(url: &str) -> Option<String> {
     Some(url::Url::parse(url).ok()?.host_str()?.to_owned())
 }
 
-/// The details that equal tries share, and the time of each.
-fn exchange(run: &[(i32, HistoryEntry<'_>)], details: Markup) -> Markup {
+/// The details that the entries of a group share, and the time of each entry.
+fn exchange(group: &[(i32, HistoryEntry<'_>)], details: Markup) -> Markup {
     html! { dl.exchange {
         (details)
         div {
-            dt { @if run.len() > 1 { "Attempts" } @else { "Attempt" } }
-            dd { @for (number, entry) in run { div {
+            dt { @if group.len() > 1 { "Attempts" } @else { "Attempt" } }
+            dd { @for (number, entry) in group { div {
                 (number) ". " (date_time(time_of(entry)))
                 @if let HistoryEntry::Sent(attempt) = entry { ", " (took(attempt.duration_ms)) }
             } } }
@@ -441,8 +445,8 @@ fn attempt_details(attempt: &Attempt) -> Markup {
     }
 }
 
-/// The step for a replay to listeners in the audit log. None for other actions.
-fn operator_step(row: &AuditRow) -> Option<Step> {
+/// The item for a replay to listeners in the audit log. None for other actions.
+fn operator_item(row: &AuditRow) -> Option<TimelineItem> {
     if row.action != AuditAction::EventReplayToListeners.as_str() {
         return None;
     }
@@ -455,14 +459,14 @@ fn operator_step(row: &AuditRow) -> Option<Step> {
         "listeners"
     };
     let note = html! { "to " (recipient) " by " (row.actor) };
-    Some(Step::new(Some(row.at), "retry", "Replayed", note))
+    Some(TimelineItem::new(Some(row.at), "retry", "Replayed", note))
 }
 
 /// The next attempt, if its time is known.
-fn next_attempt(detail: &DeliveryDetail) -> Option<Step> {
+fn next_attempt(detail: &DeliveryDetail) -> Option<TimelineItem> {
     let delivery = &detail.delivery;
     let note = html! { (delivery.subscription_name) ", attempt " (delivery.history_length() + 1) };
-    Some(Step::new(
+    Some(TimelineItem::new(
         Some(detail.planned_at?.0),
         "clock",
         "Planned",
@@ -470,7 +474,7 @@ fn next_attempt(detail: &DeliveryDetail) -> Option<Step> {
     ))
 }
 
-/// Offers to record responses, where one would help.
+/// Offers to turn on the recording of responses, if an error response was not recorded.
 pub fn recording_offer(context: &RequestContext, data: &EventData) -> Markup {
     let Some(detail) = data.deliveries.iter().find(|detail| lacks_response(detail)) else {
         return html! {};

@@ -195,11 +195,11 @@ impl<'a> List<'a> {
         let undelivered = Undelivered::read(&view, db).await?;
         let causes = Causes::read(&view, db, &undelivered).await?;
         let rows = match view.tab {
-            Tab::Failed => {
-                Rows::Deliveries(delivery_list::failed(&view, db, &undelivered, &causes).await?)
-            }
+            Tab::Failed => Rows::Deliveries(
+                delivery_list::read_failures(&view, db, &undelivered, &causes).await?,
+            ),
             Tab::Pending => {
-                Rows::Deliveries(delivery_list::pending(&view, db, &undelivered).await?)
+                Rows::Deliveries(delivery_list::read_waiting(&view, db, &undelivered).await?)
             }
             _ => Rows::Events(event_list::read(&view, db, open).await?),
         };

@@ -2,13 +2,13 @@
 -- the previous minute, for each subscription its lag in events and in seconds, for each service its
 -- running processes. The minute is part of the key, so only one process writes.
 --
--- The series `total` combines the subjects of a series, so that the overview's plots cost the same
--- with any number of sources and subscriptions. It leaves out the relay's own events, as the
--- overview does.
+-- The series `total` has one row for each of the other series, whose name is then the subject. It
+-- combines their subjects, so that the overview's plots cost the same with any number of sources and
+-- subscriptions. It leaves out the relay's own events, as the overview does.
 --
--- Idle subjects write nothing (ADR 32). The totals say in which minutes samples were taken. A gauge
--- without a row in such a minute was 0. The counter `event_count` has a row before and after each
--- change, and at least one.
+-- Idle subjects write nothing (ADR 32), so only the totals show in which minutes samples were taken.
+-- A gauge without a row in such a minute was 0. The counter `event_count` has a row before and after
+-- each change, and every source has at least one.
 with readings (series, subject, value) as (
     -- The current value of every subject of every series.
     select 'event_count', source, hooks_relay.count_events(source, 0, last_sequence)
@@ -50,8 +50,8 @@ counters as (
     where readings.series = 'event_count'
 ),
 changed_counters as (
-    -- The counters that need a row. A source without a sample is new, or its rows have expired. It
-    -- was at 0 if the others make up the whole previous total.
+    -- The counters that need a row. A source without a sample is either new, or its rows have
+    -- expired. It is new, and so was at 0, if the other sources account for the whole previous total.
     select subject, value, coalesce(before, case
         when subject <> 'hooks.system' and (select total from previous_minute)
             = (select coalesce(sum(before), 0) from counters where subject <> 'hooks.system')

@@ -1,0 +1,106 @@
+//! The tabs Failures and Waiting, in which each row is one event for one subscription.
+
+mod paging;
+mod permissions;
+mod row;
+mod toolbar;
+
+pub(super) use paging::{read_failures, read_waiting};
+pub(super) use row::OwnRow;
+
+use super::causes::Causes;
+use super::count::Undelivered;
+use super::empty;
+use super::page::{ListPage, PAGE_ROWS};
+use super::tabs::Summary;
+use super::view::View;
+use crate::console::deliveries::retried::{RETRIED, path_with_outcome};
+use crate::event_log::store::events::ListPosition;
+use crate::events::undelivered::Entries;
+use crate::ui::icons::icon;
+use crate::ui::list_address::{Param, Tab};
+use hooks_inspector_api::push::Delivery;
+use maud::{Markup, html};
+use permissions::can_select;
+use toolbar::Toolbar;
+
+/// One page of deliveries.
+pub(super) struct DeliveryList {
+    pub page: ListPage,
+    entries: Entries,
+    /// The deliveries of the entries. Events of a backlog have none yet.
+    deliveries: Vec<Delivery>,
+}
+
+/// Renders the form with the rows.
+pub(super) fn render(
+    view: &View<'_>,
+    list: &DeliveryList,
+    newest: &Undelivered,
+    causes: &Causes,
+    summary: &Summary,
+    open: Option<&ListPosition>,
+) -> Markup {
+    let DeliveryList {
+        page,
+        entries,
+        deliveries,
+    } = list;
+    let items = &entries.items;
+    let next = page.next.as_deref();
+    let toolbar = match view.tab {
+        Tab::Failed => Toolbar::of_failures(view, newest, causes),
+        _ => Toolbar::of_waiting(view, newest),
+    };
+
+    let has_selectable = deliveries.iter().any(|delivery| can_select(view, delivery));
+
+    // `autocomplete` is off, because after Back a browser would restore the ticks by their position,
+    // although the rows may have moved.
+    html! {
+        form.listing.picking id="deliveries" autocomplete="off" method="get"
+            action="/deliveries/retry"
+        {
+            @for param in Param::FILTERS { @if let Some(value) = view.address.get(param) {
+                input type="hidden" name=(param.name()) value=(value);
+            } }
+            @if !items.is_empty() || next.is_some() { (toolbar.render(view, has_selectable)) }
+            div.rows id="rows" {
+                ol { @for entry in items { (row::render(view, entry, deliveries, &page.titles, open)) } }
+                @if items.is_empty() { @match view.tab {
+                    Tab::Failed => (empty::failures_message(view, summary, next)),
+                    _ => (empty::message(view, next)),
+                } }
+                @if items.len() < PAGE_ROWS { (empty::searched_back_to(entries.end.as_ref())) }
+                @if view.tab != Tab::Failed { (link_to_retries(view, newest)) }
+                @if items.is_empty() { (empty::search_advice(view, page)) }
+                @else { p.hint.advice {
+                    "To export or replay events, see "
+                    a.link href=(view.tab_path(Tab::Undelivered)) { "all undelivered events" } "."
+                } }
+                (refresh_link(view))
+            }
+        }
+    }
+}
+
+/// Retries are part of the backlog too, so the tab Waiting says where to find them.
+fn link_to_retries(view: &View<'_>, newest: &Undelivered) -> Markup {
+    let has_retries = newest.failed.items.iter().any(|entry| entry.is_retrying);
+
+    html! { @if has_retries { p.hint.advice {
+        "Deliveries that are retrying are listed under "
+        a.link href=(view.tab_path(Tab::Failed)) { "Failures" } "."
+    } } }
+}
+
+/// `counts.js` shows this link when the list changes while its rows must stay in place.
+fn refresh_link(view: &View<'_>) -> Markup {
+    let list = view.requested.without(&[Param::Recipient]);
+    let path = path_with_outcome(&list, view.context.query.get(RETRIED));
+    html! {
+        a.button.primary.outdated id="live-more" href=(path) hidden {
+            (icon("retry")) "This list has changed. Refresh it"
+        }
+    }
+}

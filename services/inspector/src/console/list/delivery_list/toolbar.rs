@@ -1,0 +1,97 @@
+//! The line above the rows, with their number and the buttons that retry or cancel them.
+
+use super::permissions::{FailureActions, can_act_on_all};
+use crate::console::list::causes::Causes;
+use crate::console::list::count::{Count, Undelivered};
+use crate::console::list::event_list::select_all;
+use crate::console::list::view::View;
+use crate::ui::confirm;
+use crate::ui::icons::icon;
+use crate::ui::layout::csrf_token;
+use maud::{Markup, html};
+
+/// What the toolbar shows while no row is ticked.
+pub struct Toolbar {
+    /// Such as "3 retrying, 2 given up".
+    caption: Markup,
+    /// The buttons that act on all rows.
+    buttons: Markup,
+}
+
+impl Toolbar {
+    pub fn of_failures(view: &View<'_>, newest: &Undelivered, causes: &Causes) -> Self {
+        let entries = causes.narrow(&newest.failed);
+        let count = newest.count_failed(&entries);
+        let retrying = entries
+            .items
+            .iter()
+            .filter(|entry| entry.is_retrying)
+            .count() as i64;
+        let given_up = count.number - retrying;
+        let subtotal = |number| Count { number, ..count };
+
+        let caption = html! { b {
+            @if view.has_search() || count.number == 0 { "Failures" } @else {
+                @if retrying > 0 { (subtotal(retrying)) " retrying" }
+                @if retrying > 0 && given_up > 0 { ", " }
+                @if given_up > 0 { (subtotal(given_up)) " given up" }
+            }
+        } };
+
+        let actions = FailureActions::new(view, causes, &entries, count);
+        let shows_count = actions.retries_every_row && entries.items.len() > 1;
+        let retry_all = html! { (icon("retry")) "Retry all" @if shows_count { " " (count) } };
+        let buttons = html! {
+            @if actions.can_cancel_all {
+                (confirm::link(&view.address.at("/deliveries/cancel"), "Cancel all", "button"))
+            }
+            @if actions.can_retry_all {
+                (confirm::link(&view.address.at("/deliveries/retry"), retry_all, "button"))
+            }
+        };
+
+        Self { caption, buttons }
+    }
+
+    pub fn of_waiting(view: &View<'_>, newest: &Undelivered) -> Self {
+        let count = Count::of(&newest.untried);
+        let is_lagging = view.scope(&view.filter).lagging().next().is_some();
+
+        let caption = html! {
+            @if view.has_search() || count.is_zero() { b { "Waiting" } } @else {
+                b { (count) " waiting" }
+                @if is_lagging { span.wide { " · and more that are not queued yet" } }
+            }
+        };
+        let buttons = html! { @if can_act_on_all(view, count) {
+            (confirm::link(&view.address.at("/deliveries/cancel"), "Cancel queued", "button"))
+        } };
+
+        Self { caption, buttons }
+    }
+
+    /// Renders the toolbar for both cases, with and without ticked rows. CSS shows one of them.
+    pub fn render(&self, view: &View<'_>, has_selectable: bool) -> Markup {
+        html! { div.rows-head.bulk {
+            @if has_selectable { (select_all("")) }
+            span.cut.unless-ticked id="total" { (self.caption) }
+            span.line.end.unless-ticked {
+                (self.buttons)
+                @if has_selectable && view.has_search() {
+                    span.hint { "Tick rows to retry or cancel them" }
+                }
+            }
+
+            @if has_selectable {
+                b.if-ticked data-ticked-count {}
+                span.line.end.if-ticked {
+                    // The CSRF token is the button's value. As a hidden field, it would also be
+                    // sent by "Retry selected", which uses GET, and so end up in a URL.
+                    button formmethod="post" formaction=(view.address.at("/deliveries/cancel"))
+                        name="csrf_token" value=(csrf_token(&view.context.caller)) { "Cancel selected" }
+                    button id="retry-selected" data-dialog { (icon("retry")) "Retry selected…" }
+                }
+            }
+        } }
+    }
+}
