@@ -7,14 +7,12 @@ mod global;
 pub mod help;
 pub mod lifetime;
 mod new_secret;
-#[cfg(test)]
-mod reference;
 pub mod search;
 mod sending;
 mod sign_with;
 pub mod state;
 #[cfg(test)]
-mod suggestions;
+mod tests;
 pub mod value;
 pub mod when;
 pub mod window;

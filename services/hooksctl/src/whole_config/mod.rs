@@ -1,8 +1,6 @@
 //! Reads every section of hooks.yaml, for `sources check`, `dev` and `doctor`.
 
 #[cfg(test)]
-mod reference;
-#[cfg(test)]
 mod tests;
 
 use hooks_core::config::{Config, ReadConfig, Table};

@@ -1,4 +1,4 @@
-//! The grammar of commands (ADR 40). `src/args/suggestions.rs` checks the commands that texts
+//! The grammar of commands (ADR 40). `src/args/tests/suggestions.rs` checks the commands that texts
 //! suggest.
 
 use crate::support::relay::{SECRET, assert_says, store_demo, store_in, whole_relay_from, yaml};

@@ -11,9 +11,9 @@ mod reader;
 mod rule;
 mod samples;
 mod search;
-#[cfg(test)]
-mod simulation;
 pub mod store;
+#[cfg(test)]
+mod tests;
 mod wording;
 
 use crate::http::error::Error;

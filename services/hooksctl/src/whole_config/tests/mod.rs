@@ -1,5 +1,7 @@
 //! Tests of whole configuration files.
 
+mod reference;
+
 use crate::whole_config::WholeConfig;
 use hooks_core::config::*;
 use hooks_core::{ExposeSecret as _, Secret};

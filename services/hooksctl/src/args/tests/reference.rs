@@ -1,6 +1,6 @@
 //! Generates hooksctl's part of `shared/docs/reference/commands.md` from the help texts.
 
-use super::help;
+use crate::args::help;
 use crate::database::roles::{ROLES, password_variable};
 use clap::{Arg, Command, CommandFactory as _};
 use hooks_testkit::generated::{assert_section_current, reference_page, table};

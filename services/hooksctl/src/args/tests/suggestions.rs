@@ -87,7 +87,7 @@ fn wrong_suggestions_are_found() {
 /// commands on purpose or run those of the previous release.
 fn text_files(path: &Path) -> Vec<(PathBuf, String)> {
     let excluded = [
-        "args/suggestions.rs",
+        "args/tests/suggestions.rs",
         "scenarios/upgrade",
         "tests/it",
         "tests/slow",

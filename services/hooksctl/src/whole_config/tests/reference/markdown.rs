@@ -69,7 +69,7 @@ pub fn page(description: &Description) -> String {
 
     format!(
         "<!-- `cargo generate` writes this file from \
-         services/hooksctl/src/whole_config/reference/keys.yaml. -->\n\n\
+         services/hooksctl/src/whole_config/tests/reference/keys.yaml. -->\n\n\
          # Configuration: hooks.yaml\n\n{}\n\n{}\n## Types and units\n\n| type | values |\n\
          |---|---|\n{types}{}\n## Advanced\n\n{}{}\n## Unstable\n\n{}{}",
         contents.join(" ·\n"),

@@ -21,7 +21,7 @@ fn repository() -> PathBuf {
 /// Reads a YAML file in this folder.
 fn read_data<T: DeserializeOwned>(name: &str) -> T {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("src/whole_config/reference")
+        .join("src/whole_config/tests/reference")
         .join(name);
     let text = std::fs::read_to_string(path).expect("a readable file");
     let tree =

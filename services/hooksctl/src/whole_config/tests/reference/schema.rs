@@ -20,7 +20,7 @@ pub fn document(description: &Description) -> Value {
     let head = json!({
         "$schema": "http://json-schema.org/draft-07/schema#",
         "$comment": "`cargo generate` writes this file from \
-            services/hooksctl/src/whole_config/reference/keys.yaml.",
+            services/hooksctl/src/whole_config/tests/reference/keys.yaml.",
         "title": "hooks.yaml",
     });
     let mut document = with_keywords(head, mapping(root).as_object().expect("a mapping"));
