@@ -1,6 +1,6 @@
 -- Least privilege: one role per service. `hooksctl migrate` runs this file as the owner, after the
--- repeatable files. It fills in the installation's role prefix, `hooks` by default. Only these
--- roles may use the schema.
+-- repeatable files. It replaces `PREFIX` with the installation's role prefix, `hooks` by default.
+-- Only these roles may use the schema.
 --
 -- Only ingest and push-workers use partitions of `events` by their names; others use the parent
 -- table.
@@ -77,7 +77,8 @@ grant select
 grant select (id, last_used_at), update (last_used_at) on hooks_relay.tokens to PREFIX_subscribe;
 grant select on hooks_relay.token_rights to PREFIX_subscribe, PREFIX_inspector;
 grant select, insert, update, delete on hooks_relay.listeners to PREFIX_subscribe;
--- 1.2.0 could read the whole table, which then had no tokens and targets.
+-- Release 1.2.0 granted the whole table. It now has tokens and targets, which subscribe must not
+-- read.
 revoke select on hooks_relay.replay_requests from PREFIX_subscribe;
 grant select (number, source, sequence, received_at, listener_id)
     on hooks_relay.replay_requests
@@ -119,7 +120,7 @@ grant select, insert, update on hooks_relay.tokens to PREFIX_inspector;
 -- No service may update events. This function is the only way to change one.
 grant execute on function hooks_relay.erase_events to PREFIX_inspector;
 
--- Alerts. The function adds events only to `hooks.system`.
+-- Alerts. `record_evaluation` can add events, but only to `hooks.system`.
 grant select, update (next_at) on hooks_relay.alert_evaluation to PREFIX_inspector;
 grant execute on function hooks_relay.record_evaluation to PREFIX_inspector;
 
@@ -147,8 +148,8 @@ grant select
 grant select
     on hooks_relay.next_due_deliveries, hooks_relay.incidents
     to PREFIX_push_worker, PREFIX_inspector;
--- Not `state`, `source` or `filter_id`: only operators resume a subscription or change its source
--- or filter.
+-- Workers may not update `state`, `source` or `filter_id`, because only operators resume a
+-- subscription or change its source or filter.
 grant select,
     update (
         cursor, last_claimed_at, last_new_at, rate_left, rate_at, caught_up_at,
@@ -205,7 +206,7 @@ grant select on hooks_relay.unverified_users to PREFIX_inspector;
 grant select, insert, update (terms), delete on hooks_relay.search_terms to PREFIX_inspector;
 grant select, insert on hooks_relay.samples, hooks_relay.first_visit to PREFIX_inspector;
 
--- Reports: no column that can contain a credential or a payload.
+-- The read-only role for reports. It gets no column that can contain a credential or a payload.
 grant select
     on hooks_relay.source_heads, hooks_relay.event_days, hooks_relay.samples
     to PREFIX_reports;

@@ -1,6 +1,6 @@
 -- What tokens and invites allow.
 
--- The users who have no access until they sign in at the provider of single sign-on (ADR 38).
+-- The users who have no access until they sign in through single sign-on (ADR 38).
 create or replace view hooks_relay.unverified_users as
 select account.id
 from hooks_relay.users account
@@ -13,7 +13,7 @@ where account.verified_until <= now()
 create or replace view hooks_relay.token_rights as
 select
     token.id, token.secret_hash, token.kind, token.last_used_at, rights.is_admin,
-    -- The sources whose events it may read. Null is all.
+    -- The sources whose events the token may read. Null means all sources.
     case
         when rights.is_admin then null
         when token.kind = 'publish' then '{}'
@@ -32,14 +32,15 @@ select
     end as publishes,
     -- Whether subscribe leaves reusable credentials unmasked (ADR 29).
     rights.is_trusted and token.scopes && '{admin,credentials}' as reads_credentials,
-    -- Whether it may retry, cancel and pause within `reads` (ADR 39).
+    -- Whether the token may retry, cancel and pause, for the sources in `reads` (ADR 39).
     rights.is_admin
         or token.kind = 'pat'
             and case
                 when rights.is_trusted then 'operator' = any(token.scopes)
                 else account.role = 'operator' and token.scopes && '{operator,account}'
             end as is_operator,
-    -- Whose quotas it uses (ADR 30). Members and operators get no more by creating more tokens.
+    -- Whose quotas the token uses (ADR 30). All tokens of a member or an operator share their
+    -- owner's quotas, so that creating more tokens gains nothing.
     case when rights.is_trusted then token.id else account.id end as client_id
 from hooks_relay.tokens token
 left join hooks_relay.users account on account.id = token.owner_id
@@ -54,8 +55,8 @@ where token.revoked_at is null
         select from hooks_relay.unverified_users unverified where unverified.id = token.owner_id
     );
 
--- Returns the sources to which a publish token may publish, or null. Ingest cannot read the tokens
--- themselves.
+-- Returns the sources to which a publish token may publish, or null if it is not a valid publish
+-- token. Ingest needs this function because it may not read the tokens themselves.
 create or replace function hooks_relay.publish_scopes(hash bytea)
     returns text[]
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$

@@ -1,4 +1,8 @@
 -- Alerts: the events that the relay publishes about itself on the source `hooks.system`.
+--
+-- A *notice* is a row of `system_notices`. It counts how often something has happened to one
+-- subject, such as a subscription's failed deliveries, so that one event can report many
+-- occurrences.
 
 -- System events -----------------------------------------------------------------------------------
 
@@ -28,8 +32,8 @@ create or replace function hooks_relay.time_text(at timestamptz)
     language sql stable
     return to_char(at at time zone 'UTC', 'Mon FMDD, HH24:MI');
 
--- How the command in an alert names a subscription: by its id, unless its name is safe in every
--- chat and shell. The inspector's `name_or_id` does the same.
+-- How a command that an alert suggests refers to a subscription: by its name if that is safe in
+-- every chat and shell, and otherwise by its id. The inspector's `name_or_id` does the same.
 create or replace function hooks_relay.name_or_id(name text, id text)
     returns text
     language sql immutable
@@ -96,9 +100,10 @@ create or replace function hooks_relay.outage_text(data jsonb)
     )
 $$;
 
--- The message of an event about a single fact. `name` is that of the subscription or source.
+-- The message of a system event that does not belong to an incident. `name` is the name of the
+-- subscription or the source.
 --
--- Every message says what happened, how large it is and what to do.
+-- Every message says what happened, how much is affected and what to do.
 create or replace function hooks_relay.system_event_text(
     type text, name text, occurrences int, data jsonb
 ) returns text
@@ -177,29 +182,29 @@ create or replace function hooks_relay.system_event_text(
         end
 $$;
 
--- The member `text` of a system event, without its link. The inspector words the alerts of
--- incidents, and passes them as `data.text`.
+-- The member `text` of a system event, with its time but without its link. For the alerts of
+-- incidents, the inspector writes the message itself and passes it as `data.text`.
 create or replace function hooks_relay.dated_text(
     type text, name text, occurrences int, data jsonb, stored_at timestamptz
 ) returns text
     language sql stable as $$
     select translate(
-        -- A chat that was down gets its messages late, and shows the time of their arrival.
+        -- Include the time, because a chat that was down shows only when the message arrived.
         format(
             '%s (%s UTC)',
             coalesce(data->>'text', hooks_relay.system_event_text(type, name, occurrences, data)),
             hooks_relay.time_text(stored_at)
         ),
-        -- Chat services read mentions and links in angle brackets, and errors can quote other
-        -- people's servers.
+        -- Replace angle brackets, which chat services read as mentions and links, because an error
+        -- can quote the response of somebody else's server.
         '<>',
         '()'
     )
 $$;
 
--- Appends an event to `hooks.system` and returns its number. After a promotion, it stores nothing
--- and returns null until ingest has raised the heads. `subject` is the id of a subscription, or the
--- name of a source.
+-- Appends an event to `hooks.system` and returns its sequence. After a promotion, it stores nothing
+-- and returns null until ingest has called `raise_heads()`. `subject` is the id of a subscription,
+-- or the name of a source.
 create or replace function hooks_relay.store_system_event(
     subject text, type text, event_id text, data jsonb, occurrences int, public_url text
 ) returns bigint
@@ -210,7 +215,8 @@ declare
     stored_at timestamptz;
     content bytea;
 begin
-    -- A restore can bring back a wrong secret. Ingest then stores nothing, and raises nothing.
+    -- After a restore, don't wait for ingest to raise the heads. The restore may have brought back
+    -- a wrong secret, so that ingest stores no event and never raises them.
     if (select database_id <> hooks_relay.current_database_id() from hooks_relay.log_state) then
         perform hooks_relay.raise_heads();
     end if;
@@ -310,8 +316,8 @@ end
 $$;
 revoke execute on function hooks_relay.store_system_event from public;
 
--- The shortest time between two events of one subject and kind. Deliveries can keep failing for
--- days.
+-- The shortest time between two events of one subject and kind. It is longer for failed deliveries,
+-- because deliveries can keep failing for days.
 create or replace function hooks_relay.notice_interval(kind text)
     returns interval
     language sql immutable
@@ -319,13 +325,13 @@ create or replace function hooks_relay.notice_interval(kind text)
 
 -- Whether something that repeats every `period`, and is scheduled for `due_at`, should happen now.
 -- A time more than one period ahead shows that the clock was set back, so it is due as well.
--- `infinity` means never. Leases and holds must not use this, because they may not end early.
+-- `infinity` means never. Don't use this for leases or `held_until`, which must never end early.
 create or replace function hooks_relay.is_due(due_at timestamptz, period interval)
     returns bool
     language sql
     return due_at <= clock_timestamp() or isfinite(due_at) and due_at > clock_timestamp() + period;
 
--- Whether another event may follow the one of this kind that was stored at `announced_at`.
+-- Whether the next event of this kind may be stored, if the last one was stored at `announced_at`.
 create or replace function hooks_relay.is_notice_due(kind text, announced_at timestamptz)
     returns bool
     language sql
@@ -333,7 +339,7 @@ create or replace function hooks_relay.is_notice_due(kind text, announced_at tim
         announced_at + hooks_relay.notice_interval(kind), hooks_relay.notice_interval(kind));
 
 -- Counts occurrences for the next event of a subject and kind. Call it in the transaction that
--- causes them: any worker then announces them, even if the caller dies after its commit.
+-- causes them, so that any worker can announce them, even if the caller dies after its commit.
 create or replace function hooks_relay.count_notice(
     subject text, kind text, details jsonb, occurrences int
 ) returns void
@@ -347,8 +353,9 @@ create or replace function hooks_relay.count_notice(
 $$;
 revoke execute on function hooks_relay.count_notice from public;
 
--- Like store_system_event, but at most once per `notice_interval`. Occurrences in between are
--- counted and reported with the next event. With 0 `occurrences`, it only reports those.
+-- Like `store_system_event`, but stores at most one event per `notice_interval`. Occurrences in
+-- between are counted, and reported with the next event. Pass 0 as `occurrences` to report only the
+-- occurrences that have already been counted.
 create or replace function hooks_relay.append_system_event(
     subject text, kind text, event_id text, details jsonb, occurrences int default 1,
     public_url text default null
@@ -359,7 +366,8 @@ declare
     is_due bool;
     number bigint;
 begin
-    -- Wait for the head before locking the notice, for which the results of deliveries can wait.
+    -- Lock the head of `hooks.system` before the notice. Recording a failed delivery needs the
+    -- notice too, and must not be blocked while this function waits for the head.
     is_due := not exists (
         select from hooks_relay.system_notices recent
         where recent.subject = append_system_event.subject
@@ -408,8 +416,9 @@ revoke execute on function hooks_relay.append_system_event from public;
 
 -- Outages of the database (ADR 27) ----------------------------------------------------------------
 
--- Why ingest cannot store events now. A server in that state may accept no writes, so each process
--- puts the cause into the name of a session. Only ingest's role counts.
+-- Why ingest cannot store events now. The server may be rejecting all writes, so each ingest
+-- process reports the cause in the `application_name` of a session instead of in a table. Only
+-- sessions of ingest's role count, which is recognised by its right to call `report_outage`.
 create or replace view hooks_relay.store_problems as
 select split_part(application_name, ': ', 2) as problem, count(*) as processes
 from pg_stat_activity

@@ -1,17 +1,20 @@
--- The functions of a claim (services/push-worker/README.md). Its statements are in the worker's
--- `src/store/`.
+-- The functions that a push-worker calls when it claims deliveries
+-- (services/push-worker/README.md). The statements that call them are in the worker's `src/store/`.
 
--- The time from which a rate limit fills up again after a claim. That is when the claim measured
--- it, so that the round trip in between doesn't lower the rate. But a claim that was held up, as by
--- a lock, sends late, and the next claim must not add the requests of all that time on top.
+-- The time from which a subscription's rate limit refills after a claim. This is normally when the
+-- claim measured the limit, so that the claim's own round trip doesn't lower the rate.
+--
+-- It is never more than 50 ms ago. A claim that was delayed, for example by a lock, sends its
+-- requests late, so refilling for the whole delay would let the next claim exceed the rate.
 create or replace function hooks_relay.rate_charged_at(measured_at timestamptz)
     returns timestamptz
     language sql volatile as $$
     select greatest(measured_at, clock_timestamp() - interval '50 milliseconds')
 $$;
 
--- Counts up to `max_found` open deliveries that have failed, among the `max_read` that are due
--- last. Few claims need this, and as a function it costs the others nothing.
+-- Counts the open deliveries that have failed in their current retry cycle. It reads only the
+-- `max_read` deliveries that are due last, and stops counting at `max_found`. Only the claims of
+-- failing subscriptions need this count, and a separate function costs other claims nothing.
 create or replace function hooks_relay.count_waiting_retries(
     of_id text, max_found int, max_read int
 )
@@ -33,14 +36,15 @@ begin
 end
 $$;
 
--- Returns the facts from which a worker plans its claim. The caller has locked the cursors of these
--- subscriptions.
+-- Returns the facts from which a worker plans its claim. `LockedSubscription` in the worker
+-- describes the columns. The caller has locked the cursor rows of these subscriptions.
 --
 -- This is a function only because a volatile function takes a new snapshot. The statement that
--- locks the cursors has an older one, in which the claims of their previous owner could be missing.
+-- locks the cursor rows has an older snapshot, which could miss the claims of the worker that held
+-- the locks before.
 --
--- The numbers bound the searches. `LockedSubscription` in the worker describes the columns. Each
--- `order by` selects an index, even in a plan that was made for an empty table.
+-- The `max_` arguments limit how many deliveries are read. Each `order by` makes PostgreSQL use an
+-- index, even in a plan that was made while the table was empty.
 create or replace function hooks_relay.measure_subscriptions(
     subscription_ids text[], max_due int, max_waiting_retries int, max_waiting int
 )
@@ -122,7 +126,7 @@ begin
         ) end as day
     ) next_day
 
-    -- The claims whose lease holds.
+    -- The claimed deliveries whose lease has not expired.
     cross join lateral (
         select count(*)::int as in_flight, count(*) filter (where is_retry)::int as retries
         from (
@@ -134,10 +138,10 @@ begin
         ) claims
     ) leased
 
-    -- What is due, up to what one claim could take. Without new events to leave room for, it only
-    -- matters whether anything is.
+    -- Counts the due deliveries, up to as many as one claim could take. The counts decide how much
+    -- room is left for new events, so without new events it is enough to know whether any is due.
     cross join lateral (
-        select case when log.new_events > 0 then least(max_due, window_size) else 1 end as steps
+        select case when log.new_events > 0 then least(max_due, window_size) else 1 end as max_rows
     ) search
     cross join lateral (
         select count(*) > 0 as has_any, count(*) filter (where is_retry)::int as retries
@@ -148,8 +152,8 @@ begin
                 and lost_claims = 0
                 and coalesce(claim_expires_at, next_attempt_at) <= statement_timestamp()
             order by coalesce(claim_expires_at, next_attempt_at)
-            -- The retries can lie behind as many first attempts.
-            limit 2 * search.steps
+            -- Twice the limit, because as many first attempts can be due before the retries.
+            limit 2 * search.max_rows
         ) earliest
     ) due
     cross join lateral (
@@ -160,7 +164,7 @@ begin
                 and hooks_relay.retry_budget_used(delivery) = 0
                 and next_attempt_at <= statement_timestamp()
             order by next_attempt_at
-            limit search.steps
+            limit search.max_rows
         ) earliest
     ) first_attempts;
 end

@@ -1,7 +1,8 @@
 -- The changes that must survive a power cut, whatever the server's settings are (ADR 52).
 
--- Makes the commit of this transaction wait for the disk. Every level but `off` does, and stays as
--- it is. It is set even then, because a reload could turn it off before the commit.
+-- Makes the commit of this transaction wait for the disk. Every level of `synchronous_commit`
+-- except `off` already does so, and is kept. Even such a level is set explicitly, because a reload
+-- of the server's configuration could otherwise turn it off before the commit.
 create or replace function hooks_relay.commit_durably()
     returns trigger
     language plpgsql as $$
@@ -18,7 +19,7 @@ begin
 end
 $$;
 
--- Storing events of any kind, and raising their numbers.
+-- Storing events of any kind, and raising sequence numbers after a restore or a promotion.
 create or replace trigger commit_durably
 before insert or update on hooks_relay.source_heads
 execute function hooks_relay.commit_durably();
@@ -42,7 +43,8 @@ create or replace trigger commit_durably
 before delete on hooks_relay.sessions
 execute function hooks_relay.commit_durably();
 
--- Secrets. A provider sends its own only once, and after `admin reencrypt` the old key is removed.
+-- Secrets. A provider sends the secret in a handshake only once, and after `admin reencrypt` the
+-- operator removes the old encryption key, so neither write can be repeated.
 create or replace trigger commit_durably
 before insert or update on hooks_relay.source_secrets
 execute function hooks_relay.commit_durably();
@@ -51,8 +53,8 @@ create or replace trigger commit_durably
 before update on hooks_relay.subscriptions
 execute function hooks_relay.commit_durably();
 
--- All other actions of operators. An entry that follows its action is enough, because a commit also
--- flushes the commits before it.
+-- All other actions of operators. It is enough that the audit entry is committed with or after its
+-- action, because a durable commit also flushes all earlier commits.
 create or replace trigger commit_durably
 before insert on hooks_relay.audit
 execute function hooks_relay.commit_durably();

@@ -18,9 +18,11 @@ create or replace function hooks_relay.lock_subscriptions_of(source_names text[]
 $$;
 revoke execute on function hooks_relay.lock_subscriptions_of from public;
 
--- Clears the duplicate keys of erased events that ingest no longer needs. A key is a hash of the
--- content, so it confirms a guess. Erasures and maintenance call this. It does nothing while
--- another one holds `erasure_revision`.
+-- Overwrites the `dedupe_key` of erased events once ingest no longer needs it to detect duplicates.
+-- The key is a hash of the content, so somebody could use it to confirm a guess of what was erased.
+--
+-- Erasures and maintenance call this. It does nothing while another transaction has locked
+-- `erasure_revision`.
 create or replace function hooks_relay.clear_erased_keys() returns void language plpgsql as $$
 declare
     part record;
@@ -38,7 +40,7 @@ begin
     loop
         continue when part.partition is null;
 
-        -- Ingest gives the same key to events that cannot have duplicates.
+        -- The new key is the hash of `event_id`, as for events that cannot have duplicates.
         execute format($clear$
             with due as (
                 update hooks_relay.erased_events set key_needed_until = null
@@ -55,9 +57,9 @@ $$;
 revoke execute on function hooks_relay.clear_erased_keys from public;
 
 -- Erases the content of events, and every text about their deliveries that can quote it. The arrays
--- have one element per event. Returns how many events it erased, without those that are missing or
--- were erased before, and how many deliveries it cancelled. The inspector removes the events from
--- the search index in the same transaction.
+-- have one element per event. Returns how many events it erased, not counting missing or already
+-- erased events, and how many deliveries it cancelled. The inspector removes the events from the
+-- search index in the same transaction.
 --
 -- Locks `erasure_revision`, cursors, deliveries, the events and `forward_results`, in that order.
 create or replace function hooks_relay.erase_events(
@@ -68,8 +70,7 @@ declare
     sources text[] := array(select distinct unnest(source_names));
     subscription_ids text[];
     delivery_ids text[];
-    -- The subscriptions whose deliveries it cancels.
-    relieved text[];
+    affected_subscription_ids text[];
     part record;
     changed bigint;
 begin
@@ -107,7 +108,7 @@ begin
     );
 
     select count(*), array_agg(distinct delivery.subscription_id)
-    into cancelled, relieved
+    into cancelled, affected_subscription_ids
     from hooks_relay.deliveries delivery
     where delivery.id = any(delivery_ids) and delivery.state in ('pending', 'processing', 'failed');
 
@@ -127,7 +128,8 @@ begin
         key_hash = null
     where delivery.id = any(delivery_ids);
 
-    -- A key's hash can confirm a guess of the content, so keep it only if a delivery waits for it.
+    -- The hash of an ordering key could confirm a guess of the erased content, so keep a key in
+    -- `changed_keys` only if a delivery is still waiting for a claim to advance it.
     delete from hooks_relay.changed_keys changed_key
     where changed_key.subscription_id = any(subscription_ids)
         and not exists (select from hooks_relay.waiting_behind_head(changed_key.key_hash, 1));
@@ -155,8 +157,8 @@ begin
     loop
         continue when part.partition is null;
 
-        -- Names the partition, so that only this one is locked (ADR 4), and so that a detached one
-        -- is erased too. 72 hours is the longest `dedupe_window`.
+        -- Names the partition, so that no other is locked (ADR 4), and so that this also works
+        -- while it is detached. `dedupe_key` is kept for 72 hours, the longest `dedupe_window`.
         execute format($erase$
             with cleared as (
                 update %s
@@ -178,7 +180,7 @@ begin
     -- As when an operator cancels: without open deliveries, a subscription is no longer failing.
     update hooks_relay.subscription_cursors cursor_row
     set failing_since = null
-    where cursor_row.subscription_id = any(relieved)
+    where cursor_row.subscription_id = any(affected_subscription_ids)
         and cursor_row.failing_since is not null
         and (
             select delivery.id
@@ -193,13 +195,14 @@ begin
     using unnest(source_names, sequences) as requested (source, sequence)
     where replay.source = requested.source and replay.sequence = requested.sequence;
 
-    -- Waits for the reports that have not seen this erasure, and holds back later ones.
+    -- Waits for calls of `record_forward_results` that have not seen this erasure, and blocks later
+    -- calls until the commit, so that no result for an erased event remains.
     lock table hooks_relay.forward_results in share row exclusive mode;
     delete from hooks_relay.forward_results result
     using unnest(source_names, sequences) as requested (source, sequence)
     where result.source = requested.source and result.sequence = requested.sequence;
 
-    -- An ordered subscription can go on with its next event.
+    -- Wake the workers, because an ordered subscription can now continue with its next event.
     perform pg_notify('hooks', '!push');
 end
 $$;

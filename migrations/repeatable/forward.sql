@@ -1,8 +1,10 @@
 -- The results that `hooksctl forward` reports (ADR 59).
 
--- Stores results of one source, unless the token may not read it. `results` is a list of objects
--- with the columns' names. Drops those of events that are unknown or erased, and keeps the client's
--- newest 1,000 for the source. Subscribe has no other right on the table.
+-- Stores the forward results of one source, unless the token may not read that source. `results` is
+-- a list of objects whose members are named like the columns. Results for unknown or erased events
+-- are ignored, and only the client's newest 1,000 results for the source are kept.
+--
+-- This function is subscribe's only access to the table.
 create or replace function hooks_relay.record_forward_results(
     token uuid, source_name text, target_origin text, results jsonb
 )
@@ -22,8 +24,8 @@ begin
         return;
     end if;
 
-    -- `erase_events` takes a lock that conflicts with this one before it deletes results. So it
-    -- either sees these results, or the statements below see that it has erased their event.
+    -- `erase_events` takes a conflicting lock before it deletes results. So either it sees these
+    -- results, or the statements below see that it has erased their event.
     lock table hooks_relay.forward_results in row exclusive mode;
 
     for part in
@@ -62,7 +64,7 @@ begin
         response text)
     where sequence = any(stored_sequences);
 
-    -- Rows that a concurrent report is deleting are left to that one.
+    -- Keep the newest 1,000 results. Skip the rows that a concurrent report is already deleting.
     delete from hooks_relay.forward_results
     where id = any(array(
         select id

@@ -1,11 +1,12 @@
--- The functions that migrations call. `hooksctl migrate` applies this file before them, so it needs
--- no table to exist.
+-- The functions that migrations call. `hooksctl migrate` applies this file before the migrations,
+-- so the file must be valid while no table exists.
 
--- Returns the server's WAL timeline, which changes when a standby is promoted, or null if the server
--- hides it. Each call finds that out anew, because a dump can be restored on another server.
+-- Returns the server's WAL timeline, which changes when a standby is promoted. Returns null if the
+-- server hides its timeline. Every call tries again, because a dump can be restored on a server
+-- that behaves differently.
 --
--- On Neon, the WAL's timeline is always 1. Its storage has timelines of its own, and a restore
--- begins a new one.
+-- On Neon, the WAL timeline is always 1. Neon's storage has timelines of its own, and a restore
+-- begins a new one, so the function returns that timeline instead.
 create or replace function hooks_relay.current_timeline()
     returns text
     language plpgsql volatile as $$
@@ -19,10 +20,11 @@ exception when others then
 end
 $$;
 
--- Creates the partition of one UTC day, or returns false if it exists. Creating the table first and
--- then attaching it locks the parent only briefly. Ingest and push-workers may read partitions by
--- name, so that a statement that is planned once locks no others. Their roles have the same prefix
--- as the owner.
+-- Creates the partition of `events` for one UTC day, or returns false if it exists. Creating the
+-- table first and then attaching it locks the parent only briefly.
+--
+-- Ingest and push-workers get the right to read the partition by name, so that their prepared
+-- statements lock no other partitions. Their roles are found by the prefix of the owner's role.
 create or replace function hooks_relay.create_events_partition(day date)
     returns bool
     language plpgsql as $$
@@ -76,12 +78,12 @@ create or replace function hooks_relay.lock_for_migration(variadic relations reg
 declare
     names text := array_to_string(relations, ', ');
 begin
-    -- This mode blocks no service. Autovacuum yields only to a request that waits for
-    -- `deadlock_timeout`.
+    -- First displace autovacuum, which yields only to a lock request that has waited for
+    -- `deadlock_timeout`. This lock mode blocks no service, so it can wait that long.
     execute format('lock table %s in share update exclusive mode', names);
 
-    -- Services wait behind this request, so it is brief. It also ends before PostgreSQL looks for a
-    -- deadlock.
+    -- Services queue behind a request for the exclusive lock, so each request waits only briefly.
+    -- It also gives up before PostgreSQL would check for a deadlock.
     set local lock_timeout = '200ms';
     for attempt in 1 .. 100 loop
         begin

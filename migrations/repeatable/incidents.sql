@@ -1,4 +1,5 @@
--- Stores what the inspector's evaluations decide, and notices when they stop (ADR 54).
+-- Stores the results of the inspector's *evaluations*, in which it checks for problems twice a
+-- minute, and notices when the evaluations stop (ADR 54).
 
 -- The active subscriptions whose requests are failing, for the push-workers' metrics.
 create or replace view hooks_relay.failing_subscriptions as
@@ -9,7 +10,8 @@ from hooks_relay.subscription_cursors cursor_row
 join hooks_relay.subscriptions subscription on subscription.id = cursor_row.subscription_id
 where cursor_row.state = 'active'
     and cursor_row.failing_since is not null
-    -- Operators may have cancelled the only delivery that failed.
+    -- An operator may have cancelled the only failing delivery, so also require failures that are
+    -- recent and have gone on for five minutes, or a delivery that is still open.
     and (
         cursor_row.last_failure_at
             > greatest(now(), cursor_row.failing_since + interval '10 minutes')
@@ -49,8 +51,10 @@ end
 $$;
 revoke execute on function hooks_relay.change_incidents from public;
 
--- Stores an evaluation, unless another has overtaken it. An incident changes only if its event was
--- stored. Returns the type and the subject of each event.
+-- Stores an evaluation, unless another was stored since the inspector read `read_version`. Each of
+-- the `reports` has changes to incidents, and may have an event that announces them. If that event
+-- can't be stored, its changes are skipped. Returns the type and the subject of each stored event.
+--
 -- Locks `alert_evaluation`, the head of `hooks.system`, and then rows of `system_notices`.
 create or replace function hooks_relay.record_evaluation(
     read_version bigint, read_at timestamptz, reports jsonb, new_counts jsonb, public_url text
@@ -62,7 +66,7 @@ begin
     update hooks_relay.alert_evaluation
     set version = version + 1, started_at = read_at, evaluated_at = now(), counts = new_counts,
         missed_for = '0', missed_at = null, is_stop_announced = false
-    -- The findings of a replica that was frozen are out of date.
+    -- An inspector that was frozen for five minutes has results that are out of date.
     where version = read_version and read_at > now() - interval '5 minutes';
     if not found then
         return;
@@ -87,9 +91,13 @@ begin
         end if;
     end loop;
 
-    -- Once a problem's end is announced, its next occurrence is news, however soon it comes. One
-    -- that the evaluation may not have seen is already the next, and so is one that is being counted.
-    -- An occurrence is counted before its commit, which a slow network can delay by many seconds.
+    -- Once the end of a problem is announced, reset its notice, so that the next occurrence is
+    -- announced at once, however soon it comes.
+    --
+    -- Occurrences that this evaluation may not have seen belong to the next problem, so their count
+    -- is kept. That goes for a notice that is locked, and for one that was counted up to a minute
+    -- before the evaluation, because a slow network can delay the commit of a count by many
+    -- seconds.
     update hooks_relay.system_notices notice
     set announced_at = '-infinity',
         suppressed = case
@@ -108,15 +116,16 @@ end
 $$;
 revoke execute on function hooks_relay.record_evaluation from public;
 
--- Workers call this every few seconds. It stores `evaluation.stopped` once if no evaluation has
--- succeeded for ten minutes, and then returns that type and its subject.
+-- The watchdog for evaluations, which workers call every few seconds. If no evaluation has
+-- succeeded for ten minutes, it stores the event `evaluation.stopped` once, and returns the event's
+-- type and subject.
 create or replace function hooks_relay.report_incidents(event_id text, public_url text)
     returns setof text
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
     evaluation hooks_relay.alert_evaluation;
 begin
-    -- One call adds at most a minute, so the time in which the database was away does not count.
+    -- One call adds at most a minute, so that an outage of the database does not count.
     update hooks_relay.alert_evaluation
     set missed_for = missed_for
             + greatest(least(now() - coalesce(missed_at, evaluated_at, now()), '1 minute'), '0'),

@@ -2,8 +2,8 @@
 -- Metrics, alerts, pages and `hooksctl doctor` all read `subscription_lag()`.
 
 -- When the first event after a sequence arrived, or null if there is none. Erased events do not
--- count. If a past day is locked, as by `vacuum full`, it returns the end of that day, so the event
--- is at least that old.
+-- count. If the partition of a past day is locked, for example by `vacuum full`, this returns the
+-- end of that day instead of waiting, because the event is at least that old.
 create or replace function hooks_relay.first_arrival_after(source_name text, after bigint)
     returns timestamptz
     language plpgsql stable as $$
@@ -28,8 +28,9 @@ begin
         where event_day.source = source_name and event_day.day >= coalesce(first_day, '-infinity')
         order by event_day.day
     loop
-        -- The end of a more recent day would hide that a subscription is lagging. The timeout is
-        -- the shortest possible, because one statement can call this for thousands of cursors.
+        -- Give up on a locked partition only if its day ended over 15 minutes ago, because a later
+        -- time would hide that a subscription is lagging. The timeout is the shortest possible,
+        -- because one statement can call this function for thousands of cursors.
         day_end := (stored_day + 1)::timestamp at time zone 'UTC';
         is_past := day_end < now() - interval '15 minutes';
         if is_past then
@@ -57,8 +58,9 @@ exception when lock_not_available then
 end
 $$;
 
--- When a subscription's blocked keys were last freed, after which they get time to catch up. Until
--- the incident closes, that is when the delivery ended that has shown it.
+-- When a subscription's blocked keys were last freed, so that it gets time to catch up before it
+-- counts as lagging. That is when its `retrying` incident ended or, while the incident is still
+-- open, when the failing delivery that the incident refers to was completed.
 create or replace function hooks_relay.keys_freed_at(of_id text)
     returns timestamptz
     language sql stable as $$
@@ -78,22 +80,23 @@ create or replace function hooks_relay.keys_freed_at(of_id text)
         and hooks_relay.has_keys(subscription.ordering_key, subscription.debounce)
 $$;
 
--- The lag of one subscription, of those of one source, or of all. Subscriptions without lag may be
--- left out, and then cost no look-up. PostgreSQL inlines this function, so columns that a statement
--- does not use cost nothing.
+-- The lag of one subscription, of the subscriptions of one source, or of all subscriptions.
+-- Subscriptions without lag may be left out, which saves their look-ups. PostgreSQL inlines this
+-- function, so columns that a statement does not use cost nothing.
 --
--- - `behind`: the events after the cursor that have no delivery.
--- - `open`: the unfinished deliveries. 10,001 means more than 10,000.
+-- - `behind`: how many events after the cursor have no delivery.
+-- - `open`: how many deliveries are unfinished. 10,001 means more than 10,000.
 -- - `events`: the sum of `behind` and `open`.
--- - `is_upper_bound`: a filter has yet to be applied, or `open` is incomplete.
--- - `oldest_at`: when the oldest of these events arrived. With `debounce`, when its period ended
---   or its key began to fail. It is null if all only wait for their period, which is no lag.
--- - `untried_since`: the same for those that wait for their first attempt; for a replay, when it was
---   requested. Waiting behind a failing delivery of the same key does not count.
+-- - `is_upper_bound`: `events` may be too high, because a filter has yet to be applied, or because
+--   there were too many open deliveries to count.
+-- - `oldest_at`: when the oldest of these events arrived. With `debounce`, it is when the event's
+--   period ended or its key began to fail, and null if all events are still within their period.
+-- - `untried_since`: like `oldest_at`, but only for events that wait for their first attempt. A
+--   replay counts from when it was requested. Waiting behind a failing head of a key doesn't count.
 -- - `should_send`: the subscription is active, its source is not paused, and it has not been
 --   failing for five minutes.
--- - `lagging_since` and `limited_by`: set while the subscription is lagging.
--- - `claimable`: the deliveries that wait only for a worker.
+-- - `lagging_since` and `limited_by`: since when the subscription is lagging and why, or else null.
+-- - `claimable`: how many deliveries are waiting only for a worker.
 create or replace function hooks_relay.subscription_lag(
     of_id text default null, of_source text default null
 ) returns table (
@@ -163,15 +166,16 @@ create or replace function hooks_relay.subscription_lag(
                             and cursor_row.last_attempt_succeeded
                             and response_time.seconds < 0.02
                             then 'script'
-                        -- A window is not full between a result and the next claim.
+                        -- The window is full, or was a moment ago: between a result and the next
+                        -- claim, even a busy window has room.
                         when limits.in_flight >= limits.window_size
                             or extract(epoch from now() - cursor_row.window_full_at)
                                 < 5 + response_time.seconds
                             or cursor_row.failing_since is not null
                                 and (subscription.ordered or throttle.is_likely)
                             then case when subscription.ordered then 'order' else 'receiver' end
-                        -- Deliveries wait behind their ordering keys, and workers claim all others
-                        -- at once.
+                        -- Deliveries are waiting behind the heads of their keys, while workers
+                        -- claim the due deliveries promptly.
                         when hooks_relay.has_keys(
                                 subscription.ordering_key, subscription.debounce
                             )
@@ -186,7 +190,7 @@ create or replace function hooks_relay.subscription_lag(
                                 limit 1
                             )
                             and backlog.due < limits.window_size
-                            -- They may only wait for their period.
+                            -- Waiting for the `debounce` period does not count.
                             and (
                                 subscription.debounce is null
                                 or hooks_relay.waiting_behind_head_since(subscription.id) <= now()
@@ -251,13 +255,14 @@ create or replace function hooks_relay.subscription_lag(
             else 0
         end
     from (
-        -- Subscriptions at the same position share one look at the log.
+        -- Group subscriptions by source and cursor, so that each group reads the log only once.
         select
             (cursor_row).source,
             (cursor_row).cursor,
             head.last_sequence as newest,
             array_agg(cursor_row) as cursors,
-            -- A filter's cursor follows the log by about a second, which is no lag.
+            -- The cursor of a filtered subscription trails the log by about a second, which is not
+            -- lag.
             (cursor_row).cursor < head.last_sequence
                 and (
                     (cursor_row).filter_id is not null
@@ -307,8 +312,9 @@ create or replace function hooks_relay.subscription_lag(
     ) log
     cross join unnest(log.cursors) cursor_row
     cross join lateral (
-        -- If one subscription has most deliveries, PostgreSQL expects that of each. Ranges and
-        -- unknown limits keep it from reading the table once for every subscription.
+        -- If one subscription has most of the deliveries, PostgreSQL expects as many for every
+        -- subscription, and would scan the whole table for each. `between`, and limits whose values
+        -- the planner can't see, such as `limit (select 10001)`, make it use the indexes instead.
         select
             -- A replay can create a delivery ahead of the cursor.
             case
@@ -395,7 +401,8 @@ create or replace function hooks_relay.subscription_lag(
         select cursor_row.failing_since < now() - interval '1 minute' and backlog.open >= 1000
     ) throttle (is_likely)
     cross join lateral (
-        -- Lagging begins at 15 minutes. Once it is reported, it lasts until the wait is below five.
+        -- A subscription starts lagging when an untried event has waited for 15 minutes. Once that
+        -- is announced, it keeps lagging until the wait is below five minutes.
         select
             case
                 when backlog.should_send and backlog.untried_since <= now() - interval '5 minutes'

@@ -1,14 +1,19 @@
 -- The event log: sequence numbers, partitions, duplicates and counts.
+--
+-- The *head* of a source is its newest sequence. After a restore or the promotion of a standby,
+-- `raise_heads()` raises all heads to at least the *floor* in `log_state`, a number that is higher
+-- than any that the lost events may have had (ADR 17). Until that first happens, the floor is 0.
 
 -- Sequence numbers --------------------------------------------------------------------------------
 
--- Starts the head of a new source at the floor.
+-- Starts the head of a new source at the floor, because a restore may have lost an earlier source
+-- with the same name.
 create or replace function hooks_relay.start_at_floor()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-    -- With the lock, either this sees the floor of a concurrent raise_heads(), or that sees this
-    -- head.
+    -- The lock ensures that either this function sees the new floor of a concurrent
+    -- `raise_heads()`, or `raise_heads()` sees the new head.
     lowest bigint := (select floor from hooks_relay.log_state for share);
 begin
     if lowest > new.last_sequence then
@@ -29,7 +34,7 @@ for each row
 execute function hooks_relay.start_at_floor();
 
 -- Returns an id that changes when a dump is restored, or null if it cannot be read. A copy of only
--- the schema, as for logical replication, has none until `hooksctl migrate` has run.
+-- the schema, such as one for logical replication, has no id until `hooksctl migrate` has run.
 create or replace function hooks_relay.current_database_id()
     returns uuid
     language plpgsql stable as $$
@@ -67,11 +72,13 @@ create or replace function hooks_relay.is_unreviewed_restore()
 $$;
 
 -- A promoted standby or a restored backup may lack the last commits, and would assign their numbers
--- again. If must_raise_heads(), or with `force`, this raises all heads once and returns true.
+-- again. So if `must_raise_heads()` is true, or with `force`, this raises all heads and returns
+-- true.
 --
--- The lost log may have used any number, also for sources that this one has never seen, and another
--- restore of the same backup may have raised them before. Only the clock exceeds all of these: no
--- source stores an event per microsecond.
+-- The lost events may have had any number, even in sources that this database has never seen, and
+-- an earlier restore of the same backup may have raised the heads already. So the new floor is the
+-- current time in microseconds. It exceeds all those numbers, because no source stores an event per
+-- microsecond.
 create or replace function hooks_relay.raise_heads(force bool default false)
     returns bool
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -130,8 +137,8 @@ revoke execute on function hooks_relay.log_identity from public;
 -- Returns a number that changes whenever the log may have lost events, and is never 0 on a primary.
 -- Readers drop their cached events when it changes.
 --
--- It also changes with every start of the server, which may be all that shows of a restored
--- snapshot. The numbers of the lost events then belong to other events.
+-- It also changes whenever the server starts, because a restart may be the only sign that a disk
+-- snapshot was restored. After such a restore, new events reuse the numbers of the lost ones.
 create or replace function hooks_relay.log_version()
     returns bigint
     language sql volatile security definer set search_path = pg_catalog, pg_temp as $$
@@ -143,8 +150,9 @@ create or replace function hooks_relay.log_version()
         end
 $$;
 
--- Raises the replay number to the clock's microseconds. Subscribe reads the replays after the last
--- number that it has seen, which a promotion or a restore may have lost.
+-- Raises the number of a new replay to at least the current time in microseconds. Subscribe reads
+-- only the replays after the last number that it has seen, so it would miss new replays if a
+-- promotion or a restore set the numbers back.
 create or replace function hooks_relay.keep_replay_numbers_rising()
     returns trigger
     language plpgsql as $$
@@ -163,9 +171,9 @@ execute function hooks_relay.keep_replay_numbers_rising();
 
 -- Events ------------------------------------------------------------------------------------------
 
--- Lets ingest create a partition. Maintenance creates a week ahead every hour, but it may not be
--- set up, or may have been stopped for longer. Of concurrent callers, the first one succeeds and
--- the others get false.
+-- Lets ingest create a missing partition. Maintenance normally creates partitions a week ahead, but
+-- it may not be set up, or may have been stopped for more than a week. If several callers race, the
+-- first succeeds and the others get false.
 create or replace function hooks_relay.ensure_events_partition(day date)
     returns bool
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -186,8 +194,10 @@ $$;
 revoke execute on function hooks_relay.ensure_events_partition from public;
 
 -- Returns the events of a batch that are in the log already; `ordinal` is their position in the
--- arrays. The caller holds the locks of the heads, so the result is exact. With a window of 0
--- seconds only the same event counts, which ingest may try to store again within ten minutes.
+-- arrays. The caller has locked the heads of the sources, so the result is exact.
+--
+-- `window_seconds` says how far back to look for each event. With 0, only an event with the same
+-- `event_id` counts, because ingest may try to store the same event again within ten minutes.
 --
 -- Each call plans with the bounds as values, so it locks only the partitions within the widest
 -- window (ADR 4). `offset 0` keeps the other conditions out of the index search.
@@ -212,8 +222,9 @@ begin
     where head.source = any(source_names);
     lower := least(window_start, upper - (clock_timestamp() - window_start));
 
-    -- After a quiet time, that reaches days which maintenance may be compacting. The window itself
-    -- is never shortened, because it may guard against the replay of a signature.
+    -- If the sources have been quiet for days, `lower` reaches partitions that maintenance may be
+    -- compacting, so limit it to four days. A longer window is still searched in full, because it
+    -- may guard against the replay of a signed request.
     if lower < clock_timestamp() - interval '4 days' then
         lower := least(window_start, clock_timestamp() - interval '4 days');
     end if;
@@ -303,7 +314,8 @@ begin
 end
 $$;
 
--- The numbers after `after`, up to and including `through`, that events of a source have or had.
+-- The sequences after `after`, up to and including `through`, that a source has given to events,
+-- including deleted ones. This leaves out the gaps that `raise_heads()` has skipped.
 create or replace function hooks_relay.used_sequences(
     source_name text, after bigint, through bigint
 ) returns int8multirange
@@ -315,8 +327,8 @@ create or replace function hooks_relay.used_sequences(
         )
 $$;
 
--- How many events there are or were after `after`, up to and including `through`. Subtracting the
--- numbers would count the gaps.
+-- How many events a source has or had after `after`, up to and including `through`. Subtracting the
+-- two numbers would also count the gaps that `raise_heads()` has skipped.
 create or replace function hooks_relay.count_events(source_name text, after bigint, through bigint)
     returns bigint
     language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
@@ -331,8 +343,8 @@ begin
 end
 $$;
 
--- How many events of a source are stored after a sequence, which can be before the oldest one.
--- Erased events are part of no backlog.
+-- How many events of a source are stored after a sequence, which may be older than the oldest
+-- stored event. Erased events don't count, because they are never sent.
 create or replace function hooks_relay.count_after(source_name text, after bigint)
     returns bigint
     language sql stable as $$

@@ -1,5 +1,9 @@
--- Records the periods in which webhooks may be missing (ADR 47). Their evidence does not last: the
--- next heartbeat overwrites it, or maintenance deletes it.
+-- Records the periods in which webhooks may be missing (ADR 47), for example because ingest was
+-- down or the database was restored. A period must be stored when it is detected, because its
+-- evidence does not last: the next heartbeat overwrites it, or maintenance deletes it.
+--
+-- A *heartbeat* is a process's regular update of its row in `service_instances`. A period is
+-- *listed* while the inspector shows it as a problem, which is for a day from `listed_from`.
 
 -- The periods that concern all sources, and that the list of problems shows.
 create or replace view hooks_relay.listed_missing_periods as
@@ -15,8 +19,10 @@ select id, cause, since, until, dismissed_at, source, requests
 from hooks_relay.missing_periods
 where source is not null and listed_from > now() - interval '1 day';
 
--- Gives a source's series of rejections a period. Further rejections extend the period, and list it
--- again. A series lasts at least an hour, so a source gets no more periods than one an hour.
+-- Records a period for a series of requests that a source has rejected although they look like its
+-- provider's. Further rejections extend the period, and list it again even if it was dismissed. A
+-- new series begins only after an hour without rejections, so a source gets at most one period an
+-- hour.
 create or replace function hooks_relay.record_rejected_period()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -34,7 +40,7 @@ end
 $$;
 revoke execute on function hooks_relay.record_rejected_period from public;
 
--- Anybody can forge one or two.
+-- A period needs three rejections, because anybody can forge one or two.
 create or replace trigger record_rejected_period
 after update of provider_requests on hooks_relay.source_rejections
 for each row when (new.provider_requests >= 3)
@@ -45,7 +51,7 @@ create or replace function hooks_relay.record_log_change()
     returns void
     language plpgsql as $$
 declare
-    -- It is read first, because another process may raise the heads while this function runs.
+    -- Read this first, because it changes if another process raises the heads in the meantime.
     changed_log bigint := hooks_relay.log_identity();
     change text;
     last_event timestamptz;
@@ -60,8 +66,9 @@ begin
     into change
     from hooks_relay.log_state;
 
-    -- `hooksctl admin after-restore` often follows a change that the services have just noticed.
-    -- The view of listed periods would lack one that was recorded since this transaction began.
+    -- `declared` means that an operator has run `hooksctl admin after-restore`, often just after
+    -- the services have recorded the same change. This reads the table, because the view
+    -- `listed_missing_periods` would hide a period that was recorded since this transaction began.
     if change = 'declared' and exists (
         select from hooks_relay.missing_periods
         where cause in ('restore', 'promotion')
@@ -72,7 +79,8 @@ begin
         return;
     end if;
 
-    -- If the services have not noticed the change, their heartbeats may be from after it.
+    -- Ignore heartbeats for a declared change. The services have not noticed it, so their last
+    -- heartbeats may be from after the change.
     if change <> 'declared' then
         select max(seen_at) into last_heartbeat
         from hooks_relay.service_instances
@@ -122,14 +130,14 @@ create or replace function hooks_relay.record_dropped_webhooks(event_id text, da
 $$;
 revoke execute on function hooks_relay.record_dropped_webhooks from public;
 
--- Records that an ingest process has stopped reporting. After an outage all seem to have, so each
--- gets the time of three heartbeats to report again.
+-- Records that an ingest process has stopped sending heartbeats. After an outage of the database,
+-- all processes look like that, so the period is listed only after 30 seconds (three heartbeats).
 create or replace function hooks_relay.record_vanished_ingest(instance uuid, seen_at timestamptz)
     returns void
     language sql as $$
     insert into hooks_relay.missing_periods (cause, evidence, since, listed_from)
     select 'vanished', instance::text, seen_at, now() + interval '30 seconds'
-    -- A dump contains the processes that ran when it was made.
+    -- A restored dump has the rows of the processes that ran when it was made. Ignore those.
     where not exists (
         select from hooks_relay.missing_periods
         where cause = 'restore' and seen_at between since - interval '30 seconds' and since)
@@ -137,7 +145,8 @@ create or replace function hooks_relay.record_vanished_ingest(instance uuid, see
 $$;
 revoke execute on function hooks_relay.record_vanished_ingest from public;
 
--- Records that the last ingest process has stopped. Its period is listed only once it has ended.
+-- Records that the last ingest process has stopped. The period is listed only once it has ended,
+-- when ingest runs again.
 create or replace function hooks_relay.record_stopped_ingest()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -156,12 +165,13 @@ end
 $$;
 revoke execute on function hooks_relay.record_stopped_ingest from public;
 
--- Updates the periods after a heartbeat of ingest, or when maintenance forgets one of its processes.
+-- Updates the periods after a heartbeat of ingest, or when maintenance deletes the row of an ingest
+-- process that has vanished.
 create or replace function hooks_relay.track_ingest()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-    -- Two processes that return together write each other's rows, and could deadlock.
+    -- Two processes that reconnect together write each other's periods, and could deadlock.
     perform pg_advisory_xact_lock(hashtextextended('hooks_relay.missing_periods', 0));
 
     if tg_op = 'DELETE' then
@@ -169,24 +179,26 @@ begin
         return null;
     end if;
 
-    -- This process has not vanished, and reports its losses itself.
+    -- This process has not vanished after all, and reports any lost webhooks itself.
     delete from hooks_relay.missing_periods where cause = 'vanished' and evidence = new.id::text;
 
     perform hooks_relay.record_vanished_ingest(id, seen_at)
     from hooks_relay.service_instances
     where service = 'ingest' and seen_at < now() - interval '30 seconds';
 
-    -- A restart or a deployment takes less than five minutes.
+    -- Ingest is running again. Forget a stop of less than five minutes, which was a restart or a
+    -- deployment, and list a longer one.
     delete from hooks_relay.missing_periods
     where cause = 'stopped' and until is null and since > now() - interval '5 minutes';
     update hooks_relay.missing_periods set listed_from = now()
     where cause = 'stopped' and until is null;
 
-    -- A process that is cut off goes on taking webhooks, so only its replacement ends its period.
+    -- End the open periods. A vanished process may have lost only its database connection and still
+    -- be receiving webhooks, so its period ends only when a newer process has started.
     update hooks_relay.missing_periods set until = clock_timestamp()
     where until is null and (cause <> 'vanished' or new.started_at > since);
 
-    -- A process that still has its row would be recorded again.
+    -- Delete old periods, but not while their process has a row, or they would be recorded again.
     delete from hooks_relay.missing_periods
     where listed_from < now() - interval '30 days'
         and evidence not in (select id::text from hooks_relay.service_instances);
@@ -200,7 +212,7 @@ after insert or update on hooks_relay.service_instances
 for each row when (new.service = 'ingest' and new.seen_at >= now())
 execute function hooks_relay.track_ingest();
 
--- A process that stops cleanly deletes its row while that is fresh.
+-- A process that stops cleanly deletes its own row, which then still has a recent heartbeat.
 create or replace trigger track_stopped_ingest
 after delete on hooks_relay.service_instances
 for each row when (old.service = 'ingest' and old.seen_at >= now() - interval '5 minutes')

@@ -1,14 +1,21 @@
--- Ordering keys (invariant "one request per key", ADR 37). Of the open deliveries of a key, at most
--- one has a due time: it has the turn.
+-- Ordering keys (invariant "one request per key", ADR 37), and `debounce`, which builds on them.
 --
--- A key is looked up by `key_hash` and `completed_at` alone, in the order of `deliveries_order`.
--- With more conditions, or without the planner settings below, a plan for an empty table reads the
--- whole backlog.
+-- Of the open deliveries of a key, at most one has a due time (`next_attempt_at`). It is the *head*
+-- of the key, and the others *wait behind* it. Whatever may call for a new head marks the key as
+-- changed in `changed_keys`, and the next claim then *advances* the key.
+--
+-- With `debounce`, a delivery first waits for a *period*. A newer event with the same key
+-- *replaces* a pending delivery, which means that the older delivery is cancelled.
+--
+-- `case when next_attempt_at is null then sequence else 0 end` is the expression in the index
+-- `deliveries_order`: 0 for the head, and the sequence for a waiting delivery. Look up a key only
+-- by this expression, `key_hash` and `completed_at`. With more conditions, or without the planner
+-- settings below, a plan that was made for an empty table reads the whole backlog.
 
 -- Replacing (invariant "the newest event wins", ADR 51) -------------------------------------------
 
--- Marks a key as changed, for the next claim. The caller has locked the cursor row, so no mark
--- disappears.
+-- Marks a key as changed for the next claim, unless it is marked already. The caller has locked the
+-- cursor row, so no claim can remove the existing mark in the meantime.
 create or replace function hooks_relay.mark_key_changed_once(of_id text, of_key uuid)
     returns void
     language plpgsql set enable_seqscan = off set enable_bitmapscan = off as $$
@@ -21,12 +28,13 @@ begin
 end
 $$;
 
--- Cancels the pending deliveries of a key that come before an event, except replays. Returns their
--- number, and the times and failures that the event's delivery takes over. Skips locked ones. The
--- caller has locked the cursor row.
+-- Cancels the pending deliveries of a key that are older than the event `newer_sequence`, except
+-- replays and locked rows. Returns how many it has cancelled, and the times and the count of
+-- failures that the newer delivery inherits from them. The caller has locked the cursor row.
 --
--- Reads the delivery with the turn and at most 20 others. A key can have any number of replays, or
--- a backlog from before the setting. The key is marked as changed, so claims replace the rest.
+-- It reads only the head and the last 20 waiting deliveries, because a key can have any number of
+-- replays, or a backlog from before `debounce` was set. It marks the key as changed, so later
+-- claims replace the rest.
 create or replace function hooks_relay.replace_older(
     of_id text, of_key uuid, newer_sequence bigint,
     out total int, out due timestamptz, out retry_after timestamptz,
@@ -58,7 +66,7 @@ begin
             and not candidate.replayed
             and candidate.claim_token is null
     loop
-        -- It may have ended before it was locked.
+        -- The delivery may have ended before it was locked.
         continue when older.state <> 'pending';
 
         update hooks_relay.deliveries
@@ -84,8 +92,9 @@ begin
 end
 $$;
 
--- Lets the newest waiting delivery of a key replace what its creation could not, such as a request
--- that has failed since. Returns how many it has replaced. The caller has locked the cursor row.
+-- Lets the newest waiting delivery of a key replace the older deliveries that it could not replace
+-- when it was created, such as a head that was in flight then and has failed since. Returns how
+-- many it has replaced. The caller has locked the cursor row.
 create or replace function hooks_relay.replace_by_newest(of_key uuid)
     returns int
     language plpgsql set enable_seqscan = off set enable_bitmapscan = off as $$
@@ -103,8 +112,8 @@ begin
         return 0;
     end if;
 
-    -- Waits for whoever has locked the delivery with the turn, because nothing else might mark the
-    -- key as changed.
+    -- `replace_older` skips locked rows, so wait for the lock on the head. If the head were
+    -- skipped, the key might never be marked as changed again.
     perform from hooks_relay.deliveries
     where key_hash = of_key
         and completed_at is null
@@ -128,8 +137,9 @@ begin
 end
 $$;
 
--- The shortest wait after a failure of a delivery that has replaced failing ones: each of their
--- failures doubles the wait of its schedule, up to the period. Twelve lead from a second to an hour.
+-- The minimum wait before retrying a delivery that has replaced failing deliveries. Each inherited
+-- failure doubles `wait_ms`, the wait of the retry schedule, up to the `debounce` period. Twelve
+-- doublings are enough to get from a second to the longest period, an hour.
 create or replace function hooks_relay.key_backoff(of_id text, failures int, wait_ms float8)
     returns interval
     language plpgsql stable set enable_seqscan = off as $$
@@ -144,7 +154,8 @@ begin
 end
 $$;
 
--- A replay neither waits nor counts as replaced, whoever requests it.
+-- Exempts a replay from `debounce`, whoever requests it: the replay does not wait for a period, and
+-- no longer counts as replaced.
 create or replace function hooks_relay.exempt_replay() returns trigger language plpgsql as $$
 begin
     new.period_ends_at := null;
@@ -163,9 +174,10 @@ before update of replayed on hooks_relay.deliveries
 for each row when (new.replayed)
 execute function hooks_relay.exempt_replay();
 
--- Keeps a delivery pending after its last attempt if a newer one waits, so that the next claim
--- replaces it. A failure would raise an alert about obsolete state, and could stop the
--- subscription before the newest event. The caller has locked the cursor row.
+-- Keeps a delivery pending after its last attempt if a newer delivery of its key is waiting, so
+-- that the next claim replaces it. Giving it up would raise an alert about an obsolete event, and
+-- could disable the subscription before it sends the newest event. The caller has locked the cursor
+-- row.
 create or replace function hooks_relay.await_replacement()
     returns trigger
     language plpgsql set enable_seqscan = off set enable_bitmapscan = off as $$
@@ -194,8 +206,8 @@ for each row
 when (new.failure = 'exhausted' and new.key_hash is not null and not new.replayed)
 execute function hooks_relay.await_replacement();
 
--- Locks the open deliveries of a subscription that have a key, in the order of all recorders, and
--- returns their ids.
+-- Locks those open deliveries of a subscription that have a key, and returns their ids. It locks
+-- them in the order of their ids, as the workers' recorders do, to avoid deadlocks.
 create or replace function hooks_relay.lock_keyed_deliveries(of_id text)
     returns setof text
     language sql set enable_seqscan = off as $$
@@ -212,8 +224,9 @@ create or replace function hooks_relay.lock_keyed_deliveries(of_id text)
     for no key update
 $$;
 
--- Ends all periods when the setting is removed or the key changes. New events would otherwise
--- overtake deliveries that they no longer replace. The caller has locked the cursor row.
+-- Ends the periods of all open deliveries when `debounce` is removed or `ordering_key` changes. New
+-- events no longer replace these deliveries, and would otherwise overtake them. The caller has
+-- locked the cursor row.
 create or replace function hooks_relay.end_periods()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp
@@ -241,10 +254,13 @@ when (
     and (new.debounce is null or new.ordering_key is distinct from old.ordering_key)
 ) execute function hooks_relay.end_periods();
 
--- Turns -------------------------------------------------------------------------------------------
+-- Heads of keys -----------------------------------------------------------------------------------
 
--- Withholds the due time if another delivery has the turn, or an earlier one waits. The caller has
--- locked the cursor row. It runs for each row, so it must not be planned each time.
+-- Runs whenever a delivery with a key is about to get a due time. Removes that time if the key
+-- already has a head, or if an earlier delivery is waiting. With `debounce`, a new delivery first
+-- replaces the older ones. The caller has locked the cursor row.
+--
+-- The trigger runs for each row, so it uses generic plans instead of planning every time.
 create or replace function hooks_relay.wait_behind_head()
     returns trigger
     language plpgsql set enable_seqscan = off set enable_bitmapscan = off
@@ -261,14 +277,15 @@ begin
         where id = new.subscription_id and not hooks_relay.has_keys(ordering_key, debounce);
     end if;
 
-    -- The delivery loses its key if its event was erased, or if the subscription no longer has an
-    -- ordering key. So does one from another source: the sequences of two sources have no order.
+    -- `found` means that the event was erased, or that the subscription no longer has keys, so the
+    -- delivery loses its key. So does a replay from another source, because the sequences of two
+    -- sources can't be compared.
     if found or new.from_other_source then
         new.key_hash := null;
         return new;
     end if;
 
-    -- A newer event of the same batch has already replaced it.
+    -- A newer event of the same batch has already replaced this delivery.
     if new.completed_at is not null then
         return new;
     end if;
@@ -295,13 +312,13 @@ begin
     if found then
         new.next_attempt_at := null;
 
-        -- A later event may have the turn.
+        -- If the head is a later event, the next claim must make this replay the head instead.
         if new.replayed then
             insert into hooks_relay.changed_keys (subscription_id, key_hash)
             values (new.subscription_id, new.key_hash);
         end if;
 
-        -- The delivery with the turn may have been locked, and so not replaced.
+        -- `replace_older` skips a head that is locked, so let the next claim try again.
         if tg_op = 'INSERT' and new.period_ends_at is not null then
             perform hooks_relay.mark_key_changed_once(new.subscription_id, new.key_hash);
         end if;
@@ -331,9 +348,9 @@ when (
     )
 ) execute function hooks_relay.wait_behind_head();
 
--- Marks the key as changed when the delivery with the turn ends, returns to `pending` or
--- loses the turn. It runs before the update, so that `remove_keys` sees the changed keys of the
--- statement that deletes a subscription.
+-- Marks a key as changed when its head ends, returns to `pending` or stops being the head. It runs
+-- before the update, so that when one statement deletes a subscription and cancels its deliveries,
+-- `remove_keys` sees these marks and deletes them.
 create or replace function hooks_relay.mark_key_changed() returns trigger language plpgsql as $$
 begin
     insert into hooks_relay.changed_keys (subscription_id, key_hash)
@@ -359,8 +376,8 @@ when (
     )
 ) execute function hooks_relay.mark_key_changed();
 
--- Ends all waiting when the setting is removed or the subscription is deleted. The caller has
--- locked the cursor row.
+-- Removes the keys of all open deliveries, and gives the waiting ones a due time, when a
+-- subscription stops using keys or is deleted. The caller has locked the cursor row.
 create or replace function hooks_relay.remove_keys()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp
@@ -390,9 +407,9 @@ when (
     and (not hooks_relay.has_keys(new.ordering_key, new.debounce) or new.deleted_at is not null)
 ) execute function hooks_relay.remove_keys();
 
--- Who waits for whom ------------------------------------------------------------------------------
+-- Waiting deliveries and blocked keys -------------------------------------------------------------
 
--- The first deliveries of a key that wait for their turn.
+-- The first `max_rows` deliveries that wait behind the head of a key.
 create or replace function hooks_relay.waiting_behind_head(of_key uuid, max_rows int)
     returns setof hooks_relay.deliveries
     language sql stable as $$
@@ -405,7 +422,7 @@ create or replace function hooks_relay.waiting_behind_head(of_key uuid, max_rows
     limit max_rows
 $$;
 
--- The last 20 deliveries of a key that wait for their turn.
+-- The last 20 deliveries that wait behind the head of a key.
 create or replace function hooks_relay.last_waiting(of_key uuid)
     returns setof hooks_relay.deliveries
     language sql stable as $$
@@ -418,12 +435,13 @@ create or replace function hooks_relay.last_waiting(of_key uuid)
     limit 20
 $$;
 
--- The first attempt of a delivery since its last success, or null. An operator's retry does not reset
--- it. The result is a table, so that PostgreSQL inlines the function.
+-- When a delivery began to fail: the time of its first attempt or unsent failure since its last
+-- success, or null. An operator's retry does not reset this time. The result is a table, so that
+-- PostgreSQL inlines the function.
 create or replace function hooks_relay.first_failure(of_id text, unsent_history jsonb)
     returns table (since timestamptz)
     language sql stable as $$
-    select min(tried.at)
+    select min(history_entry.at)
     from (
         select attempt.started_at
         from hooks_relay.attempts attempt
@@ -431,16 +449,16 @@ create or replace function hooks_relay.first_failure(of_id text, unsent_history 
         union all
         select (failure->>'at')::timestamptz
         from jsonb_array_elements(unsent_history) failure
-    ) tried (at)
-    where tried.at > all(
+    ) history_entry (at)
+    where history_entry.at > all(
         select attempt.started_at
         from hooks_relay.attempts attempt
         where attempt.delivery_id = of_id and attempt.outcome = 'succeeded'
     )
 $$;
 
--- The deliveries of a subscription that have the turn. Reads the 3,000 that are due last, which
--- have failed most often.
+-- The heads of a subscription's keys. It reads only the 3,000 deliveries that are due last, because
+-- the deliveries that have failed most often have the longest waits.
 create or replace function hooks_relay.key_heads(of_id text)
     returns table (
         delivery_id text, source text, sequence bigint, received_at timestamptz, key_hash uuid,
@@ -468,8 +486,8 @@ create or replace function hooks_relay.key_heads(of_id text)
     where delivery.key_hash is not null
 $$;
 
--- The ids of the subscriptions with `debounce`. A statement reads them once, so that the others
--- cost no look-up.
+-- The ids of the subscriptions with `debounce`. A statement can read this short list once, instead
+-- of looking up the setting of every subscription.
 create or replace function hooks_relay.debounced_subscriptions()
     returns setof text
     language plpgsql stable rows 10 set enable_seqscan = off set enable_bitmapscan = off as $$
@@ -480,10 +498,12 @@ begin
 end
 $$;
 
--- The open deliveries of a subscription with `debounce`, except those that only wait for their
--- period. No index has them, so this reads where they gather. A replacement of a late or failing
--- delivery is among the 10,000 that are due first. A delivery that keeps failing without being
--- replaced ends up among the 3,000 that are due last, or the oldest.
+-- The open deliveries of a subscription with `debounce`, except those that are only waiting for
+-- their period to end. No index selects them, so this looks where they are likely to be:
+--
+-- - A delivery that has replaced a late or failing delivery is among the 10,000 that are due first.
+-- - A delivery that keeps failing without being replaced ends up among the 3,000 that are due last,
+--   or becomes the oldest open delivery.
 create or replace function hooks_relay.overdue_deliveries(of_id text)
     returns setof hooks_relay.deliveries
     language plpgsql stable rows 20 set enable_seqscan = off set enable_bitmapscan = off
@@ -519,8 +539,9 @@ begin
 end
 $$;
 
--- The blocked keys of a subscription with `debounce`: a failing delivery was replaced, or others
--- wait for it. The replacement also counts while a replay has the turn.
+-- The blocked keys of a subscription with `debounce`, each with the delivery that shows it. A key
+-- is blocked if other deliveries wait behind its failing head, or if one of its deliveries has
+-- replaced a failing delivery. The latter need not be the head, which may be a replay.
 create or replace function hooks_relay.blocked_debounced_keys(of_id text)
     returns table (
         delivery_id text, source text, sequence bigint, received_at timestamptz, key_hash uuid,
@@ -545,9 +566,11 @@ create or replace function hooks_relay.blocked_debounced_keys(of_id text)
     order by delivery.key_hash, failing_since
 $$;
 
--- Up to 20 failing deliveries for which others wait, oldest failure first. `waiting` counts those
--- up to 1,000. With `debounce`, `since` is the key's first failure, and `history_length` and `waiting`
--- can be 0.
+-- Up to 20 failing deliveries that block their key, starting with the one that has been failing
+-- longest. `waiting` counts the deliveries behind each, up to 1,000.
+--
+-- With `debounce`, `since` is the first failure of the key. The delivery may have just replaced the
+-- failing one, so `history_length` and `waiting` can be 0.
 create or replace function hooks_relay.blocked_keys(of_id text)
     returns table (
         delivery_id text, source text, sequence bigint, received_at timestamptz, history_length int,
@@ -585,9 +608,12 @@ begin
 end
 $$;
 
--- When the oldest untried event arrived that waits for its turn, for the lag. Leaves out waits that
--- are too short to matter, and keys that have been failing for five minutes: a brief failure must
--- not end the problem `lagging`. With `debounce`, the wait counts from the end of the period.
+-- For a subscription's lag: when the oldest untried event arrived that waits behind the head of its
+-- key. With `debounce`, the wait counts from the end of the period.
+--
+-- It ignores heads that arrived less than five minutes ago, because such waits are too short to
+-- matter. It also ignores failing keys, but only after five minutes of failures, so that a brief
+-- failure doesn't end the problem `lagging`.
 create or replace function hooks_relay.waiting_behind_head_since(of_id text)
     returns timestamptz
     language plpgsql stable set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
@@ -603,7 +629,7 @@ begin
             select key_hash
             from old_heads
             union
-            -- Between a result and the next claim, nobody has the turn.
+            -- Between a result and the next claim, a key has no head.
             (
                 select key_hash
                 from hooks_relay.changed_keys

@@ -1,23 +1,25 @@
--- Push: what workers read about subscriptions, and what follows from edits, failures and
--- duplicates. services/push-worker/README.md states the invariants.
+-- The views through which push-workers read subscriptions and deliveries, and the functions that
+-- react to edited subscriptions, failed deliveries and duplicates. services/push-worker/README.md
+-- states the invariants.
 
 -- Subscriptions -----------------------------------------------------------------------------------
 
--- Writes an interval as settings do. What `to_jsonb` writes depends on `IntervalStyle`.
+-- Formats an interval like a duration in the settings, such as `1500ms`. `to_jsonb` won't do,
+-- because its format depends on `IntervalStyle`.
 create or replace function hooks_relay.duration_text(duration interval)
     returns text
     language sql stable
     return (extract(epoch from duration) * 1000)::bigint::text || 'ms';
 
--- Whether the deliveries of a subscription with these settings have keys. With `debounce`
--- alone, they all have the same one.
+-- Whether the deliveries of a subscription with these settings have keys. With `debounce` but no
+-- `ordering_key`, all deliveries share one key.
 create or replace function hooks_relay.has_keys(ordering_key text[], debounce interval)
     returns bool
     language sql immutable
     return ordering_key is not null or debounce is not null;
 
--- What a worker needs to send a request. `version` changes with everything else, so that workers
--- can cache what they have read and decrypted.
+-- What a worker needs to send a subscription's requests. `version` changes whenever the settings or
+-- the secrets do, so that workers can cache what they have read and decrypted.
 create or replace view hooks_relay.subscription_settings as
 select
     subscription.id, subscription.source,
@@ -57,8 +59,10 @@ select
 from hooks_relay.subscriptions subscription
 left join hooks_relay.sources source_row on source_row.name = subscription.source
 left join hooks_relay.source_secrets secrets on secrets.source = subscription.source
--- Until ingest has handed over a new secret, workers get none and wait. If no ingest runs, the old
--- ones are used again well before workers stop waiting (`HAND_OVER`, a minute after `updated_at`).
+-- After a source's secret is rotated, workers get no secrets for renewing signatures until ingest
+-- has stored the new one in `for_renewal`, and so they wait. In case no ingest is running, they get
+-- the old secrets again after 30 seconds, well before they stop waiting (`HAND_OVER` in the worker,
+-- a minute after `updated_at`).
 cross join lateral (
     select coalesce(
         secrets.rotated_at
@@ -84,8 +88,8 @@ create or replace function hooks_relay.retry_budget_used(delivery hooks_relay.de
     language sql immutable
     return (delivery).cycle_attempts + (delivery).unsent;
 
--- Whether a pending delivery with these times waits only for the end of its period. Such a
--- wait does not count as a retry.
+-- Whether a pending delivery with these times is only waiting for its `debounce` period to end.
+-- Such a wait does not count as a retry.
 create or replace function hooks_relay.waits_for_period(
     next_attempt_at timestamptz, period_ends_at timestamptz
 )
@@ -93,11 +97,15 @@ create or replace function hooks_relay.waits_for_period(
     language sql stable
     return (next_attempt_at = period_ends_at and period_ends_at > now()) is true;
 
--- `cause` says why a delivery has failed or is being retried: a status or a kind of error. It is
--- null for all others, and for replays from another source, which a subscription's pages do not
--- list. If it is a status, `error_key` is that of the same attempt. Each of the two costs a
--- look-up, but only if it is read. A join would need just one, but PostgreSQL may then make it for
--- every row before it sorts and limits them.
+-- Deliveries with the reason why they have failed or are being retried.
+--
+-- `cause` is an HTTP status or a kind of error. It is null for all other deliveries, and for
+-- replays from another source, which a subscription's pages do not list. If `cause` is a status,
+-- `error_key` comes from the same attempt.
+--
+-- Each of the two columns has its own subquery, which runs only if a statement reads the column.
+-- One join could serve both, but PostgreSQL might then join every row before it sorts and limits
+-- them.
 create or replace view hooks_relay.deliveries_with_cause as
 select
     delivery.id, delivery.subscription_id, delivery.source, delivery.sequence, delivery.received_at,
@@ -136,8 +144,9 @@ cross join lateral (
         )
 ) failing (has_cause);
 
--- The subscriptions with open deliveries, and when the first is due. Reads one index entry for
--- each. `due` is null if all wait for their turn (invariant "one request per key").
+-- The subscriptions with open deliveries, and when their first delivery is due. Reads one index
+-- entry per subscription. `due` is null if all its deliveries are waiting for a claim to advance
+-- their keys (invariant "one request per key").
 create or replace view hooks_relay.next_due_deliveries as
 -- Skips through the index from each subscription to the next.
 with recursive first_due (subscription_id, due) as (
@@ -167,8 +176,8 @@ with recursive first_due (subscription_id, due) as (
 select subscription_id, due
 from first_due;
 
--- The open delivery of a subscription's oldest event. Reads those in flight and one that is
--- pending.
+-- The open delivery of a subscription's oldest event. It reads only the deliveries in flight and
+-- the oldest pending delivery.
 create or replace function hooks_relay.oldest_open_delivery(subscription text)
     returns setof hooks_relay.deliveries
     language sql stable as $$
@@ -222,7 +231,7 @@ cross join lateral (
         where delivery.subscription_id = cursor_row.subscription_id
             and delivery.state = 'processing'
             and delivery.claim_expires_at > statement_timestamp()
-        -- This selects the index, even in a plan for an empty table.
+        -- This makes PostgreSQL use the index, even in a plan that was made for an empty table.
         order by delivery.claim_expires_at
     ) leased
 ) claims;
@@ -256,9 +265,9 @@ when (
     or (old.debounce is null) <> (new.debounce is null)
 ) execute function hooks_relay.change_filter();
 
--- Deletes the credentials of a deleted subscription, and keeps them from following a new URL
--- unchecked. The inspector encrypts them again with every edit, so an unchanged value means that
--- nobody has checked.
+-- Deletes the credentials of a deleted subscription, and rejects a new URL that would get the old
+-- URL's credentials without a check. The inspector checks them and encrypts them again with every
+-- edit, so an unchanged ciphertext shows that the edit has bypassed the inspector.
 create or replace function hooks_relay.guard_encrypted_settings()
     returns trigger
     language plpgsql as $$
@@ -281,7 +290,7 @@ execute function hooks_relay.guard_encrypted_settings();
 
 -- Failed and deleted deliveries -------------------------------------------------------------------
 
--- Adds a try that sent no request to a delivery's `unsent_history`, and keeps the newest 20.
+-- Adds an unsent failure to a delivery's `unsent_history`, and keeps the newest 20.
 create or replace function hooks_relay.with_unsent_failure(
     history jsonb, number int, at timestamptz, reason text
 ) returns jsonb
@@ -318,7 +327,8 @@ end
 $$;
 revoke execute on function hooks_relay.disable_subscription from public;
 
--- Disables a subscription that has lost an event, if it keeps an order and has `on_failure: stop`.
+-- Called when a subscription has given up on an event. Disables the subscription if it delivers in
+-- order and has `on_failure: stop`.
 create or replace function hooks_relay.stop_ordered_subscription(id text)
     returns void
     language sql as $$
@@ -334,18 +344,18 @@ create or replace function hooks_relay.stop_ordered_subscription(id text)
         and subscription.on_failure = 'stop'
 $$;
 
--- Counts the failure for its alert, and disables the subscription if the receiver is gone, or if
--- order must be kept. Runs in the transaction in which a delivery fails, whoever fails it. A late
--- attempt changes no state, so it never fires this.
+-- Runs in every transaction that gives up on a delivery. Counts the failure for an alert, and
+-- disables the subscription if its receiver is gone, or if its order must be kept. A late attempt
+-- changes no state, so it never fires this trigger.
 --
--- A receiver is gone only when five events in a row have got 410, because frameworks also pass on
--- the 410 that an API gave their handler for one deleted object.
+-- A receiver counts as gone only when five events in a row have got 410. A single 410 proves
+-- little, because a handler may just pass on the 410 that another API gave it for a deleted object.
 create or replace function hooks_relay.after_failure()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-    -- A pending delivery fails only with its backlog, which has its own alert. An alert about a
-    -- failed alert would cause the next failure.
+    -- A pending delivery fails only when its backlog expires, which has its own alert. A failed
+    -- alert is not counted either, because the alert about it would fail in the same way.
     if old.state = 'processing' and new.source <> 'hooks.system' then
         perform hooks_relay.count_notice(
             new.subscription_id,
@@ -369,7 +379,7 @@ begin
     end if;
     perform hooks_relay.stop_ordered_subscription(new.subscription_id);
 
-    -- A disabled subscription counts from zero again when it is resumed.
+    -- Forget the 410s of a disabled subscription, so that it counts from zero when it is resumed.
     delete from hooks_relay.gone_deliveries gone
     using hooks_relay.subscription_cursors cursor_row
     where gone.subscription_id = new.subscription_id
@@ -401,8 +411,8 @@ after delete on hooks_relay.deliveries
 for each row
 execute function hooks_relay.delete_attempts();
 
--- The subscriptions that can have deliveries of a source's events: its own, and those to which one
--- was replayed.
+-- The subscriptions that can have deliveries of a source's events: the source's own subscriptions,
+-- and any others to which one of its events was replayed.
 create or replace function hooks_relay.subscriptions_reached_by(source_name text)
     returns table (subscription_id text)
     language sql stable as $$
@@ -467,12 +477,16 @@ create or replace function hooks_relay.new_delivery_id() returns text language s
     ) digits
 $$;
 
--- Counts a duplicate of an event. `provider` is set for providers that never retry by themselves. A
--- late duplicate is then a user's request: the event goes again to connected listeners and to every
--- subscription whose current filter it has matched, and the result is true. Anyone can resend a
--- captured request, so this happens not within ten seconds of the event, and at most once a minute
--- and ten times a day. Locks cursors, deliveries and `replay_head`, in that order. The duplicate of
--- an erased event is only counted.
+-- Counts a duplicate of an event, and returns whether the event is sent again.
+--
+-- `provider` is set only for providers that never retry by themselves, so that a late duplicate
+-- means that a user has asked for a redelivery. The event then goes again to the connected
+-- listeners, and to every subscription whose current filter it has matched.
+--
+-- Anyone can resend a captured request, so an event is sent again at most once a minute and ten
+-- times a day, and not within ten seconds of its arrival. An erased event is never sent again.
+--
+-- Locks cursor rows, deliveries and `replay_head`, in that order.
 create or replace function hooks_relay.record_duplicate(
     source_name text, event_sequence bigint, provider text
 ) returns bool
@@ -528,7 +542,7 @@ begin
     order by cursor_row.subscription_id
     for no key update;
 
-    -- Read after the locks, for which an erasure also waits.
+    -- An erasure needs the same cursor locks, so this result holds until the commit.
     execute 'select erased_at is not null from hooks_relay.events
         where source = $1 and sequence = $2 and received_at = $3'
     into is_erased
@@ -586,10 +600,10 @@ begin
         completed_at = null,
         failure = null,
         lost_claims = 0,
-        -- An event that has not arrived yet can still be replaced (invariant
-        -- "the newest event wins").
+        -- A pending delivery with `debounce` does not become a replay, so that a newer event can
+        -- still replace it (invariant "the newest event wins").
         replayed = delivery.state <> 'pending' or delivery.period_ends_at is null
-    -- A replaced event would bring back older state (invariant "the newest event wins").
+    -- Sending a replaced event would give the receiver outdated state, so it stays cancelled.
     where delivery.state <> 'processing' and delivery.replaced_by is null;
     get diagnostics pushed = row_count;
 

@@ -1,4 +1,6 @@
--- Sources: their secrets, and the revision of managed sources (ADR 24).
+-- Sources: their secrets, samples and rejected requests, and the revision of managed sources. A
+-- *managed* source is defined in the database instead of in hooks.yaml, and is the only kind whose
+-- row has a `verifier` (ADR 24).
 
 -- The encrypted secrets that providers sent in a handshake.
 create or replace view hooks_relay.captured_secrets as
@@ -90,7 +92,8 @@ begin
     if new.deleted_at is not null then
         perform hooks_relay.erase_source_secrets(new.name);
     elsif new.verifier is null then
-        -- hooks.yaml has taken over the name, and its source uses the other secrets.
+        -- A source in hooks.yaml has taken over the name. Drop only the secrets of the managed
+        -- source, because the new source uses the remaining columns.
         update hooks_relay.source_secrets
         set signing = '{}', signing_until = '{}', verify_token = null, recover_key = null
         where source = new.name;
@@ -150,12 +153,14 @@ end
 $$;
 revoke execute on function hooks_relay.lock_sources from public;
 
--- Adds a secret and drops the expired ones. The others stay valid for at most `overlap_seconds`.
--- Returns false and changes nothing if more than 10 would be valid (`MAX_SECRETS` in shared/core).
--- A secret from a handshake has no expiry, so it is dropped only if there is no overlap.
+-- Adds a signing secret and drops the expired ones. Earlier secrets stay valid for at most
+-- `overlap_seconds`. A secret from a handshake has no expiry, so it is dropped only if the overlap
+-- is 0. Returns false and changes nothing if more than 10 secrets would be valid (`MAX_SECRETS` in
+-- shared/core).
 --
--- If no earlier secret stays valid, also because they were erased, they count as revoked.
--- Push-workers lose their copy at once, and ingest hands over the new secret.
+-- If no earlier secret stays valid, or if they were all erased before, the earlier secrets count as
+-- revoked. The push-workers' copy (`for_renewal`) is then deleted at once, and ingest later stores
+-- the new secret there.
 create or replace function hooks_relay.add_source_secret(
     source_name text, sealed bytea, overlap_seconds float8
 ) returns bool
@@ -168,12 +173,12 @@ begin
     perform hooks_relay.lock_sources();
     changed_at := clock_timestamp();
 
-    select array_agg(old.secret order by old.place), array_agg(ends_at order by old.place)
+    select array_agg(old.secret order by old.ordinal), array_agg(ends_at order by old.ordinal)
     into kept, kept_until
     from hooks_relay.source_secrets secrets,
         unnest(
             secrets.signing, secrets.signing_until
-        ) with ordinality as old (secret, until, place),
+        ) with ordinality as old (secret, until, ordinal),
         least(old.until, changed_at + make_interval(secs => overlap_seconds)) as ends_at
     where secrets.source = source_name and ends_at > changed_at;
     if cardinality(kept) >= 10 then
@@ -239,8 +244,9 @@ end
 $$;
 revoke execute on function hooks_relay.set_verify_token from public;
 
--- Replaces the key of a managed source's `recover`. The first key starts recovery at this time.
--- Null removes the key and the state of recovery.
+-- Replaces the API key that a managed source uses to recover missed events (`recover`). When a
+-- source gets its first key, recovery covers the events from then on. Null removes the key and the
+-- state of recovery.
 create or replace function hooks_relay.set_recover_key(source_name text, sealed bytea)
     returns void
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -282,11 +288,13 @@ revoke execute on function hooks_relay.erase_source_secrets from public;
 
 -- Samples -----------------------------------------------------------------------------------------
 
--- Each head, and where the provider's newest event has left it. `hooksctl send` signs with our own
--- secret, so whatever judges the provider must read the last two columns, which ignore its samples.
--- Events that ingest has fetched and signed count as samples too.
+-- The head of each source, both with and without *samples*: the events of `hooksctl send`, and
+-- events that ingest has fetched from the provider's API. We sign samples ourselves, so they don't
+-- prove that the provider's webhooks work. Any check of that must read `provider_sequence` and
+-- `provider_received_at`, which ignore samples.
 --
--- Any event after the last sample is the provider's, so storing one needs no further write.
+-- Only storing a sample writes the columns `…_without_samples`. If an event has followed the last
+-- sample, it is the provider's, so the ordinary head applies.
 create or replace view hooks_relay.provider_heads as
 select source, last_sequence, last_received_at,
     case when newest.is_sample then sequence_without_samples else last_sequence end
@@ -295,15 +303,15 @@ select source, last_sequence, last_received_at,
         as provider_received_at
 from hooks_relay.source_heads
 cross join lateral (
-    -- A restore raises the head without an event, so comparing the numbers is not enough.
+    -- Count events instead of comparing sequences, because a restore also raises the head.
     select last_sample_sequence is not null
         and hooks_relay.count_events(source, last_sample_sequence, last_sequence) = 0 as is_sample
 ) newest;
 
 -- Rejected requests -------------------------------------------------------------------------------
 
--- How many requests each source has rejected since the start of a minute within the last day.
--- Leaves out those with none.
+-- How many requests each source has rejected since `since`, which is rounded down to a minute and
+-- must be within the last day. Sources without rejections are left out.
 create or replace function hooks_relay.rejections_since(since timestamptz)
     returns table (source text, requests bigint, last_reason text)
     language sql stable as $$
@@ -319,8 +327,9 @@ create or replace function hooks_relay.rejections_since(since timestamptz)
     ) first_minute
 $$;
 
--- Whether something that began at `since` had lasted for `duration` at `until`. If the clock was set
--- back since then, its age is unknown, and it must not count as brief until the clock has caught up.
+-- Whether something that began at `since` had lasted for `duration` at `until`. A `since` in the
+-- future means that the clock was set back. The real age is then unknown, so it counts as long
+-- enough, because it would otherwise count as brief until the clock has caught up.
 create or replace function hooks_relay.has_lasted(
     since timestamptz, duration interval, until timestamptz
 ) returns bool
@@ -328,9 +337,9 @@ create or replace function hooks_relay.has_lasted(
     return since + duration <= until or since > now() + interval '1 minute';
 
 -- For each source that seems to reject its provider's requests, or did within the last hour: the
--- series that shows it.
+-- series of rejections that shows it best.
 --
--- - `is_persistent`: it is worth an alert.
+-- - `is_persistent`: the series has lasted long enough to be worth an alert.
 -- - `is_over`: the source or its provider was corrected, as far as anybody can tell yet.
 -- - `outage_since`: since when the source has rejected at least three requests and accepted none.
 create or replace view hooks_relay.rejection_streaks as
@@ -340,13 +349,15 @@ from (
     select source, true as is_from_provider, provider_requests as requests,
         provider_first_at as first_at, provider_last_at as last_at,
         provider_last_status as last_status, provider_last_reason as last_reason,
-        -- One burst is enough if no event has followed it.
+        -- If no event was accepted since the series began, it counts as lasting until now, so a
+        -- single burst becomes persistent after five minutes.
         provider_requests >= 3 and hooks_relay.has_lasted(provider_first_at, '5 minutes', case
             when provider_first_at > head.provider_received_at then now()
             else provider_last_at
         end)
             as is_persistent,
-        -- An event alone proves little, because a second webhook may still have a wrong secret.
+        -- An accepted event alone proves little, because the provider may have a second webhook
+        -- that still has a wrong secret. So also require 30 quiet seconds, or a changed secret.
         (
             head.provider_received_at > provider_last_at
             and (
@@ -360,8 +371,8 @@ from (
     left join hooks_relay.provider_heads head using (source)
     where provider_last_at > now() - interval '1 hour'
     union all
-    -- Requests of unknown senders count until the next event. Anybody can send one, so a source
-    -- that has worked before needs three.
+    -- Requests that may or may not be the provider's count until the next accepted event. Anybody
+    -- can send such a request, so if the source has worked before, it takes three.
     select source, false, requests, first_at, last_at, last_status, last_reason,
         requests >= 3 and hooks_relay.has_lasted(first_at, '5 minutes', now())
             and head.provider_received_at > 'epoch',
@@ -375,15 +386,15 @@ from (
 ) streak
 order by source, is_over, is_persistent desc, is_from_provider desc;
 
--- The sources that show as rejecting. A missing secret has a status of its own, which ends when the
--- secret is set.
+-- The sources whose status is shown as rejecting. A source that lacks its secret is left out,
+-- because it has a status of its own, which ends as soon as the secret is set.
 create or replace view hooks_relay.rejecting_sources as
 select source, last_reason
 from hooks_relay.rejection_streaks
 where last_reason <> 'needs_secret' and not is_over;
 
--- The five most frequent names that senders have used within the last hour, and that ingest does
--- not know. Anybody can choose them.
+-- The five unknown source names with the most requests, among those used within the last hour. The
+-- names are untrusted, because anybody can send a request to any name.
 create or replace view hooks_relay.recent_unknown_sources as
 select name, requests
 from hooks_relay.unknown_sources unknown_source

@@ -11,13 +11,14 @@ use std::time::Duration;
 pub struct Dependencies {
     /// Supplies the time against which signatures and held webhooks are checked.
     pub clock: Clock,
-    /// Fetches keys and confirms subscriptions. `None` sends real HTTPS requests.
+    /// Sends the requests that fetch a provider's keys or confirm a subscription at the provider.
+    /// With `None`, ingest sends real HTTPS requests.
     pub fetch: Option<Arc<dyn Fetch>>,
     /// Collects trace spans. The default collects none.
     pub spans: Spans,
-    /// How long ingest stays ready in an outage, so that a load balancer keeps sending the webhooks
-    /// that it can hold. Afterwards it is not ready, because only this process may be cut off from
-    /// the database.
+    /// How long ingest still reports ready in a database outage, so that a load balancer keeps
+    /// sending webhooks, which ingest holds in memory. After that it reports not ready, in case
+    /// other ingest processes can still reach the database.
     pub ready_in_outage_for: Duration,
 }
 

@@ -1,5 +1,5 @@
-//! Ingest receives a provider's webhook, verifies it and commits it to the log before it responds.
-//! README.md in this crate's directory describes the contract.
+//! Ingest receives a provider's webhook, verifies it, and commits it to the event log before it
+//! responds. README.md in this crate's directory describes the contract.
 
 pub mod app;
 pub mod config;

@@ -7,8 +7,8 @@ use hooks_core::service::allocator::ForSmallBlocks;
 #[global_allocator]
 static ALLOCATOR: ForSmallBlocks<mimalloc::MiMalloc> = ForSmallBlocks(mimalloc::MiMalloc);
 
-// Requests run on the HTTP server's threads. The writers and their connections share the main thread,
-// so they never have to wake another one.
+// Requests run on the HTTP server's own threads. The writers and their database connections all run
+// on the main thread, so that passing work between them never has to wake another thread.
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> std::process::ExitCode {
     let about =

@@ -1,5 +1,5 @@
-//! Ingest's metrics. The number of label values is bounded: only existing sources are named,
-//! outcomes are fixed.
+//! Ingest's metrics. The number of series is bounded, because labels name only sources that exist,
+//! and the set of outcomes is fixed.
 
 use hooks_core::server::budget::Budget;
 use prometheus_client::encoding::EncodeLabelSet;

@@ -4,7 +4,7 @@
 //! * `abort`: the process aborts when it sends a body that contains `poison`.
 //! * `panic`: the sender panics on such a body.
 //! * `panic in MODULE`: the task that first logs in this module panics.
-//! * `unsent`: names that end in `.slow` never resolve.
+//! * `unsent`: host names that end in `.slow` never resolve.
 //! * `old`: the worker uses an older claim protocol than the database.
 //! * `ahead`, `behind`: the clock is wrong by five minutes.
 
@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 /// The text in a body that makes the sender abort or panic.
 const POISON: &[u8] = b"poison";
-/// How wrong the clock is: much longer than a lease.
+/// How far off the clock is with `ahead` and `behind`. It is much longer than a lease.
 const CLOCK_SKEW: time::Duration = time::Duration::minutes(5);
 
 fn main() -> std::process::ExitCode {

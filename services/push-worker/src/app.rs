@@ -2,8 +2,9 @@
 //!
 //! # Invariant: stopping loses nothing
 //!
-//! After SIGTERM a worker makes no new claims. Open requests end and are recorded, or are cut off
-//! at the drain deadline. Unsent claims are released at once.
+//! After SIGTERM a worker makes no new claims, and at once releases the claims for which it has
+//! sent nothing. Open requests may finish and are recorded. Any that are still open at the *drain
+//! deadline*, `push.drain` after the signal, are cut off.
 //!
 //! The exit code is 0. If an essential task ends, the worker stops in the same way, but its exit
 //! code is 1. Killing a worker at any moment loses nothing.
@@ -66,12 +67,13 @@ use tokio_util::task::TaskTracker;
 /// The time for recording the last results after the drain deadline.
 const RECORD_LIMIT: Duration = Duration::from_secs(5);
 
-/// The sessions outside of the pool: one each for claims, results, LISTEN and maintenance.
+/// The number of database sessions outside the pool: one each for claims, results, LISTEN and
+/// maintenance.
 const FIXED_SESSIONS: u32 = 4;
 /// How long a task waits for a connection of the pool.
 const POOL_TIMEOUT: Duration = Duration::from_secs(3);
-/// How many health updates may wait before the recorder does. That is a little more than one batch
-/// of the tracker.
+/// How many health updates can be queued before the recorder has to wait. It is a little more than
+/// the health tracker takes in one batch.
 const HEALTH_QUEUE_LENGTH: usize = 1024;
 
 /// A running service.
@@ -107,8 +109,8 @@ impl service::RunningService for Running {
         &self.runtime
     }
 
-    /// Applies a new configuration. Open requests end with the one that they began with, so this
-    /// never waits for them.
+    /// Applies a new configuration. Open requests keep the configuration that they began with, so a
+    /// reload never waits for them.
     async fn reload(&self, config: &PushConfig) -> Result<ReloadOutcome, StartError> {
         let mut config = config.clone();
         let ignored_keys = keep_fixed_keys(&self.started_with, &mut config);
@@ -145,7 +147,7 @@ impl service::RunningService for Running {
 /// Starts the service with the real clock and network.
 ///
 /// # Errors
-/// If the encryption keys are missing or invalid, and as [`build`].
+/// If the encryption keys are missing or invalid, or if [`build`] fails.
 pub async fn start(config: PushConfig, addresses: &Addresses) -> Result<Running, StartError> {
     let keyring = Keyring::required(&|name| std::env::var(name).ok())?;
     let dependencies = Dependencies::real()?;
@@ -227,7 +229,7 @@ pub async fn build(
     let delivery_tasks = parts.start_delivery_tasks(&runtime, &target, dependencies.spans.clone());
     parts.start_side_tasks(&mut runtime);
 
-    // Maintenance can be aborted at any point, because the next round finishes its work.
+    // Maintenance can be aborted at any point, because its next run finishes the work.
     let maintenance = maintenance::spawn(
         schedule.subscribe(),
         runtime.readiness.clone(),
@@ -266,12 +268,14 @@ fn dedicated_session(target: &Target) -> ReconnectingConnection {
     ReconnectingConnection::new(target.clone(), options)
 }
 
-/// What several tasks need. It exists only during the start: each task gets its own selection.
+/// The values that several tasks need. This struct exists only during startup, when each task gets
+/// clones of the fields that it uses.
 struct SharedParts {
     identity: WorkerIdentity,
     config: LiveConfig,
     keyring: Keyring,
-    /// Holds back the tasks that send requests, which would all fail with a wrong key.
+    /// Holds back the tasks that send requests until the encryption key has been checked, because
+    /// all requests would fail with a wrong key.
     key_check: KeyCheck,
     sources: LiveSources,
     pool: Pool,
@@ -461,8 +465,8 @@ impl SharedParts {
     }
 }
 
-/// Resets the keys that need new connections or slots to their `running` values. Returns the names
-/// of those that differed.
+/// Resets the configuration keys that only a restart can change to their `running` values. Returns
+/// the names of the keys that it had to reset.
 fn keep_fixed_keys(running: &PushConfig, changed: &mut PushConfig) -> Vec<&'static str> {
     let mut changed_keys = Vec::new();
     if running.database_url.expose_secret() != changed.database_url.expose_secret() {
@@ -494,8 +498,8 @@ fn is_same_listen(old: &Listen, new: &Listen) -> bool {
     }
 }
 
-/// Checks the subscriptions in `hooks.yaml` at startup, so that an invalid one does not first fail
-/// when it is applied.
+/// Checks the subscriptions in `hooks.yaml` at startup, so that a mistake is noticed before
+/// somebody runs `hooksctl subscriptions apply`.
 fn check_declared(config: &PushConfig) -> Result<(), StartError> {
     if let Err(errors) = declared::check(config, &config.push) {
         let lines: Vec<String> = errors.iter().map(FieldError::to_string).collect();
@@ -504,7 +508,7 @@ fn check_declared(config: &PushConfig) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Looks for work after each change of the sources, because it may have resumed one.
+/// Looks for work whenever the sources change, because a paused source may have been resumed.
 fn follow_sources(runtime: &mut ServiceRuntime, sources: &LiveSources, wakers: Wakers) {
     runtime.follow_sources(sources, move |_| {
         wakers.work.scan_now();
@@ -563,8 +567,9 @@ struct DeliveryTasks {
 }
 
 impl DeliveryTasks {
-    /// Finishes open requests and records them, and returns unsent claims. Cuts off the remaining
-    /// requests at the drain deadline (invariant "stopping loses nothing").
+    /// Waits until open requests have finished and are recorded, and unsent claims are released.
+    /// Cuts off the requests that are still open after `limit` (invariant "stopping loses
+    /// nothing").
     async fn drain(self, limit: Duration) {
         let started = tokio::time::Instant::now();
         let _ = self.claimer.await;

@@ -16,7 +16,7 @@ pub struct Dependencies {
     /// The clock for signatures and `Retry-After` dates. Leases and due times use the database's
     /// clock.
     pub clock: Clock,
-    /// Wraps the real sender, at the start and at every reload.
+    /// Wraps the real sender. It is called at startup and after every reload.
     pub wrap_sender: Arc<WrapSender>,
     /// Resolves the host names of receivers.
     pub resolver: Arc<dyn Resolver>,

@@ -1,8 +1,8 @@
-//! Sends every event of a source to the URLs that subscribe to it, at least once (see README.md),
-//! and contains the maintenance of the database.
+//! Sends every event of a source to the URLs that subscribe to it, at least once (see README.md).
+//! This crate also contains the database maintenance.
 //!
-//! Each folder imports only from those after it: `claim`, `record`, `attempt`, `limits`, `store`,
-//! `work`. `app` connects them.
+//! The modules form layers, in this order: `claim`, `record`, `attempt`, `limits`, `store`, `work`.
+//! Each imports only from the modules after it, and `app` connects them.
 
 pub mod app;
 pub mod config;

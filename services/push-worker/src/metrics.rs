@@ -15,7 +15,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-/// How many subscriptions a counter names. All others share one label.
+/// How many subscriptions get their own label in a counter. All others share `LABEL_OF_OTHERS`.
 const MAX_LABELS: usize = 1_000;
 const LABEL_OF_OTHERS: &str = "(others)";
 
@@ -36,7 +36,7 @@ impl EncodeLabelSet for OutcomeLabel {
     }
 }
 
-/// The label `subscription`: its name.
+/// The label `subscription`, whose value is the subscription's name.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct SubscriptionLabel {
     pub subscription: EscapedName,
@@ -59,7 +59,8 @@ pub struct LaggingLabels {
 
 /// A name that a user has chosen, escaped for a label.
 ///
-/// The encoder escapes nothing, so one quote would make all metrics unreadable.
+/// `prometheus_client` doesn't escape label values, so a single `"` in a name would make the whole
+/// output unparsable.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Hash)]
 pub struct EscapedName(String);
 

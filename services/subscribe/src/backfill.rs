@@ -1,11 +1,12 @@
-//! Decides which events an initial backfill skips as stale (stream.md, "Backfill"). Nothing else in this
-//! service depends on an event's age.
+//! Decides which events an initial backfill skips as stale (stream.md, "Backfill"). Nothing else in
+//! this service depends on an event's age.
 
 use std::time::Duration;
 use time::OffsetDateTime;
 
-/// The freshness window of one initial backfill. It stays fixed, so that a long drain does not skip
-/// events that were fresh when the client connected.
+/// The span of time in which an event must have been signed for an initial backfill to send it. It
+/// is fixed when the client connects, so that a long backfill does not skip events that were fresh
+/// at that moment.
 #[derive(Debug, Clone, Copy)]
 pub struct FreshnessWindow {
     opened_at: OffsetDateTime,
@@ -14,13 +15,13 @@ pub struct FreshnessWindow {
 }
 
 impl FreshnessWindow {
-    /// Opens a window in which events are fresh if they were signed at most `skew` before `now`.
+    /// Opens a window in which events are fresh if they were signed at most `max_age` before `now`.
     pub fn open(now: OffsetDateTime, skew: Duration) -> Self {
-        let skew_signed = time::Duration::try_from(skew).unwrap_or(time::Duration::MAX);
+        let signed_max_age = time::Duration::try_from(skew).unwrap_or(time::Duration::MAX);
         Self {
             opened_at: now,
             skew,
-            cutoff: now.saturating_sub(skew_signed),
+            cutoff: now.saturating_sub(signed_max_age),
         }
     }
 

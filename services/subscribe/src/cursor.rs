@@ -27,8 +27,9 @@ pub enum CursorError {
 }
 
 impl StartPosition {
-    /// Parses both values; the larger number wins. `latest` applies only without a `Last-Event-ID`,
-    /// because an `EventSource` repeats its URL at every reconnect.
+    /// Parses `since` and `Last-Event-ID`. If both are numbers, the larger wins. `latest` applies
+    /// only without a `Last-Event-ID`, because an `EventSource` repeats its URL at every reconnect,
+    /// and would otherwise miss the events in between.
     pub fn parse(since: Option<&str>, last_event_id: Option<&str>) -> Result<Self, CursorError> {
         let since = match since.unwrap_or_default() {
             "" => Self::After(0),
@@ -71,7 +72,7 @@ impl StartPosition {
         Ok(starts)
     }
 
-    /// The cursor, given the newest sequence.
+    /// The cursor at which the stream starts, if `head` is the newest sequence of the source.
     pub fn cursor(self, head: i64) -> i64 {
         match self {
             Self::After(sequence) => sequence,

@@ -1,5 +1,5 @@
-//! An event as filters see it: with the values of its message. Filters therefore cannot reveal
-//! credentials, which messages mask.
+//! Builds the [`Document`] that filters are applied to. It is built from the event's stream
+//! message, in which credentials are masked, so a client can't use a filter to guess a credential.
 
 use bytes::Bytes;
 use hooks_core::event::header;
@@ -8,10 +8,11 @@ use hooks_subscribe_api::HeaderList;
 use hooks_verify::Header;
 use serde::Deserialize;
 
-/// Events with a longer body are large. Checking one takes milliseconds, so it needs a thread of
-/// its own.
+/// An event with a longer body counts as large. Filtering it takes milliseconds, so it needs a
+/// thread of its own.
 const LARGE_BODY_BYTES: usize = 64 << 10;
-/// Events with a longer message are large too. It has the headers twice, and the body in base64.
+/// An event with a longer stream message counts as large too. This limit is higher, because a
+/// message contains the headers twice, and the body in base64.
 const LARGE_MESSAGE_BYTES: usize = 4 * LARGE_BODY_BYTES;
 
 /// Whether filtering this event needs its own thread.
@@ -39,8 +40,8 @@ struct FilterFields<'a> {
     body: &'a str,
 }
 
-/// Builds the document of an event from its stream message. `body` replaces the body of the
-/// message, which a large event may lack.
+/// Builds the document of an event from its stream message. If `body` is given, it is used instead
+/// of the body in the message, because the message of a large event may only refer to its body.
 pub fn document(message: &[u8], body: Option<Bytes>) -> Document {
     let json_start = message
         .iter()

@@ -12,11 +12,11 @@ use hooks_subscribe_api::{
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// Maximum bytes of a message. A longer one carries its body by reference, because existing clients
-/// cannot read a line of 1 MiB.
+/// The maximum size of a message. If the body would make it longer, the message only refers to the
+/// body, because existing clients cannot read a line of 1 MiB.
 pub const MAX_MESSAGE_BYTES: usize = 1_000_000;
-/// Maximum bytes of an inline body. The base64 of a longer one exceeds [`MAX_MESSAGE_BYTES`], so it
-/// is not even read.
+/// The maximum size of an inline body. A longer body would exceed [`MAX_MESSAGE_BYTES`] in base64,
+/// so it is not even read from the database.
 pub const MAX_INLINE_BODY_BYTES: i64 = 749_999;
 
 /// Ends the `data` line, and then the message with an empty line.
@@ -25,8 +25,9 @@ const MESSAGE_END: &str = "\n\n";
 /// [`Comment::Keepalive`] as a line. It is a constant because every stream sends it regularly.
 pub const KEEPALIVE: Bytes = Bytes::from_static(b": keepalive\n");
 
-/// Formats a comment as a single line, without an empty line after it. The empty line would end a
-/// message without data: the standard ignores that, but some clients pass it to their users.
+/// Formats a comment as a single line, without an empty line after it. An empty line would end a
+/// message that has no data. The SSE standard ignores such messages, but some client libraries pass
+/// them on.
 fn comment(comment: Comment) -> Bytes {
     Bytes::from(format!(": {comment}\n"))
 }
@@ -47,7 +48,7 @@ pub enum StreamUpdate {
 }
 
 impl StreamUpdate {
-    /// Formats it as a comment, which all clients get. Some kinds have none.
+    /// Formats the update as a comment, which all clients get. None if it exists only as a notice.
     pub fn comment(self) -> Option<Bytes> {
         match self {
             Self::Start | Self::Filtered(_) => None,
@@ -57,9 +58,9 @@ impl StreamUpdate {
         }
     }
 
-    /// Formats it as a message, for clients that requested notices because their API hides
-    /// comments. `cursor` is the position at which the client resumes. `source` is only set in
-    /// streams of several sources.
+    /// Formats the update as a notice, an ordinary message for clients whose API hides comments.
+    /// `cursor` is the position at which the client resumes. `source` is only set in streams of
+    /// several sources.
     pub fn notice(self, cursor: i64, source: Option<&str>) -> Bytes {
         let notice = match self {
             Self::Start => Notice::new(NoticeReason::Start, None, source),
@@ -79,10 +80,10 @@ impl StreamUpdate {
 /// Why an event is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MessageKind {
-    /// It is the next one in the source.
+    /// The event is the next in its source.
     InOrder,
-    /// An operator replays it. The message has no id, so that the client's cursor does not move
-    /// back.
+    /// The event is being replayed. The message has no id, so that the client's cursor does not
+    /// move back.
     Replay,
 }
 
@@ -91,7 +92,7 @@ pub fn message(stored: &StoredEvent, kind: MessageKind) -> Bytes {
     let head = head(stored, kind);
     let data = data(stored, kind);
 
-    // Allocate the exact length: rings keep thousands of messages.
+    // Allocate the exact length, because thousands of messages are cached in memory.
     let mut out = Vec::with_capacity(head.len() + data.len() + MESSAGE_END.len());
     for part in [head.as_str(), &data, MESSAGE_END] {
         out.extend_from_slice(part.as_bytes());
@@ -99,8 +100,8 @@ pub fn message(stored: &StoredEvent, kind: MessageKind) -> Bytes {
     Bytes::from(out)
 }
 
-/// Returns the event for the fetch route. Its body is inline if, and only if, its stream message
-/// has it inline.
+/// Returns the event for `GET /subscribe/{source}/events/{sequence}`. Its body is inline exactly
+/// when it would be inline in a stream message.
 pub fn to_api_event(stored: &StoredEvent) -> StreamEvent<'static> {
     let fits_inline = inline_data(stored, MessageKind::InOrder).is_some();
     let event = if fits_inline {

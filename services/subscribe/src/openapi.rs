@@ -41,8 +41,8 @@ pub fn text(server: &str) -> String {
     document.to_pretty_json().unwrap_or_default() + "\n"
 }
 
-/// Adds `GET /openapi.json`. The server is relative, so that the document is correct behind any
-/// proxy.
+/// Adds `GET /openapi.json`. The server's URL in the document is relative, so that it is correct
+/// behind any proxy.
 pub fn route(config: &mut web::ServiceConfig) {
     config.service(routes::only_get("/openapi.json", web::get().to(serve)));
 }

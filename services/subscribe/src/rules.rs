@@ -1,4 +1,5 @@
-//! Derives the rules of each source from its settings.
+//! Derives the *rules* for streaming each source from the source's settings: whether it is paused,
+//! and at what age its events become stale.
 
 use hooks_core::Config;
 use hooks_core::config::{SYSTEM_SOURCE, Source};
@@ -27,13 +28,14 @@ fn skew(source: &Source, config: &Config) -> Result<Option<Duration>, SettingsEr
 /// What the configuration says about a source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SourceRules {
-    /// An initial backfill skips events older than this. None if ingest accepts events of any age.
+    /// An initial backfill skips events that were signed longer ago than this. None if the source's
+    /// events never become stale.
     pub skew: Option<Duration>,
     /// Send nothing until the source is resumed.
     pub paused: bool,
 }
 
-/// The rules of the system source and of all others. Deleted and invalid sources are among them,
+/// The rules of all sources, including `hooks.system`. Deleted and invalid sources have rules too,
 /// because their events stay readable.
 #[derive(Debug, Default)]
 pub struct Rules(HashMap<String, DerivedRules>);
@@ -68,8 +70,8 @@ impl Rules {
     fn derive(&self, name: &str, entry: &Entry, config: &Config) -> DerivedRules {
         let previous = self.0.get(name);
         let (Entry::Defined(source) | Entry::Deleted(Some(source))) = entry else {
-            // The settings cannot be read. They may say `paused`, so nothing is streamed unless
-            // earlier ones are known.
+            // The source's settings cannot be read, so keep its previous rules. If it has none,
+            // treat it as paused, because the unreadable settings may say so.
             let paused_rules = DerivedRules {
                 definition: None,
                 rules: SourceRules {
@@ -87,7 +89,7 @@ impl Rules {
             return previous.clone();
         }
 
-        // Ingest reports an invalid verifier. Without a limit, no event is skipped.
+        // If the verifier is invalid, skip no events. Reporting that error is left to ingest.
         let rules = SourceRules {
             skew: skew(source, config).unwrap_or(None),
             paused: source.paused,

@@ -1,5 +1,5 @@
-//! Scans stored events for those that match a filter or a search. They are read one by one, because
-//! conditions need headers and bodies. Only the inspector has an index.
+//! Scans stored events for those that match a filter or a search. It reads the events one by one,
+//! because the conditions need their headers and bodies, and only the inspector has a search index.
 
 use crate::document::{document, is_compressed, is_large_body};
 use crate::frame::{MessageKind, message};
@@ -19,8 +19,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_postgres::Error;
 
-/// The limits of one request: how many events and bytes it checks, and for how long. The `next`
-/// link continues after that.
+/// How many events and bytes one request checks, and for how long. When a limit is reached, the
+/// client continues with the `next` link.
 const MAX_EVENTS: i64 = 1_000;
 const MAX_BYTES: i64 = 32 << 20;
 const TIME_LIMIT: Duration = Duration::from_secs(5);
@@ -29,15 +29,16 @@ const TIME_LIMIT: Duration = Duration::from_secs(5);
 const MAX_EXPORT_BYTES: i64 = 4 << 20;
 /// How many statements are sent without waiting for earlier results.
 const PIPELINE_DEPTH: usize = 16;
-/// How many events the hints of a search read. Events of one type mostly have the same fields.
+/// How many sample events are read to explain why a search found nothing. One sample per type is
+/// enough, because events of one type mostly have the same fields.
 const MAX_SAMPLES: usize = 30;
 
 /// The conditions of a request that need the content of events.
 #[derive(Debug)]
 pub struct Conditions {
-    /// The filter from `where`. It sees an event as a stream has it.
+    /// The filter from `where`. It sees the event with the same values as in a stream message.
     pub filter: Option<Filter>,
-    /// The search from `q`. It sees an event as an export has it, with all credentials masked.
+    /// The search from `q`. It sees the event as in an export, with all credentials masked.
     pub search: EventSearch,
 }
 
@@ -81,7 +82,8 @@ fn masked_document(event: &Event, locations: &Locations) -> Document {
     })
 }
 
-/// Reads one page of a source. The conditions replace `filter` and `q` of the query.
+/// Reads one page of a source's matching events. It ignores `filter` and `q` in `query`, because
+/// `conditions` holds their parsed form.
 #[derive(Debug)]
 pub struct Scan<'a> {
     connection: &'a Connection,
@@ -103,7 +105,8 @@ pub struct ScanPage<T> {
 type Convert<T> = fn(ListedEvent, &Event, &Locations) -> T;
 
 impl<'a> Scan<'a> {
-    /// Prepares a scan by reading where the source has its credentials.
+    /// Prepares a scan by reading the locations of the source's credentials, so that it can mask
+    /// them.
     pub async fn new(
         connection: &'a Connection,
         source: &'a str,
@@ -200,7 +203,7 @@ impl<'a> Scan<'a> {
         Ok(events)
     }
 
-    /// Exports the candidates that match, with their content.
+    /// Turns the matching events among those from [`export_candidates`] into lines of an export.
     pub async fn export(&self, candidates: ListPage) -> Result<ScanPage<OpenLine>, Error> {
         let limit = self.query.limit.unwrap_or(MAX_EVENTS);
         self.collect_matches(candidates, limit, |_, event, locations| {
@@ -209,7 +212,7 @@ impl<'a> Scan<'a> {
         .await
     }
 
-    /// Checks the candidates in order, until `limit` of them match or the time is over.
+    /// Checks the candidates in order, until `limit` of them match or [`TIME_LIMIT`] has passed.
     async fn collect_matches<T: Send + 'static>(
         &self,
         candidates: ListPage,
@@ -284,7 +287,7 @@ impl<'a> Scan<'a> {
     }
 }
 
-/// Lists the events that the next page of an export may have.
+/// Lists the events that the next page of an export will check against its conditions.
 pub async fn export_candidates(
     connection: &Connection,
     source: &str,
@@ -293,8 +296,8 @@ pub async fn export_candidates(
     candidates(connection, source, query, MAX_EXPORT_BYTES).await
 }
 
-/// Lists the next events. The list ends with the one that takes their content above
-/// `max_bytes`.
+/// Lists the next events to check, up to and including the event with which their total size
+/// exceeds `max_bytes`.
 async fn candidates(
     connection: &Connection,
     source: &str,

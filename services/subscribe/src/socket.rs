@@ -1,6 +1,6 @@
-//! A second handle to the socket of a stream. The server stops polling a body while its write
-//! buffer is full, so only the socket shows whether a client reads, and only the socket can be
-//! closed then.
+//! A second handle to the socket of a stream. The HTTP server stops polling a response body while
+//! its write buffer is full, so the stream itself can neither notice a stalled client nor end the
+//! connection. With this handle, background tasks can do both.
 
 use socket2::{SockRef, Socket};
 use std::io;

@@ -1,4 +1,4 @@
-//! What at least two of ingest, subscribe and the push-worker need (ADR 9).
+//! Code that at least two of the services need (ADR 9).
 
 pub mod api;
 pub mod config;

@@ -13,7 +13,8 @@ use std::io::Read;
 
 /// The largest body after decompression. A compressed body can grow a thousandfold and more.
 const MAX_DECOMPRESSED_BYTES: usize = 32 << 20;
-/// The most content encodings of one body. Senders compress once, and each layer costs a pass.
+/// The most content encodings of one body. Real senders compress only once, and each further layer
+/// costs another pass over the body.
 const MAX_ENCODINGS: usize = 2;
 /// The most fields of a form. A parsed field needs much more memory than its text.
 const MAX_FIELDS: usize = 10_000;
@@ -110,8 +111,8 @@ impl BodyFormat {
             });
 
         match decompressed {
-            // Some proxies decompress and keep the header, and some senders name their character
-            // set in it.
+            // If the body is text after all, ignore `Content-Encoding`. Some proxies decompress the
+            // body but keep the header, and some senders put their character set into it.
             Err(Unreadable::BrokenEncoding | Unreadable::OtherEncoding)
                 if std::str::from_utf8(body).is_ok() =>
             {
@@ -127,7 +128,8 @@ impl BodyFormat {
         let (charset, bom_length) = Encoding::for_bom(body).unwrap_or((self.charset(), 0));
         let body = body.slice(bom_length..);
 
-        // Java's clients declare ISO-8859-1 whatever they send.
+        // Valid UTF-8 wins over the declared charset, because Java's clients declare ISO-8859-1
+        // whatever they send.
         let is_valid_utf8 = charset.is_ascii_compatible() && std::str::from_utf8(&body).is_ok();
         if is_valid_utf8 || charset == encoding_rs::UTF_8 {
             return body;
@@ -172,8 +174,8 @@ impl BodyFormat {
         body.trim_ascii_start().first() != Some(&b'{') || is_json_lines(&self.media_type())
     }
 
-    /// A decompressed body as the JSON that filters see. None if it is empty or they cannot read
-    /// it.
+    /// The JSON text that filters see for a decompressed body. None if the body is empty or
+    /// unreadable.
     pub fn json(&self, body: &Bytes) -> Option<Bytes> {
         self.parse(body).ok()?.map(Json::into_text)
     }
@@ -221,7 +223,7 @@ impl BodyFormat {
                 .ok_or(Unreadable::BrokenJson);
         }
 
-        // JSON first: curl declares it as a form unless told otherwise.
+        // Try JSON first, because curl labels a JSON body as a form unless it is told otherwise.
         let first_byte = text.trim_ascii_start().first();
         let claims_json = media_type.contains("json") || matches!(first_byte, Some(b'{' | b'['));
         if claims_json && let Ok(json) = Json::parse(text.clone()) {
@@ -282,7 +284,7 @@ impl BodyFormat {
             None
         };
 
-        // The body is in memory, so nothing waits.
+        // The body is in memory, so the future completes without waiting.
         read.now_or_never()?
     }
 
@@ -324,7 +326,7 @@ fn decompress(encoding: &str, body: &[u8], max_bytes: usize) -> Result<Bytes, Un
 
     match encoding {
         "gzip" | "x-gzip" => read_all(&mut flate2::read::MultiGzDecoder::new(body)),
-        // The standard means zlib, but some senders omit its header.
+        // HTTP's `deflate` means the zlib format, but some senders omit the zlib header.
         "deflate" => match read_all(&mut flate2::read::ZlibDecoder::new(body)) {
             Err(Unreadable::BrokenEncoding) => {
                 read_all(&mut flate2::read::DeflateDecoder::new(body))
@@ -357,7 +359,7 @@ fn read_up_to(decoder: impl Read, max_bytes: usize) -> Result<Bytes, Unreadable>
     Ok(body.into())
 }
 
-/// Values by name. A name that occurs several times has a list.
+/// Values by name. A name that occurs several times has a list of values.
 pub(crate) type Fields<'a> = BTreeMap<Cow<'a, str>, FieldValue<'a>>;
 
 /// The value of a form field, a header or a query parameter.

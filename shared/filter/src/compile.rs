@@ -1,4 +1,4 @@
-//! Reads a filter and reports everything that is wrong with it.
+//! Compiles a filter from JSON, and reports everything that is wrong with it.
 
 use crate::condition::{Condition, Literal, Member, Test};
 use crate::error::{FilterError, FilterErrors};
@@ -7,7 +7,8 @@ use crate::scalar::Scalar;
 use bytes::Bytes;
 use std::cmp::Ordering;
 
-/// The longest filter. With the next two limits, it bounds the work for each event (filters.md).
+/// The maximum size of a filter. Together with the next two limits, it bounds the work for each
+/// event (see filters.md).
 pub const MAX_BYTES: usize = 8 * 1024;
 /// The most levels of nested objects and lists in a filter.
 const MAX_DEPTH: usize = 16;
@@ -83,8 +84,8 @@ pub fn compile(text: &str, subject: Subject) -> Result<(Json, Condition), Filter
 #[derive(Debug, Default)]
 struct Compiler {
     errors: Vec<FilterError>,
-    /// The number of literals and operators so far, without `$or`, `$and` and `$not`. `{}` and `[]`
-    /// count, because each can cost a pass over the body.
+    /// The number of conditions so far: literals, and operators other than `$or`, `$and` and
+    /// `$not`. An empty `{}` or `[]` counts too, because each can cost a pass over the body.
     conditions: usize,
 }
 
@@ -96,7 +97,8 @@ impl Compiler {
         });
     }
 
-    /// Compiles any part of a filter. An invalid part also yields a condition, which is never used.
+    /// Compiles any part of a filter. For an invalid part, it records an error and still returns a
+    /// condition, so that compiling can go on and find further errors.
     fn condition(&mut self, node: Node<'_>, path: &str, subject: Subject) -> Condition {
         if node.is_object() {
             return self.object(node, path, subject);
@@ -165,8 +167,8 @@ impl Compiler {
         }
 
         match others.len() {
-            // Operators alone apply to an array as a whole. Next to members, they describe the same
-            // element.
+            // If the object has only operators, they apply to an array value as a whole. If it also
+            // has members, the operators must hold for the same element as the members do.
             1 if members.is_empty() => others.remove(0),
             2.. if members.is_empty() => Condition::All(others),
             _ => Condition::Object(members, others),
@@ -316,7 +318,8 @@ impl Compiler {
 
     /// Reports an event type that looks like a pattern, such as `invoice.*`.
     ///
-    /// Other tools accept such patterns. Here one is compared as text, so it would never match.
+    /// Other tools accept such patterns, but we would compare it as plain text, so it would never
+    /// match.
     fn reject_patterns(&mut self, operand: Node<'_>, path: &str, subject: Subject) {
         if subject != Subject::Type {
             return;
@@ -359,7 +362,7 @@ fn negate(test: Test) -> Condition {
         return negation;
     }
 
-    // Only a string or an array can lack a substring.
+    // "Doesn't contain this substring" must match only strings and arrays, not numbers or objects.
     Condition::All(vec![Condition::Value(vec![Test::StringOrArray]), negation])
 }
 
@@ -370,7 +373,8 @@ fn string_value(node: Node<'_>) -> Option<String> {
     }
 }
 
-/// What to write instead of another tool's pattern. None if the text does not look like one.
+/// Suggests what to write instead of another tool's pattern. None if the text is not such a
+/// pattern.
 fn pattern_advice(text: &str) -> Option<String> {
     let prefix = match text.split_once(['*', '|', ',', '[', '{', '^', '\\', '&']) {
         Some((prefix, _)) => prefix,

@@ -1,5 +1,5 @@
-//! A compiled filter and its evaluation. The filter's depth is limited, and so is the recursion
-//! here.
+//! A compiled filter and its evaluation. Evaluation is recursive, which is safe because a filter's
+//! depth is limited.
 
 use crate::document::Value;
 use crate::json::Node;
@@ -9,12 +9,12 @@ use std::cmp::Ordering;
 /// A compiled filter, or a part of one.
 #[derive(Debug, Clone)]
 pub enum Condition {
-    /// One value passes all these tests: the value itself or, if it is an array, an element.
+    /// The value, or one element if the value is an array, passes all these tests.
     Value(Vec<Test>),
-    /// An object with these members that also meets the other conditions, or an array with such an
-    /// element.
+    /// The value is an object whose members match, and that also meets the other conditions. An
+    /// array matches if it contains such an object.
     Object(Vec<Member>, Vec<Condition>),
-    /// An array. Each condition is met by one of its elements.
+    /// The value is an array, and each condition is met by at least one of its elements.
     Array(Vec<Condition>),
     Exists(bool),
     Not(Box<Condition>),
@@ -29,16 +29,18 @@ pub struct Member {
     pub condition: Condition,
 }
 
-/// Tests a single value.
+/// A comparison that is applied to a single value.
 #[derive(Debug, Clone)]
 pub enum Test {
     Equals(Literal),
-    /// The function accepts the order of the value relative to this operand.
+    /// Compares the value with the operand, and passes the result to the function, such as
+    /// `Ordering::is_gt` for `$gt`.
     Order(fn(Ordering) -> bool, Scalar<'static>),
     /// The value is in this list, which is sorted for binary search.
     OneOf(Vec<Scalar<'static>>),
     Contains(String),
-    /// The value is a string or an array, as `$nin` with a substring requires.
+    /// The value is a string or an array. `$nin` with a substring adds this test, so that it
+    /// doesn't match other values, such as numbers.
     StringOrArray,
     StartsWith(Vec<String>),
     EndsWith(Vec<String>),
@@ -122,7 +124,7 @@ impl Test {
         }
     }
 
-    /// Whether no array or object can pass.
+    /// Whether only a scalar can pass this test.
     pub fn needs_scalar(&self) -> bool {
         !matches!(
             self,

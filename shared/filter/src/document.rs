@@ -1,4 +1,7 @@
 //! An event as filters see it: a JSON object whose body is parsed on demand.
+//!
+//! Some providers, such as HubSpot, send a *batch*: one event whose body is a list of items, each
+//! with its own type. A filter matches a batch if it matches one of the items.
 
 use crate::body::{BodyFormat, FieldValue, Fields, Unreadable, add, to_json};
 use crate::json::{Json, Node};
@@ -49,16 +52,16 @@ pub struct NotJson(#[from] serde_json::Error);
 /// How much of a body [`Document::each_value`] visits.
 #[derive(Debug, Clone, Copy)]
 pub struct WalkLimits {
-    /// The most levels of objects and lists. It bounds a recursion.
+    /// The maximum nesting of objects and lists to follow. It bounds the recursion.
     pub depth: usize,
-    /// The most work. Each value costs the bytes of its path and a fixed amount, because the paths
-    /// of a body can be a hundred times as long as the body itself.
+    /// The budget for the whole walk. Each value costs the length of its path plus a fixed amount.
+    /// Paths are counted because together they can be a hundred times as long as the body itself.
     pub cost: usize,
 }
 
 impl WalkLimits {
-    /// For the recent events that a request reads to make suggestions. It allows about 4,000
-    /// ordinary values, and a pull request of GitHub has about 700.
+    /// The limits for reading sample events to suggest searches. They allow about 4,000 ordinary
+    /// values, whereas a GitHub pull request event has about 700.
     pub const SAMPLE: Self = Self {
         depth: 64,
         cost: 256 << 10,
@@ -113,11 +116,12 @@ impl Document {
         has_finished && is_complete
     }
 
-    /// Visits the values that a bare value in a search can match: the types, the values of headers
-    /// and query parameters, and the text of every string, number, `true`, `false` and `null` of
-    /// the body, at any depth. Leaves out everything inside a field of the body whose name
-    /// `is_credential` accepts; the body itself has the empty name. Stops when `visit` returns
-    /// false.
+    /// Visits the values that a bare value in a search, such as `cus_123`, can match: the event's
+    /// types, the values of its headers and query parameters, and every scalar in its body. Stops
+    /// when `visit` returns false.
+    ///
+    /// Skips each body field for whose name `is_credential` returns true, with everything inside
+    /// it. The empty name stands for the whole body.
     pub fn each_bare_value(
         &self,
         is_credential: &dyn Fn(&str) -> bool,
@@ -150,8 +154,8 @@ impl Document {
         root.body.get()?.as_ref().err().copied()
     }
 
-    /// Whether a filter needed the body, and the body is not what it claims to be, or beyond the
-    /// limits.
+    /// Whether a filter needed the body, but the body is malformed or exceeds a limit. A body in a
+    /// format that filters don't read, such as XML, doesn't count as broken.
     pub fn has_broken_body(&self) -> bool {
         self.unreadable()
             .is_some_and(|reason| reason != Unreadable::OtherType)
@@ -208,15 +212,15 @@ impl Document {
             test(Value::Event(event))
         });
 
-        // Conditions on the list as a whole belong to no single type.
+        // Also test the list as a whole. It has no single type, so it is tested without one.
         any_item_passes || test(Value::Event(whole.with_type(None)))
     }
 }
 
-/// Finds the name of the member in which each item of a batch has its type.
+/// Guesses which member of a batch's items holds the item's type, such as `subscriptionType`.
 ///
-/// That member has the first type in the first item, and the second type in any item. None if the
-/// batch has fewer than two types.
+/// `types` lists the batch's types in order of appearance, so the member must equal the first type
+/// in the first item, and the second type in some item. None if there are fewer than two types.
 fn type_member(list: Node<'_>, types: &[Node<'_>]) -> Option<String> {
     let types: Vec<Scalar<'_>> = types
         .iter()
@@ -340,7 +344,7 @@ impl EventObject {
 pub struct EventView<'a> {
     root: &'a EventObject,
     event_type: Option<Node<'a>>,
-    /// The item of a batch that takes the place of the body.
+    /// For a batch, the item that filters see as the body.
     item: Option<Node<'a>>,
 }
 
@@ -356,7 +360,8 @@ impl<'a> EventView<'a> {
         }
     }
 
-    /// Whether the test passes with one of a batch's types. Without any, the event keeps its type.
+    /// Whether the test passes with any one of a batch's `types` as the event's type. If `types` is
+    /// empty, the event is tested as it is.
     fn passes_with_any_type(self, types: &[Node<'a>], test: &impl Fn(Value<'_>) -> bool) -> bool {
         if types.is_empty() {
             return test(Value::Event(self));
@@ -368,7 +373,7 @@ impl<'a> EventView<'a> {
     }
 }
 
-/// What a condition applies to.
+/// A value that conditions are evaluated on: the event as a whole, or a JSON value.
 #[derive(Debug, Clone, Copy)]
 pub enum Value<'a> {
     Event(EventView<'a>),

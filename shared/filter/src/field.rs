@@ -5,14 +5,15 @@ use crate::scalar::Scalar;
 use crate::short::{Search, Term, Test};
 use std::borrow::Cow;
 
-/// A field as the short form names it, such as `data.object.id` or `headers.x-tenant`.
+/// A field of an event, named as in the short form of filters, such as `data.object.id` or
+/// `headers.x-tenant`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Field(Vec<String>);
 
 impl Field {
     /// Parses the name of one field. Returns None for any other text.
     pub fn parse(text: &str) -> Option<Self> {
-        // `name?` is the simplest condition that contains a field.
+        // Reuse the parser of the short form: `name?` is the simplest condition that names a field.
         let Search(terms) = Search::parse(&format!("{text}?")).ok()?;
 
         match terms.as_slice() {
@@ -27,8 +28,8 @@ impl Field {
         }
     }
 
-    /// The shortest name of the body's field to which these members lead, such as
-    /// `data."first name"`. None if the short form cannot name it.
+    /// The shortest name for the body field at this path, such as `data."first name"` for
+    /// `["data", "first name"]`. None if the short form cannot name the field.
     pub fn name_in_body(members: &[&str]) -> Option<String> {
         let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-');
         let mut whole_name = "body".to_owned();
@@ -56,7 +57,7 @@ impl Field {
         &self.0
     }
 
-    /// The field's strings, and its numbers as they are written.
+    /// The field's values that are strings or numbers. Numbers keep their original digits.
     ///
     /// If the path leads through a list, returns the values of all its elements.
     pub fn values<'a>(

@@ -13,13 +13,14 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::str::FromStr;
 
-/// Conditions on an event, compiled. Two filters are equal if their JSON is, apart from white
-/// space.
+/// A compiled set of conditions on an event. Two filters are equal if they have the same JSON,
+/// ignoring white space.
 #[derive(Debug, Clone, derive_more::Display)]
 #[display("{text}")]
 pub struct Filter {
     text: String,
-    /// The short form, if the filter was read from one. Hints suggest changes to it.
+    /// The text in the short form, such as `type=push`, if the filter was written that way. It is
+    /// kept so that hints can suggest changes to it.
     short_form: Option<Box<str>>,
     subject: Subject,
     condition: Condition,
@@ -34,7 +35,7 @@ impl Filter {
         Self::compile(json, Subject::Event)
     }
 
-    /// Parses a filter for events from JSON or the short form.
+    /// Parses a filter for events from JSON or from the short form, such as `type=push`.
     ///
     /// # Errors
     /// As [`Self::parse`]. For the short form, only the first syntax error.
@@ -53,7 +54,7 @@ impl Filter {
     /// Parses a filter for [`Document::json`]. It may use any names and need not be an object.
     ///
     /// # Errors
-    /// As [`Self::parse`], except that no name is unknown.
+    /// As [`Self::parse`], except that every member name is allowed.
     pub fn for_json(json: &str) -> Result<Self, FilterErrors> {
         Self::compile(json, Subject::Any)
     }
@@ -97,8 +98,8 @@ impl Filter {
         Some(exclusion)
     }
 
-    /// The event types that the filter asks for, but that are not among `types`. A prefix ends with
-    /// `*`.
+    /// The event types that the filter asks for, but that are not among `types`. A type prefix is
+    /// returned with a trailing `*`, as in `invoice.*`.
     pub fn types_outside(&self, types: &[String]) -> Vec<String> {
         let mut wanted = types::wanted(&self.condition);
         wanted.retain(|wanted| !types.iter().any(|known| wanted.matches(known)));
@@ -132,7 +133,7 @@ pub struct Exclusion {
     pub is_missing: bool,
     /// Set if the condition fails only because the body cannot be read.
     pub unreadable: Option<Unreadable>,
-    /// The field of the body that the condition may have meant, such as `body.method` for `method`.
+    /// The body field that the user may have meant instead, such as `body.method` for `method`.
     pub shadowed_field: Option<String>,
 }
 
@@ -164,8 +165,8 @@ impl fmt::Display for Exclusion {
     }
 }
 
-/// Finds the innermost condition that excludes the value. Inside an array, conditions depend on one
-/// another, so the search ends there.
+/// Finds the innermost condition that excludes the value. It doesn't descend into arrays, because
+/// several conditions may have to match the same element, so no single condition is to blame.
 fn find_exclusion(filter: Node<'_>, subject: Subject, value: Value<'_>, path: &str) -> Exclusion {
     if !value.is_object() {
         return Exclusion::new(path, filter);

@@ -7,17 +7,17 @@ use crate::scalar::Scalar;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashMap};
 
-/// Finds the documents that a filter may match, for many filters and the same documents. Most
-/// filters need a certain value in a certain place, such as `type`. The index reads that place once
-/// for all of them.
+/// Speeds up applying many filters to the same documents. Most filters require a certain value at a
+/// certain path, such as `type`. The index reads each such path once for all filters, and then
+/// tells each filter which documents it can possibly match.
 #[derive(Debug, Default)]
 pub struct Index(Mutex<HashMap<Vec<String>, PathIndex>>);
 
-/// The values that the documents have at one path. Documents are numbered in their order.
+/// The values that the documents have at one path. A document is identified by its list position.
 #[derive(Debug, Default)]
 struct PathIndex {
     by_value: BTreeMap<Scalar<'static>, Vec<usize>>,
-    /// The documents with more than [`MAX_VALUES`] at this path. They are always candidates.
+    /// The documents with more than [`MAX_VALUES`] values at this path. They are always candidates.
     unindexed: Vec<usize>,
 }
 
@@ -25,7 +25,8 @@ struct PathIndex {
 const MAX_VALUES: usize = 100;
 
 impl Index {
-    /// The numbers of the documents that can match. `documents` must be the same in every call.
+    /// The positions of the documents that the filter may match. `documents` must be the same in
+    /// every call.
     pub fn candidates<'a>(
         &self,
         filter: &Filter,
@@ -33,7 +34,8 @@ impl Index {
     ) -> Vec<usize> {
         let mut by_path = self.0.lock();
 
-        // Each required test yields a complete list of candidates. Use the shortest.
+        // A match must pass every required test, so the candidates of any one test include all
+        // matches. Use the shortest such list.
         let mut fewest: Option<Vec<usize>> = None;
         visit_required_tests(filter.condition(), &[], &mut |path, test| {
             if fewest.as_ref().is_some_and(Vec::is_empty) {
@@ -108,7 +110,8 @@ impl PathIndex {
     }
 }
 
-/// Visits the tests that every matching document must pass with a scalar, each with its path.
+/// Visits the tests that the index can answer, each with its path: those that every matching
+/// document must pass, and that only a scalar can pass.
 fn visit_required_tests(
     condition: &Condition,
     path: &[String],

@@ -9,9 +9,11 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::fmt;
 
-/// The longest path of a field that a walk through a body follows, with its dots.
+/// The maximum length of a dotted path, such as `data.object.id`, when walking through a body.
+/// Fields with a longer path are skipped.
 ///
-/// A sender can choose a name of any length, and the path of every value below it repeats that name.
+/// The limit is needed because a sender can choose a name of any length, and the path of every
+/// value below it repeats that name.
 pub const MAX_PATH_BYTES: usize = 300;
 
 /// JSON as it was sent: numbers keep their digits, and objects keep repeated names.
@@ -31,8 +33,8 @@ pub struct Json {
 struct Entry {
     /// The offset of the value's first byte.
     start: u32,
-    /// For an array or object, the index of the first entry after its contents. For others, the end
-    /// of the text.
+    /// For an array or object, the index of the first entry after its contents. For a scalar, the
+    /// offset just after its last byte.
     end: u32,
 }
 
@@ -46,12 +48,12 @@ impl Json {
             return Err(serde::de::Error::custom("longer than 4 GiB"));
         }
 
-        // Checking is iterative, too, so nesting is not limited.
+        // Validate first. `serde_json` does this without recursion, so any depth is accepted.
         serde_json::from_slice::<&RawValue>(&text)?;
 
         let mut entries: Vec<Entry> = Vec::new();
-        // Until a container is closed, its `end` is the index of its parent. A separate stack would
-        // double the memory.
+        // Until an array or object is closed, its `end` holds the index of its parent's entry. That
+        // saves a separate stack, which would double the memory.
         let mut innermost = 0;
         let mut open_containers = 0;
         let mut depth = 0;
@@ -106,7 +108,7 @@ impl Json {
     }
 }
 
-/// The end of the string, number or word that starts at `start` in valid JSON.
+/// The offset just after the scalar that starts at `start`. The text must be valid JSON.
 fn scalar_end(text: &[u8], start: usize) -> usize {
     let mut at = start + 1;
     if text[start] == b'"' {
@@ -215,7 +217,8 @@ impl<'a> Node<'a> {
         })
     }
 
-    /// The value of an object's member. Of duplicate names the last counts, as in most parsers.
+    /// The value of an object's member. If a name is repeated, the last value wins, as in most
+    /// parsers.
     pub fn member(self, name: &str) -> Option<Node<'a>> {
         self.members()
             .filter(|(member_name, _)| **member_name == *name.as_bytes())
@@ -287,7 +290,7 @@ impl<'a> Node<'a> {
     }
 
     /// Visits the text of every string, number, `true`, `false` and `null` in this value, at any
-    /// depth. Leaves out the members whose name `skips` accepts. Stops, and returns false, when
+    /// depth. Skips the members for whose name `skips` returns true. Stops, and returns false, when
     /// `visit` returns false.
     pub(crate) fn each_scalar(
         self,

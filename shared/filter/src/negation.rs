@@ -1,7 +1,7 @@
 //! Rewrites a filter so that its negations also match events that lack the field.
 //!
-//! `app!=other` needs a field `app`. To leave out only the events of one app, the `$not` has to
-//! stand at the top: `{"$not": {"body": {"app": "other"}}}`.
+//! `app!=other` matches only events that have a field `app`. To exclude one app and match all other
+//! events, the `$not` must be at the top: `{"$not": {"body": {"app": "other"}}}`.
 
 use crate::filter::Filter;
 use crate::json::{Json, Node};
@@ -27,7 +27,7 @@ impl Filter {
     }
 }
 
-/// A condition in two parts, each as JSON.
+/// A condition split into its negations and the rest, each as JSON.
 struct Split {
     /// What remains without the negations, if anything.
     kept: Option<String>,

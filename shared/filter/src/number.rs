@@ -40,8 +40,8 @@ impl<'a> Number<'a> {
             .position(|byte| *byte == b'.')
             .unwrap_or(digits.len());
 
-        // In 0.05, the zero after the point makes the number smaller. The point itself is not a
-        // digit.
+        // How far the decimal point is from the first significant digit: 2 for 12.5, and -1 for
+        // 0.05.
         let shift = if first < point {
             (point - first) as i64
         } else {
@@ -74,7 +74,7 @@ impl<'a> Number<'a> {
     }
 }
 
-/// Reads an exponent. One that does not fit into 64 bits counts as the nearest one that does.
+/// Reads an exponent, clamped to the range of `i64`.
 fn read_exponent(text: &[u8]) -> i64 {
     let limit = if text.starts_with(b"-") {
         i64::MIN

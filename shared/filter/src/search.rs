@@ -8,9 +8,10 @@ use std::str::FromStr;
 
 /// What a user searches for, such as `cus_123 type=invoice.paid`. All parts must match.
 ///
-/// A bare value matches one of the event's ids, or a value that [`Document::each_bare_value`]
-/// visits. It must have the same text in any case, so `1.5` is not `1.50`. A [`Filter`] rejects
-/// bare values, because there they are typos.
+/// A *bare value* is a word without a field or operator, such as `cus_123`. It matches one of the
+/// event's ids, or a value that [`Document::each_bare_value`] visits. The whole value is compared
+/// as text, ignoring case, so `1.5` doesn't match `1.50`. A [`Filter`] rejects bare values, because
+/// in a filter they are typos.
 #[derive(Debug, Clone, Default)]
 pub struct EventSearch {
     text: String,
@@ -136,8 +137,8 @@ impl EventSearch {
     }
 }
 
-/// The form in which searches compare text. Upper case has one form for letters that have several
-/// in lower case, such as `ß` and `ss`.
+/// Normalises text for comparing it without regard to case. It uses upper case, because that
+/// unifies spellings that stay different in lower case, such as `ß` and `ss`.
 pub fn fold_case(text: &str) -> String {
     text.to_uppercase()
 }

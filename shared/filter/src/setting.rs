@@ -1,5 +1,6 @@
-//! A filter in the settings of a subscription. Settings are a `Value`, which rounds long numbers
-//! and drops duplicate names. A filter in a string keeps both.
+//! Stores and checks the filter in a subscription's settings. Settings are a `serde_json::Value`,
+//! which rounds long numbers and drops duplicate names. A filter that would lose something that way
+//! is kept as a string instead of an object.
 
 use crate::filter::Filter;
 use crate::json::Json;
@@ -55,8 +56,9 @@ pub fn check(filter: &Value) -> Vec<(String, String)> {
     problems
 }
 
-/// The paths of `{}` inside a filter. JavaScript writes that for `{customer: undefined}`, and one
-/// customer would get the events of all.
+/// The paths of empty objects inside a filter, which match every object. They are usually a bug:
+/// JavaScript serialises `{customer: undefined}` as `{}`, so one customer would get everyone's
+/// events.
 fn empty_patterns(value: &Value, path: &str) -> Vec<String> {
     match value {
         Value::Array(list) => list

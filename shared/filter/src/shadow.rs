@@ -1,10 +1,11 @@
-//! When a built-in name, such as `method`, hides a field of the body.
+//! Detects when a built-in name shadows a field of the body. For example, `method=card` tests the
+//! HTTP method, although the user probably meant `body.method=card`.
 
 use crate::document::{Document, Value};
 use crate::field::Field;
 
-/// The field of the event's body that the built-in name at this position in a filter hides, such as
-/// `body.method` for `$and[1].method`.
+/// The body field that the built-in name at this position in a filter shadows, if the event has
+/// such a field. For the position `$and[1].method`, that is `body.method`.
 pub(crate) fn shadowed_field(position: &str, document: &Document) -> Option<String> {
     let path: Vec<&str> = position
         .split('.')
@@ -22,7 +23,8 @@ pub(crate) fn shadowed_field(position: &str, document: &Document) -> Option<Stri
     Field::name_in_body(&path)
 }
 
-/// Whether a path in an event leads to anything but a field of the body.
+/// Whether a path names a built-in part of the event, such as `method`, a header or the whole body,
+/// rather than a field inside the body.
 pub(crate) fn is_built_in(path: &[impl AsRef<str>]) -> bool {
     match path {
         [] => false,
@@ -31,8 +33,8 @@ pub(crate) fn is_built_in(path: &[impl AsRef<str>]) -> bool {
     }
 }
 
-/// Whether the name is `type` and the event has one. Many bodies repeat the event's type, so such a
-/// field alone is no sign of a mistake.
+/// Whether `name` is `type` and the event has a type. Many bodies repeat the event's type in a
+/// field `type`, so in this case the field alone doesn't suggest that the user meant `body.type`.
 pub(crate) fn is_own_type(name: &str, document: &Document) -> bool {
     name == "type" && document.root().member("type").is_some()
 }

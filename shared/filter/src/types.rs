@@ -21,8 +21,8 @@ impl WantedType<'_> {
     }
 }
 
-/// The types in a filter's conditions on `type`, except those that it excludes. The filter's limit
-/// of 16 levels bounds the recursion.
+/// The event types that a filter's conditions on `type` ask for. Types in a negation are left out.
+/// The filter's limit of 16 levels bounds the recursion.
 pub(crate) fn wanted(condition: &Condition) -> Vec<WantedType<'_>> {
     match condition {
         Condition::Object(members, others) => {

@@ -9,7 +9,7 @@ use std::fmt;
 pub struct SettingsError {
     /// The key path relative to the source, such as `verifier.signed`.
     pub key: String,
-    /// What is wrong, worded to follow the key.
+    /// What is wrong, worded so that it can follow the key, such as `must be a string`.
     pub message: String,
 }
 
@@ -22,8 +22,8 @@ impl SettingsError {
     }
 }
 
-/// Creates an error without a key, for the parser of a single value. The reader of the table adds
-/// the key.
+/// Creates an error with an empty key. The parser of a single value doesn't know the value's key,
+/// so its caller adds the key.
 impl<T: Into<String>> From<T> for SettingsError {
     fn from(message: T) -> Self {
         Self::new("", message)

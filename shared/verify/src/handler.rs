@@ -1,4 +1,5 @@
-//! What keeps a provider's library from accepting a genuine event that came through the relay.
+//! Advice for users whose handler checks webhooks with the provider's own library. That library can
+//! reject a genuine event that came through the relay, for example if the signature covers the URL.
 
 use crate::config::fields::ValidationReport;
 use crate::config::plan::{self, Table};
@@ -8,7 +9,7 @@ use crate::schemes::template::Template;
 use crate::{Preset, can_sign, preset};
 use serde_json::Value;
 
-/// What the users of every source with handshakes must know.
+/// The note that is shown for every provider that checks its URL with a handshake.
 pub const HANDSHAKE_NOTE: &str = "Ingest responds to the provider's check of the URL itself, so \
     your handler never gets that request. If your library waits for it before it accepts events, \
     turn that off.";
@@ -16,15 +17,16 @@ pub const HANDSHAKE_NOTE: &str = "Ingest responds to the provider's check of the
 /// Why a handler with the right secret can reject the provider's own signature.
 #[derive(Debug, Clone, Copy)]
 pub enum SignatureObstacle {
-    /// The signature covers the URL of ingest, or its path. Contains the preset that can sign for
-    /// the handler's URL, if there is one.
+    /// The signature covers ingest's URL or its path, not the handler's. Contains the preset with
+    /// which a subscription can sign for the handler's URL, if there is such a preset.
     Url(Option<Preset>),
-    /// The signed time is inside the body, which renewal never changes. The preset can sign again.
+    /// The signed time is inside the body, which renewal never changes, so late events keep their
+    /// old signature. Contains the preset with which a subscription can sign them again.
     TimeInBody(Preset),
 }
 
 impl SignatureObstacle {
-    /// Finds the obstacle of a `verifier` setting.
+    /// Finds the obstacle that handlers face with this `verifier` setting, if there is any.
     pub fn of(verifier: &Value) -> Option<Self> {
         let tables = plan::tables(verifier);
         if let Some(table) = tables.iter().find(|table| covers_url(table)) {
@@ -75,7 +77,8 @@ pub fn signs_url(verifier: &Value) -> bool {
     plan::tables(verifier).iter().any(covers_url)
 }
 
-/// Whether the provider signs the fields of a form, so that its library may reject other bodies.
+/// Whether the provider signs the fields of a form. If so, its library may reject a body that is
+/// not a form.
 pub fn signs_forms(verifier: &Value) -> bool {
     plan::tables(verifier).iter().any(covers_form)
 }

@@ -3,9 +3,8 @@
 // A source's `verifier` is a declarative scheme or the name of a preset, which is itself such a
 // scheme. It is compiled into a [`Verifier`] once, when the configuration is read.
 //
-// Callers rely on the order of checks: choice of the alternative, unsigned handshakes, presence,
-// format, signature, time. Time comes last, so that a forged request learns nothing about this
-// clock.
+// Callers rely on the order of checks, which the README lists. The time is checked last, so that a
+// forger learns nothing about this machine's clock.
 
 mod config;
 pub mod doctor;

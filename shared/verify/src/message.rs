@@ -14,7 +14,8 @@ pub struct Message<'a> {
     pub method: &'a str,
     /// The absolute URL that the receiver expects, for schemes that sign it.
     pub url: &'a str,
-    /// The headers that the request already has. A new signature takes the form of an earlier one.
+    /// The headers that the request already has. If they include a signature, the new signature
+    /// uses the same headers and format.
     pub headers: &'a [Header],
     /// The body to send. Some schemes replace it; see [`SigningChanges::body`].
     pub body: &'a [u8],
@@ -38,7 +39,7 @@ impl<'a> Message<'a> {
         })
     }
 
-    /// Whether the body is a form, even if it is URL-encoded and the content type doesn't say so.
+    /// Whether the body is a form. A body that looks URL-encoded counts, whatever its content type.
     pub(super) fn has_form(&self) -> bool {
         let is_url_encoded = self.body.first().is_some_and(u8::is_ascii_alphanumeric)
             && self.body.contains(&b'=')
@@ -63,7 +64,8 @@ pub struct SigningChanges {
     pub query: Vec<(String, String)>,
     /// The new body, for schemes that put the signature into it.
     pub body: Option<Vec<u8>>,
-    /// Headers of an earlier signature to remove. Includes the names in `headers`.
+    /// The headers to remove because they belong to an earlier signature. Includes the names in
+    /// `headers`.
     pub replaces: Vec<String>,
 }
 
@@ -126,8 +128,8 @@ impl SigningChanges {
         Ok(())
     }
 
-    /// Sets a value in those places of a list that the request already uses, or else in the
-    /// [`usual_places`].
+    /// Writes a value to each of the selectors' locations that the request already uses. If it uses
+    /// none of them, writes to the [`default_locations`].
     pub(super) fn put_all(
         &mut self,
         selectors: &[Selector],
@@ -194,7 +196,8 @@ impl SigningChanges {
         Ok(())
     }
 
-    /// Replaces the body with a form. Also sets the content type, without which no field is read.
+    /// Replaces the body with a URL-encoded form. Also sets the content type, because a receiver
+    /// reads no fields without it.
     pub(super) fn set_form(&mut self, pairs: &[form::Pair]) {
         let pieces: Vec<String> = pairs
             .iter()
@@ -206,8 +209,9 @@ impl SigningChanges {
     }
 }
 
-/// Where a new value goes: into one spelling of each header, because a receiver may read any of
-/// them. If the list has no headers, into its first place.
+/// Where to write a value that the request doesn't have yet: to every listed header, because a
+/// receiver may read any of them. If both `Name` and `X-Name` are listed, only `X-Name` is used. If
+/// no header is listed, the first selector is used.
 fn usual_places(selectors: &[Selector]) -> Vec<&Selector> {
     let mut places = Vec::new();
     for selector in selectors {
@@ -224,10 +228,11 @@ fn usual_places(selectors: &[Selector]) -> Vec<&Selector> {
     places
 }
 
-/// The same header with the prefix `X-`, if the list has that too.
+/// The header `X-<name>`, if the selectors include it.
 ///
-/// The two spellings belong to different generations of a provider's events. If Shopify's library
-/// finds a signature without the prefix, it requires all other headers of the newer generation.
+/// Signing prefers that spelling, because the two spellings belong to different generations of a
+/// provider's events. If Shopify's library finds a signature without the prefix, it requires all
+/// other headers of the newer generation.
 fn classic_spelling<'s>(name: &str, selectors: &'s [Selector]) -> Option<&'s str> {
     let prefixed = format!("x-{name}");
     selectors

@@ -38,14 +38,14 @@ pub struct Preset {
     pub title: &'static str,
     /// The preset that this one is an alias of.
     pub alias_of: Option<&'static str>,
-    /// Whether this is only another name for `alias_of`, and not another provider with the same
-    /// scheme.
+    /// Whether this preset is just another name for the provider `alias_of`. False if it is a
+    /// different provider that uses the same scheme.
     pub is_synonym: bool,
-    /// The provider's documentation for the value of `duplicates`.
+    /// A link to the provider's documentation that justifies the scheme's `duplicates` setting.
     pub duplicates_reference: Option<&'static str>,
     /// The methods besides POST and PUT with which the provider sends events. A method without a
-    /// body is listed only if the URL is signed, because its signature would otherwise fit every
-    /// query.
+    /// body, such as GET, is listed only if the URL is signed, because one signature would
+    /// otherwise be valid for every query.
     pub more_methods: &'static [String],
     /// Set if the provider tests a URL with deliberately wrong signatures.
     pub signature_check: Option<&'static SignatureCheck>,
@@ -57,7 +57,8 @@ pub struct Preset {
     pub summary: Option<&'static SummaryFields>,
 }
 
-/// The correctly signed request that comes with a provider's deliberately wrong signatures.
+/// Some providers test a URL with one correctly signed request and others with deliberately wrong
+/// signatures. This says how to recognize the correctly signed request.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SignatureCheck {
@@ -68,7 +69,7 @@ pub enum SignatureCheck {
 }
 
 impl SignatureCheck {
-    /// How long before or after that request the wrong signatures may arrive.
+    /// How long before or after the correctly signed request the wrong signatures may arrive.
     pub const WINDOW: Duration = Duration::from_secs(60);
 }
 
@@ -104,7 +105,7 @@ pub fn preset(name: &str) -> Option<Preset> {
     })
 }
 
-/// Says that there is no preset of this name, and what to write instead.
+/// The error message for an unknown preset, with a suggestion of what to write instead.
 pub fn unknown_preset(name: &str) -> String {
     let advice = advice(name)
         .unwrap_or_else(|| format!("see {REFERENCE} for all presets and for custom schemes"));
@@ -113,7 +114,7 @@ pub fn unknown_preset(name: &str) -> String {
 
 const REFERENCE: &str = "shared/docs/reference/verifiers.md";
 
-/// The Jaro-Winkler similarity, from 0 to 1, above which a name counts as a typo of a preset's.
+/// The Jaro-Winkler similarity, from 0 to 1, above which a name counts as a misspelled preset.
 const TYPO_SIMILARITY: f64 = 0.8;
 
 /// Suggests what to write instead of an unknown name of a preset or a type.
@@ -134,7 +135,8 @@ pub(crate) fn advice(name: &str) -> Option<String> {
     })
 }
 
-/// The preset with this word in its name or title, or else the one with the most similar name.
+/// The preset that has `input` as a word in its name or title, or else the preset with the most
+/// similar name.
 fn nearest(input: &str) -> Option<&'static str> {
     if let Some(preset) = preset(input) {
         return Some(preset.name);
@@ -197,7 +199,8 @@ pub struct Setup {
     pub search: Option<String>,
     /// The ordering key that suits most receivers.
     pub ordering: Option<OrderingSetup>,
-    /// Limits and common surprises. [`Preset::notes`] adds those that other fields imply.
+    /// The provider's limits and common surprises. [`Preset::notes`] adds further notes, which it
+    /// derives from other fields.
     #[serde(default)]
     pub(crate) notes: Vec<String>,
     /// The URL of the provider's documentation.
@@ -210,11 +213,11 @@ pub struct Setup {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProviderCli {
-    /// What it does, as the introduction to [`Self::forward_command`].
+    /// What the program does. This text is shown before [`Self::forward_command`].
     pub text: String,
-    /// The command that forwards events, up to the URL.
+    /// The command that forwards events, without the URL at its end.
     forward: String,
-    /// Where to find the secret with which it signs.
+    /// Where to find the secret with which the program signs.
     pub secret: String,
     /// A command that makes the provider send an event.
     pub trigger: String,
@@ -232,11 +235,11 @@ impl ProviderCli {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OrderingSetup {
-    /// The fields to read the key from. The first one that has a value counts.
+    /// The fields to read the key from. The first field that has a value is used.
     pub fields: Vec<String>,
     /// What the events with one key have in common, as a noun: `customer`.
     pub subject: String,
-    /// What the key is.
+    /// Describes the key to users.
     pub text: String,
 }
 
@@ -244,9 +247,9 @@ pub struct OrderingSetup {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SecretSetup {
-    /// Who creates it.
+    /// Who creates the secret.
     pub origin: SecretOrigin,
-    /// Where it is, and what it looks like.
+    /// Where to find the secret, and what it looks like.
     pub text: String,
 }
 
@@ -270,9 +273,9 @@ pub struct ExtraKey {
     pub name: String,
     /// What to set it to.
     pub text: String,
-    /// Where it belongs.
+    /// Whether the key belongs to the source or to its `verifier`.
     pub level: KeyLevel,
-    /// A value that the provider's page shows.
+    /// An example value, for the provider's page in our documentation.
     pub example: Value,
 }
 

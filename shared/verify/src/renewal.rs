@@ -1,5 +1,5 @@
-//! Renews the provider's signature of a stored event, for receivers that reject old ones. A new
-//! signature must not vouch for more than the old one did
+//! Renews the provider's signature of a stored event, for receivers that reject old signatures. A
+//! new signature must not vouch for more than the old one did
 //! (shared/docs/adr/0020-renewing-signatures.md).
 
 use crate::config::fields::ValidationReport;
@@ -24,11 +24,12 @@ pub struct Renewer {
     public_url_is_editable: bool,
 }
 
-/// What an export contains besides the settings.
+/// What the JSON from [`Renewer::export`] contains besides the [`VerifierSettings`].
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct ExportExtras {
-    /// The patterns of [`OpenTexts`]. The handshakes themselves are not exported.
+    /// The patterns of the texts that the source's handshakes sign for anybody ([`OpenTexts`]). The
+    /// handshakes themselves are not exported.
     open_texts: Vec<String>,
 }
 
@@ -109,7 +110,8 @@ impl Renewer {
             .map(|pattern| Regex::new(pattern).ok())
             .collect();
 
-        // If a pattern cannot be read, no scheme is safe to renew.
+        // If a pattern cannot be read, no scheme is safe to renew, because a signature from a
+        // handshake could no longer be recognized.
         let mut schemes = Vec::new();
         for table in &tables {
             if let Some(mut scheme) = Scheme::compile(table.fields(&report), &settings)
@@ -126,8 +128,9 @@ impl Renewer {
         }
     }
 
-    /// Finds the scheme with which one of the secrets has signed a request at `signed_at`. This is
-    /// for callers of [`Self::renew`] who don't have the id that ingest has stored.
+    /// Finds the scheme under which a request is validly signed, with `signed_at` as its signed
+    /// time. This is for callers of [`Self::renew`] who don't have the scheme's id, which ingest
+    /// stores with the event.
     pub fn passed_scheme(
         &self,
         request: &Request<'_>,
@@ -147,13 +150,13 @@ impl Renewer {
         None
     }
 
-    /// Signs a request again at `now`, with the secrets that made the old signature or, if none is
-    /// left, with the first one. With [`VerifierSettings::secrets_are_newest_first`], newer secrets
-    /// sign too, and come first.
+    /// Signs a request again at `now`, with the secrets that made the old signature. If none of
+    /// those is still configured, the first secret signs. With
+    /// [`VerifierSettings::secrets_are_newest_first`], newer secrets sign too, and come first.
     ///
-    /// The caller must know that the request has passed the scheme `id`. Returns `None` if there is
-    /// no such scheme, or if a handshake of the source would have made the old signature for
-    /// anybody.
+    /// The caller must know that the request was verified with the scheme `id`. Returns `None` if
+    /// there is no such scheme, or if anybody could have obtained the old signature from one of the
+    /// source's handshakes.
     pub fn renew(
         &self,
         id: i64,
@@ -173,8 +176,8 @@ impl Renewer {
         scheme.check.renew(&view, now)
     }
 
-    /// Signs a message of the relay itself with the first scheme. `message.url` is the path of the
-    /// source.
+    /// Signs a message that the relay has created itself, such as a test event, with the first
+    /// scheme. `message.url` is the path of the source.
     ///
     /// # Errors
     /// There is no scheme, or it cannot sign the message.

@@ -38,8 +38,9 @@ impl Preset {
         notes
     }
 
-    /// The settings of a source with this preset: `verifier`, and the extra keys for which
-    /// `entered` has a text. Commas or spaces separate the items of a list.
+    /// Builds the settings of a source with this preset: `verifier`, and the extra keys that the
+    /// user has filled in. `entered` returns the user's input for a key. Commas or spaces separate
+    /// the items of a list.
     pub fn source_settings<'a>(
         &self,
         entered: impl Fn(&str) -> Option<&'a str>,
@@ -80,8 +81,8 @@ impl ExtraKey {
 }
 
 impl Setup {
-    /// The key of the verifier whose value can be set as the secret, for a provider that has no
-    /// secret.
+    /// For a provider without a secret, the verifier's key whose value can be entered as the
+    /// source's secret instead, such as PayPal's `webhook_id`.
     pub fn key_in_place_of_secret(&self) -> Option<&ExtraKey> {
         if self.secret.is_some() {
             return None;
@@ -94,7 +95,8 @@ impl Setup {
         }
     }
 
-    /// Explains why this is probably not the secret. Quotes only the well-known prefix.
+    /// If the secret looks like another credential of the provider, returns a message that says so.
+    /// The message quotes only the well-known prefix.
     fn mistake(&self, secret: &Secret) -> Option<String> {
         let secret = secret.expose_secret().trim_start();
         let (what, prefix) = self.wrong_secrets.iter().find_map(|wrong| {
@@ -112,9 +114,9 @@ impl Setup {
     }
 }
 
-/// Finds secrets that look like another credential of the provider, such as an API key. Such a
-/// source rejects every request. [`crate::Verifier::compile`] includes these findings in its
-/// warnings.
+/// Finds secrets that look like another credential of the provider, such as an API key. A source
+/// with the wrong secret rejects every request, so [`crate::Verifier::compile`] includes these
+/// mistakes in its warnings.
 pub fn mistaken_secrets(settings: &VerifierSettings) -> Vec<SettingsError> {
     let report = ValidationReport::default();
     let mut mistakes = Vec::new();

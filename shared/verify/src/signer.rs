@@ -35,9 +35,9 @@ use serde_json::{Value, json};
 /// ```
 #[derive(Debug)]
 pub struct Signer {
-    /// Signs the requests that no alternative fits.
+    /// The default scheme, which signs a request if none of the `alternatives` fits it.
     scheme: Scheme,
-    /// The forms that the provider's requests can have, if there are several.
+    /// The provider's schemes if it has several, such as Mailgun's for JSON and for forms.
     alternatives: Vec<Scheme>,
     /// See [`Locations::scheme_headers`].
     scheme_headers: Vec<String>,
@@ -55,9 +55,9 @@ impl Signer {
         Self::rotating(verifier, std::slice::from_ref(secret))
     }
 
-    /// Signs during a rotation of secrets. `secrets` starts with the newest. Signs with all of them
-    /// if the scheme allows several signatures (see [`carries_several`]), otherwise only with the
-    /// oldest, which the receiver already has.
+    /// Creates a signer for a rotation of secrets. `secrets` starts with the newest. If the scheme
+    /// allows several signatures (see [`allows_several_signatures`]), all secrets sign. Otherwise
+    /// only the oldest signs, because the receiver already has that secret.
     ///
     /// # Errors
     /// As [`Self::new`].
@@ -77,7 +77,8 @@ impl Signer {
         })
     }
 
-    /// Creates a signer whose requests the verifier for the same settings accepts.
+    /// Creates a signer from a source's settings. A verifier with the same settings accepts the
+    /// requests that it signs.
     ///
     /// # Errors
     /// As [`Self::new`], and when there is no secret.
@@ -100,7 +101,7 @@ impl Signer {
         };
 
         let sha1_scheme = match (&scheme, sha1_table(&table)) {
-            // The table has the same errors as the first, so they are not reported again.
+            // This table is a variant of the main table, whose errors are already reported.
             (Some(_), Some(table)) => {
                 Scheme::compile(table.fields(&ValidationReport::default()), settings)
             }
@@ -119,8 +120,8 @@ impl Signer {
         }
     }
 
-    /// Returns the changes that make the request valid. A request that was signed before keeps its
-    /// form.
+    /// Returns the changes that give the request a valid signature. If the request was signed
+    /// before, the new signature has the same format.
     ///
     /// # Errors
     /// When the scheme cannot sign a body of this format.
@@ -132,9 +133,10 @@ impl Signer {
         Ok(changes)
     }
 
-    /// Whether events of a source with these locations can already be in this signer's format.
+    /// Whether a source's events may already be signed in this signer's format, judging by the
+    /// headers that the source's schemes read.
     ///
-    /// They cannot if the source is known to use another scheme, even if it shares some headers.
+    /// False if the source is known to use another scheme, even one that shares some headers.
     pub fn fits(&self, source: &Locations) -> bool {
         let known = &source.scheme_headers;
         known.is_empty() || self.scheme_headers.iter().all(|name| known.contains(name))
@@ -148,21 +150,22 @@ impl Signer {
             .event_type(&view)
     }
 
-    /// The alternative whose signature a request has.
+    /// The alternative in whose format the request is already signed, if any.
     fn used_alternative(&self, view: &RequestView<'_>) -> Option<&Scheme> {
         self.alternatives
             .iter()
             .find(|scheme| scheme.applies(view) == Ok(true) && scheme.check.recognizes(view))
     }
 
-    /// The alternative that has signed the message before, or else one that suits its body.
+    /// The scheme to sign with: the alternative in whose format the message is already signed, or
+    /// else an alternative that suits its body.
     fn scheme_for(&self, message: &Message<'_>) -> &Scheme {
         let view = message.view();
         if let Some(scheme) = self.used_alternative(&view) {
             return scheme;
         }
 
-        // A form may need an alternative that can write into it, as Mailgun's do.
+        // A form body may need an alternative that can write into forms, as with Mailgun.
         self.alternatives
             .iter()
             .filter(|scheme| scheme.applies(&view) == Ok(true))
@@ -173,14 +176,14 @@ impl Signer {
 
 /// Compiles the alternatives of a verifier that has several.
 ///
-/// They must have the type of the `usual` table, so that no request can make a signer send the
-/// secret itself in place of a signature.
+/// Keeps only alternatives with the same type as the `usual` table. Otherwise a crafted request
+/// could select a `token` scheme, and make the signer send the secret itself.
 fn compile_alternatives(settings: &VerifierSettings, usual: &Table) -> Vec<Scheme> {
-    let Ok(plan) = plan::resolve(&settings.verifier) else {
+    let Ok(tree) = plan::resolve(&settings.verifier) else {
         return Vec::new();
     };
-    let tables = plan.leaves();
-    if tables.len() == 1 || matches!(plan, SchemeTree::All(_)) {
+    let tables = tree.leaves();
+    if tables.len() == 1 || matches!(tree, SchemeTree::All(_)) {
         return Vec::new();
     }
 
@@ -202,8 +205,8 @@ fn compile_alternatives(settings: &VerifierSettings, usual: &Table) -> Vec<Schem
 
 /// For GitHub's scheme, the table of the older header `X-Hub-Signature`.
 ///
-/// GitHub and Meta send both headers, and some handlers, such as Buildbot, check only this one. It
-/// is only for signing: no verifier accepts it in place of SHA-256.
+/// GitHub and Meta send both headers, and some handlers, such as Buildbot, check only the older
+/// header. The table is used only for signing: no verifier accepts it in place of SHA-256.
 fn sha1_table(table: &Table) -> Option<Table> {
     let has = |key: &str, value: Value| table.map.get(key) == Some(&value);
     let is_github = has("type", json!("hmac"))
@@ -223,11 +226,11 @@ fn sha1_table(table: &Table) -> Option<Table> {
     Some(table)
 }
 
-/// The table to sign with. Of several alternatives, prefers one without `only_if`, which applies to
-/// every request.
+/// The table (the settings of one scheme) to sign with. Prefers an alternative without `only_if`,
+/// because such an alternative applies to every request.
 fn signing_table(verifier: &Value) -> Result<Table, SettingsError> {
-    let plan = plan::resolve(verifier)?;
-    let table = plan
+    let tree = plan::resolve(verifier)?;
+    let table = tree
         .leaves()
         .into_iter()
         .min_by_key(|table| table.map.contains_key("only_if"))

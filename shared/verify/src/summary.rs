@@ -1,4 +1,5 @@
-//! What an event is about, in a few words: the `summary` of a preset in `presets.json`.
+//! Summarizes an event in a few words, such as its customer and amount. The `summary` of a preset
+//! in `presets.json` says which fields to use.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -20,10 +21,12 @@ const THREE_DECIMALS: [&str; 7] = ["BHD", "IQD", "JOD", "KWD", "LYD", "OMR", "TN
 pub struct SummaryFields {
     /// The field that completes the event type, as `opened` completes `pull_request`.
     action: Option<String>,
-    /// Each fact is a list of alternatives. The first one whose fields all have a value counts.
+    /// The values to show. Each has a list of alternatives, and the first alternative whose fields
+    /// are all present is used.
     facts: Vec<Vec<Fact>>,
-    /// For the event types that are about only a part of their object's amount, such as a refund:
-    /// the alternatives that replace those of the last fact. If none counts, no amount is shown.
+    /// For event types that concern only part of their object's amount, such as a refund, these
+    /// alternatives replace the last entry of `facts`. If none of them is present, no amount is
+    /// shown.
     #[serde(default)]
     amount_by_type: BTreeMap<String, Vec<Fact>>,
     /// The currencies for which the provider differs from ISO 4217, each with its number of

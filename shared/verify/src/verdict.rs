@@ -41,13 +41,13 @@ pub struct VerifiedEvent {
     /// What identifies the event. `None` if the scheme cannot tell a retry from another event with
     /// the same body.
     pub dedupe: Option<Dedupe>,
-    /// For how long a request with the same `dedupe` must count as a duplicate, whatever the
-    /// caller's own window is. Set if a reader could otherwise use the signature again. It covers
-    /// the time in which the signature is valid.
+    /// The minimum time for which a request with the same `dedupe` must count as a duplicate, even
+    /// if the source's `dedupe_window` is shorter. Set if somebody who can read events could
+    /// otherwise reuse the signature. It lasts at least as long as the signature is valid.
     pub min_dedupe_window: Option<Duration>,
     /// How to treat another request with the same id.
     pub duplicate_policy: DuplicatePolicy,
-    /// Whether a person is waiting for the response, so that the request is useless later.
+    /// Whether a person is waiting for the response, which makes a late delivery useless.
     pub is_interaction: bool,
     /// The [`super::Renewable::id`] of the scheme that the request has passed, if its signature can
     /// be renewed.
@@ -61,13 +61,13 @@ pub enum DuplicatePolicy {
     /// events.
     #[default]
     SameBody,
-    /// A duplicate even if the body differs, because the provider counts its attempts there.
+    /// A duplicate even if the body differs, because the provider counts its attempts in the body.
     AnyBody,
-    /// As [`Self::SameBody`]. The provider never retries on its own, so somebody requested a late
-    /// duplicate.
+    /// As [`Self::SameBody`], but the provider never retries on its own. A late duplicate therefore
+    /// means that somebody asked for a redelivery.
     Redelivery,
-    /// The id does not count, because it is not signed. The body without its signed time identifies
-    /// an event (shared/docs/adr/0035-late-retries.md).
+    /// The id is ignored, because it is not signed. Instead, the body without its signed time
+    /// identifies the event (shared/docs/adr/0035-late-retries.md).
     SignedBody,
 }
 
@@ -109,7 +109,7 @@ pub enum Dedupe {
 impl Dedupe {
     /// Computes the key that an event shares with its duplicates.
     ///
-    /// The key is SHA-256 of the kind and its parts. Each part has a length prefix, so that
+    /// The key is SHA-256 of the variant's name and values. Each value has a length prefix, so that
     /// different lists never have the same key.
     pub fn key(&self, duplicate_policy: DuplicatePolicy, body_sha256: &[u8; 32]) -> [u8; 32] {
         let mut parts: Vec<&[u8]> = match self {
@@ -175,7 +175,8 @@ pub struct Rejection {
     pub handshake: Option<&'static str>,
     /// `exp`, `nbf` or `iat`, if the request's token was rejected for that claim.
     pub lifetime_claim: Option<&'static str>,
-    /// What to do, in full sentences, if the check knows the cause. The doctor then tries nothing.
+    /// What the user should do, in full sentences, if the check knows the cause. The
+    /// [`doctor`](crate::doctor) then reports this advice instead of searching for a cause.
     pub advice: Option<&'static str>,
 }
 
@@ -271,8 +272,8 @@ impl Reason {
 /// Longest id or event type that is stored unchanged, in bytes.
 const MAX_TEXT_BYTES: usize = 255;
 
-/// Returns an id unchanged if it is short and printable, otherwise a digest of it. So any id can be
-/// stored, shown and compared.
+/// Returns an id unchanged if it is short and printable, and otherwise its digest, so that any id
+/// can be stored, shown and compared.
 pub(super) fn id_text(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) if text.len() <= MAX_TEXT_BYTES && !text.chars().any(char::is_control) => {
@@ -293,13 +294,14 @@ pub(super) fn type_text(bytes: &[u8]) -> Option<String> {
     Some(text)
 }
 
-/// The longest list of a batch's types. All types that HubSpot has need a quarter of it.
+/// The maximum length of the joined event types of a batch. A list of all of HubSpot's types needs
+/// a quarter of this.
 const MAX_TYPES_BYTES: usize = 4096;
 
 /// The separator of a batch's types (shared/docs/reference/filters.md, "Batches").
 const TYPE_SEPARATOR: &str = ", ";
 
-/// Joins the different types of a batch's items, in their order.
+/// Joins the distinct event types of a batch's items, in order of appearance.
 pub(super) fn types_text(items: &[impl AsRef<[u8]>]) -> Option<String> {
     let mut types = Vec::new();
     let mut bytes = 0;
@@ -324,11 +326,11 @@ pub struct SchemeSummary {
     /// Whether the body is protected, by this alternative or by another check that must also
     /// succeed.
     pub body_protected: bool,
-    /// Whether a signature is valid for every body. It then identifies no event.
+    /// Whether a signature is valid for every body, and so cannot identify an event.
     pub is_reusable: bool,
-    /// As `body_protected`, for the timestamp.
+    /// Whether the timestamp is signed, in this alternative or in another required check.
     pub time_protected: bool,
-    /// As `body_protected`, for a limit on the age.
+    /// Whether the request's age is limited, by this alternative or by another required check.
     pub age_protected: bool,
     /// The maximum age in seconds. `None` if there is no limit or no timestamp.
     pub max_age: Option<i64>,
@@ -337,14 +339,15 @@ pub struct SchemeSummary {
     /// The event type's selectors, if events with the same id but different types are different
     /// events.
     pub id_event_type: Vec<String>,
-    /// Where the event's version is, if requests with one id can differ in that.
+    /// The selectors of the event's version, if the provider can send one event in several
+    /// versions.
     pub version: Vec<String>,
     /// How to treat another request with the same id.
     pub duplicate_policy: DuplicatePolicy,
     /// Whether equal bodies are duplicates if there is no id.
     pub unique_bodies: bool,
-    /// Whether the id is a one-time token, so that a second request with it is a duplicate while
-    /// its signature is valid.
+    /// Whether the id is a one-time token, as Mailgun's is. A second request with the same token
+    /// counts as a duplicate for as long as the signature is valid.
     pub has_one_time_token: bool,
     /// Whether requests are accepted for longer than `stale_after`. Duplicates are then detected at
     /// least while a signature is valid.

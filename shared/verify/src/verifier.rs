@@ -1,4 +1,7 @@
-//! The compiled verification of a source.
+//! Compiles a source's settings into a [`Verifier`], which checks the source's requests.
+//!
+//! A verifier has one or more *schemes*, each of which is one way to authenticate a request. A
+//! *table* is the settings of one scheme, before they are compiled.
 
 use crate::SettingsError;
 use crate::config::fields::{Fields, ValidationReport};
@@ -29,7 +32,7 @@ pub struct Verifier {
     needs_secret: bool,
 }
 
-/// A verifier, and warnings for its owner.
+/// A verifier, and warnings about the settings that it was compiled from.
 #[derive(Debug)]
 pub struct CompiledVerifier {
     /// The verifier for the source's requests.
@@ -45,9 +48,9 @@ impl Verifier {
     /// # Errors
     /// All errors in the settings, each with its key path relative to the source.
     pub fn compile(settings: &VerifierSettings) -> Result<CompiledVerifier, Vec<SettingsError>> {
-        let plan = plan::resolve(&settings.verifier).map_err(|error| vec![error])?;
+        let tree = plan::resolve(&settings.verifier).map_err(|error| vec![error])?;
         let report = ValidationReport::default();
-        let tables = plan.leaves();
+        let tables = tree.leaves();
         let preset = tables.iter().find_map(|table| table.preset);
 
         let ack = response_tables("ack", &tables, settings.ack.as_ref(), &report)
@@ -55,7 +58,7 @@ impl Verifier {
         let reject = response_tables("reject", &tables, settings.reject.as_ref(), &report)
             .fold(Reject::DEFAULT, Reject::read);
         let body_size_limit = read_body_size_limit(&tables, &report);
-        let schemes = plan.convert(&|table| Scheme::compile(table.fields(&report), settings));
+        let schemes = tree.convert(&|table| Scheme::compile(table.fields(&report), settings));
 
         let needs_secret = report.needs_secret.get();
         let (errors, mut warnings) = report.into_parts();
@@ -215,7 +218,7 @@ impl Verifier {
     }
 }
 
-/// Starts to read the first table that has this key.
+/// The fields of the first table that has this key.
 fn table_with<'a>(
     key: &str,
     tables: &[&'a Table],
@@ -225,8 +228,8 @@ fn table_with<'a>(
     Some(table.fields(report))
 }
 
-/// The tables that describe the response under this key: the scheme's, and then the source's,
-/// which overrides it key by key.
+/// The settings of the response `key` (`ack` or `reject`), in the order in which they apply: first
+/// the scheme's, then the source's, which override them key by key.
 fn response_tables<'a>(
     key: &str,
     tables: &[&'a Table],
@@ -259,7 +262,8 @@ fn explain_errors(
 }
 
 impl SchemeTree<Scheme> {
-    /// Gives each scheme the open texts of all schemes, because they can share a secret.
+    /// Tells each scheme which texts the handshakes of all schemes sign for anybody
+    /// ([`OpenTexts`]), because the schemes can share a secret.
     fn share_open_texts(&mut self) {
         let open_texts =
             OpenTexts::union(self.leaves().into_iter().map(|scheme| &scheme.open_texts));
@@ -355,7 +359,7 @@ fn first_applicable(
             return Ok(verdict);
         }
 
-        // A single scheme reports on its own what is missing.
+        // If there is only one scheme, let it report what is missing.
         if schemes.len() == 1 || scheme.check.is_present(view)? {
             return Ok(scheme.verify(view, now));
         }
@@ -446,7 +450,7 @@ fn progress(rejection: &Rejection) -> u8 {
     }
 }
 
-/// The HTTP methods that carry the events of a source that lists none itself.
+/// The HTTP methods that a source accepts events with, unless it configures its own list.
 pub fn default_methods(verifier: &Value) -> Vec<String> {
     let presets = plan::tables(verifier)
         .into_iter()
@@ -460,15 +464,16 @@ pub fn default_methods(verifier: &Value) -> Vec<String> {
         .collect()
 }
 
-/// From what age a handler would reject a source's events. `None` means no limit. It is the age
-/// that verification accepts, unless the scheme has a shorter `stale_after`. Needs no secrets.
+/// The age from which a source's events are stale, because a handler would reject their signed
+/// time. `None` means no limit. This is the maximum age that verification accepts, unless the
+/// scheme has a shorter `stale_after`. Needs no secrets.
 ///
 /// # Errors
 /// When the verifier cannot be resolved to tables, or a `timestamp` in it cannot be read.
 pub fn stale_after(settings: &VerifierSettings) -> Result<Option<Duration>, SettingsError> {
-    let plan = plan::resolve(&settings.verifier)?;
+    let tree = plan::resolve(&settings.verifier)?;
     let report = ValidationReport::default();
-    let limit = age_limit(&plan, settings, &report).flatten();
+    let limit = age_limit(&tree, settings, &report).flatten();
 
     let (errors, _warnings) = report.into_parts();
     match errors.into_iter().next() {
@@ -477,15 +482,15 @@ pub fn stale_after(settings: &VerifierSettings) -> Result<Option<Duration>, Sett
     }
 }
 
-/// The [`stale_after`] of a plan. The outer `None` means that it reads no time, the inner one that
-/// it has no limit.
+/// The [`stale_after`] of a tree of schemes. `None` if no scheme reads a time, and `Some(None)` if
+/// the time has no limit.
 fn age_limit(
-    plan: &SchemeTree<Table>,
+    tree: &SchemeTree<Table>,
     settings: &VerifierSettings,
     report: &ValidationReport,
 ) -> Option<Option<time::Duration>> {
     let part_limit = |part: &SchemeTree<Table>| age_limit(part, settings, report);
-    match plan {
+    match tree {
         SchemeTree::FirstOf(tables) => tables
             .iter()
             .filter(|table| time_rule::reads_time(&table.map))
@@ -506,8 +511,8 @@ fn looser(a: Option<time::Duration>, b: Option<time::Duration>) -> Option<time::
     Some(a?.max(b?))
 }
 
-/// The URL to enter at the provider: the one in the verifier's tables, or else the source's, or
-/// else the relay's followed by `path`. `None` if no URL is configured.
+/// The URL to enter at the provider. This is the verifier's `url`, or else the source's
+/// `public_url`, or else the relay's URL followed by `path`. `None` if no URL is configured.
 pub fn public_address(settings: &VerifierSettings, path: &str) -> Option<String> {
     let tables = plan::tables(&settings.verifier);
     let table = tables

@@ -25,15 +25,16 @@ pub const MAX_BODY_SIZE_ADVICE: &str = "Provide more memory, and raise `HOOKS_MA
 /// The settings in the section `ingest`.
 #[derive(Debug, Clone, Copy)]
 pub struct IngestSettings {
-    /// The connections that store events, 1 to 64.
+    /// The number of writers, each of which stores events on its own database connection. 1 to 64.
     pub writers: usize,
-    /// The connections that one process opens at most.
+    /// The most database connections that one process opens.
     pub max_connections: u32,
-    /// The bytes of request bodies in memory, at least 1 MiB.
+    /// The memory for all request bodies together, in bytes. At least 1 MiB.
     pub byte_budget: u64,
     /// How long a request waits for the database before it gets 503, at least 100 ms.
     pub commit_deadline: Duration,
-    /// How long a webhook is held after its 503, at least 1 s. None if holding is off.
+    /// How long ingest keeps a webhook in memory after its 503, and still tries to store it. At
+    /// least 1 s, or None if this is switched off.
     pub hold_for: Option<Duration>,
 }
 

@@ -1,6 +1,6 @@
-//! The cookie names that belong to the inspector. Browsers send its cookies to every path and port
-//! of its host, so also to ingest. The inspector sets no other names, and ingest stores none of
-//! these.
+//! The cookie names that are reserved for the inspector. Browsers send the inspector's cookies to
+//! every path and port of its host, so ingest can receive them too. The inspector therefore uses
+//! only these names, and ingest never stores a cookie that has one of them.
 
 use hooks_verify::Header;
 
@@ -18,8 +18,8 @@ pub fn is_reserved(cookie: &[u8]) -> bool {
     names.any(|name| name.starts_with(PREFIX.as_bytes()))
 }
 
-/// Removes the inspector's cookies from the `Cookie` headers, and a header that had no others. The
-/// other cookies keep their bytes and their order.
+/// Removes the inspector's cookies from the `Cookie` headers, and drops any header that is then
+/// empty. The other cookies keep their bytes and their order.
 pub fn remove_reserved(headers: &mut Vec<Header>) {
     headers.retain_mut(|(name, value)| {
         let cookies = || value.split(|byte| *byte == b';');

@@ -9,6 +9,7 @@ pub mod store_problems;
 
 use std::time::Duration;
 
-/// How long a handshake is accepted after a source was added or an operator has allowed it: just
-/// long enough to start it at the provider. Anyone who sends a handshake first controls the source.
+/// How long a source accepts a handshake that sets its secret, counted from when the source was
+/// added or an operator allowed the handshake. This is just long enough to start the handshake at
+/// the provider, because whoever sends the first one controls the source.
 pub const HANDSHAKE_WINDOW: Duration = Duration::from_secs(600);

@@ -44,7 +44,8 @@ impl StoreProblem {
         name.parse().unwrap_or(Self::Rejected)
     }
 
-    /// Whether it also keeps running services from reporting that they are alive.
+    /// Whether the problem blocks every write, so that running services can't even record their
+    /// heartbeats.
     pub fn stops_all_writes(self) -> bool {
         matches!(self, Self::ReadOnly | Self::NoStandby | Self::DiskFull)
     }
@@ -65,8 +66,8 @@ impl StoreProblem {
         }
     }
 
-    /// Says what an operator can do, in full sentences. No remedy may need a restart of ingest, as a
-    /// new URL would.
+    /// Says what an operator can do, in full sentences. A restart of ingest would lose the held
+    /// webhooks, so no advice may require one, as changing the database URL would.
     pub fn advice(self) -> String {
         let remedy = match self {
             Self::Unreachable => {

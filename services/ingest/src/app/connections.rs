@@ -4,8 +4,8 @@ use hooks_core::db::{self, ConnectionOptions, Pool, Target};
 use hooks_ingest_api::config::IngestSettings;
 use std::time::Duration;
 
-/// The connections outside writers and pools: one for NOTIFY, and one for recovery, which a reload
-/// can switch on.
+/// The connections outside writers and pools: one for NOTIFY, and one for recovery. The latter is
+/// always reserved, because a reload can switch recovery on.
 const FIXED_CONNECTIONS: u32 = 2;
 /// The connections that the four pools need together if they are separate.
 const SEPARATE_POOL_CONNECTIONS: u32 = 7;
@@ -15,7 +15,8 @@ const CONNECTION_WAIT: Duration = Duration::from_secs(3);
 /// The number of writers, and the pools for all other work.
 ///
 /// The pools are separate if there are enough connections, so that a flood of rejected requests or
-/// invalid tokens delays nothing else. Otherwise they are all the same pool. Writers never share.
+/// invalid tokens delays nothing else. Otherwise they are all the same pool. Each writer always has
+/// its own connection.
 #[derive(Debug)]
 pub struct Connections {
     pub writers: usize,

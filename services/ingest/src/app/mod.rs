@@ -45,15 +45,16 @@ use tokio_util::task::TaskTracker;
 
 const ABOUT: &str =
     "This is the ingest service of hooks. Providers send webhooks to /ingest/<source>.\n";
-/// How long a starting process leaves requests waiting for the managed sources. GitHub waits 10 s.
+/// How long a starting process lets requests wait while it loads the managed sources. This must
+/// stay well below the 10 s after which GitHub gives up.
 const FIRST_LOAD_WAIT: Duration = Duration::from_secs(3);
 /// How long open requests may take after SIGTERM.
 const DRAIN_SECONDS: u64 = 20;
 /// How long after SIGTERM ingest tries to store held webhooks. A failover with Patroni takes about
 /// 30 s. The grace periods in `deploy/` and `docker-compose.yml` are longer.
 const HELD_DRAIN_SECONDS: u64 = 120;
-/// The minimum memory for connections without a verified request: about 5,000 idle ones, or 2,000
-/// that upload.
+/// The minimum memory for connections without a verified request. It is enough for about 5,000 idle
+/// connections, or 2,000 that are uploading.
 const MIN_UNVERIFIED_BYTES: u64 = 128 << 20;
 
 /// The running service.
@@ -214,8 +215,9 @@ pub async fn build(
     let stop_recovery = CancellationToken::new().drop_guard();
     recover::start(direct, ingest.clone(), stop_recovery.token().clone())?;
 
-    // A proxy sends its waiting webhooks as soon as the port opens. Those of a managed source that
-    // is not loaded yet would get 503, and some providers never retry. The kernel queues them.
+    // A proxy sends its waiting webhooks as soon as the port opens. Webhooks for a managed source
+    // that isn't loaded yet would get 503, and some providers never retry. So wait for the sources
+    // before serving, while the kernel queues the connections.
     let _ = timeout(FIRST_LOAD_WAIT, sources_loaded.notified()).await;
 
     let probes = web::Data::new(ProxyProbes::default());
@@ -249,8 +251,9 @@ fn duplicates_level() -> Level {
     }
 }
 
-/// Applies each change of the sources. Its revision is reported only when the heads exist, because
-/// `subscriptions add` needs them. The result is notified when the managed sources are loaded.
+/// Applies each change of the sources. The new revision is reported only once the sources' heads
+/// exist, because `subscriptions add` needs them. The returned `Notify` fires when the managed
+/// sources are loaded.
 fn follow_sources(
     runtime: &mut ServiceRuntime,
     live: &LiveSources,
@@ -298,7 +301,8 @@ fn serve(
             .app_data(probes.clone())
             // For `hooksctl doctor` behind a proxy. No source's name begins with `_`.
             .route("/ingest/_healthz", web::get().to(healthz))
-            // A pattern for the source would cost a regular expression per request.
+            // Not `/ingest/{source}`, because actix would run a regular expression for each
+            // request.
             .service(web::scope("/ingest").default_service(web::to(webhook::ingest)))
             .route("/", web::get().to(async || ABOUT))
             .route("/healthz", web::get().to(healthz))
@@ -317,8 +321,8 @@ async fn healthz(ingest: web::Data<Ingest>) -> impl Responder {
     }
 }
 
-/// Gives the database more time to return if webhooks are held. A developer does not want to wait
-/// for that.
+/// Delays the shutdown while webhooks are held, to give the database time to come back. This is
+/// skipped in development, where nobody wants to wait for it.
 async fn wait_for_held_webhooks(holdable: &TaskTracker, stopping_since: Instant) {
     if holdable.is_empty() || is_development(&|name| std::env::var(name).ok()) {
         return;
@@ -374,7 +378,8 @@ impl service::RunningService for Running {
         self.runtime.readiness.stop();
         self.probes.close().await;
 
-        // Recovery and the server own the last clones of `WriterPool`.
+        // Stop recovery and the server first, because the writers run until those have dropped
+        // their clones of `WriterPool`.
         self.stop_recovery.token().cancel();
         self.server.stop().await;
         self.writer_task.stop(stopping_since).await;

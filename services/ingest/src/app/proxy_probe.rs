@@ -1,8 +1,8 @@
 //! Handles `HEAD /healthz`. Our Caddyfile sends this probe before it forwards a webhook.
 //!
-//! A proxy cannot repeat a webhook that it has sent just as ingest closes the connection. It can
-//! repeat this request. So a stopping process first fails the probes, and keeps its port open for
-//! the webhooks that have passed theirs.
+//! If ingest closes a connection just as the proxy sends a webhook, the proxy can't retry that
+//! webhook, but it can retry a probe. So a stopping process first fails all new probes, and keeps
+//! its port open for the webhooks whose probes have already passed.
 
 use actix_web::web::Data;
 use actix_web::{HttpRequest, HttpResponse};
@@ -25,7 +25,7 @@ struct State {
 }
 
 impl ProxyProbes {
-    /// Fails all further probes, and waits for the webhook of the last one.
+    /// Fails all further probes, and waits for the webhook that follows the last successful probe.
     pub async fn close(&self) {
         self.0.lock().is_closed = true;
 

@@ -11,8 +11,9 @@ use tokio::time::{Instant, timeout_at};
 /// Time allowed for a body, plus one second for every [`BYTES_PER_SECOND`] received.
 const GRACE: Duration = Duration::from_secs(10);
 const BYTES_PER_SECOND: u64 = 64 * 1024;
-/// Larger bodies get their memory from the kernel. The heap is faster, but a buffer that grows
-/// there is copied, and the allocator keeps what was freed. Uploads then took twice the budget.
+/// Larger bodies are kept in memory mapped from the kernel. The heap is faster, but a growing
+/// buffer is copied there, and the allocator keeps the freed memory, so uploads would use twice the
+/// budget.
 const MAX_HEAP_BYTES: usize = 128 << 10;
 
 /// Why a body could not be read.
@@ -138,7 +139,8 @@ fn map_pages(length: usize) -> Result<MmapMut, Cut> {
             Cut
         })?;
 
-    // A huge page would take 2 MiB for the first byte. A kernel without them returns an error.
+    // Turn off huge pages, which would take 2 MiB for the first byte. The error is ignored, because
+    // it just means that the kernel has no huge pages.
     #[cfg(target_os = "linux")]
     let _ = pages.advise(memmap2::Advice::NoHugePage);
     Ok(pages)

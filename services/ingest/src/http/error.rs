@@ -68,8 +68,8 @@ pub enum IngestError {
     Unavailable,
 }
 
-/// What a request with a method that the source does not accept is probably for. It changes only
-/// the advice for operators, never the response.
+/// The likely purpose of a request whose method the source doesn't accept. It affects only the
+/// advice for operators, never the response.
 #[derive(Debug, Clone, Copy)]
 pub enum Purpose {
     /// A browser asks whether a web page may send a request (CORS).
@@ -115,9 +115,10 @@ impl IngestError {
 
     /// Explains what happened and what to do, for the list of rejected requests.
     ///
-    /// Returns `None` for a failed verification, which the doctor explains, and for errors that
-    /// cannot be listed, because the source or the database is missing. `is_limit_lowered` says
-    /// whether the source accepts smaller bodies than its settings allow.
+    /// Returns `None` for a failed verification, which `hooks_verify::doctor` explains, and for
+    /// errors that can't be listed because the source or the database is missing.
+    /// `is_limit_lowered` says whether the process's body size limit is lower than the source's
+    /// own.
     pub fn advice(&self, is_limit_lowered: bool) -> Option<String> {
         let advice = match self {
             IngestError::UnknownSource

@@ -1,5 +1,5 @@
-//! Requests to providers, to fetch keys and confirm subscriptions. The verifier has already checked
-//! the host, or has it from `hooks.yaml`.
+//! Sends requests to providers, to fetch their keys and confirm subscriptions. The host is not
+//! checked here, because the verifier has either checked it or taken it from `hooks.yaml`.
 
 use hooks_core::net::https;
 use hooks_core::service::StartError;

@@ -1,11 +1,12 @@
-//! Chooses the head to store: the raw one if it agrees with what actix parsed, otherwise the parsed
-//! one.
+//! Chooses which version of a request's *head* (its request line and headers) to store. The raw
+//! head keeps the headers' order and spelling, so it is preferred if it agrees with what actix
+//! parsed.
 
 use hooks_core::server::MAX_HEADERS;
 use hooks_ingest_api::cookies;
 use hooks_verify::Header;
 
-/// The head as actix parsed it. Verification uses only this one.
+/// The head as actix parsed it. Verification uses only this version.
 #[derive(Debug)]
 pub struct ParsedHead<'a> {
     pub method: &'a str,

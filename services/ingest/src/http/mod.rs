@@ -1,5 +1,5 @@
-//! HTTP without any state of the service: heads, bodies, error responses, and requests to
-//! providers.
+//! HTTP helpers that don't depend on the service's state: request headers and bodies, error
+//! responses, and requests to providers.
 
 pub(crate) mod body;
 pub(crate) mod error;

@@ -1,7 +1,7 @@
 //! Records the requests that the HTTP server rejects before any route sees them.
 //!
-//! Credentials can't be masked reliably in a head that doesn't parse, so only the method and the
-//! source's path are kept.
+//! Credentials can't be masked reliably if a request's *head* (its request line and headers)
+//! doesn't parse, so only the method and the source's path are kept.
 
 use crate::http::head::CapturedHead;
 use crate::intake::response::REJECTED_LINES;
@@ -29,7 +29,7 @@ impl Ingest {
             return;
         };
 
-        // Scanners send malformed requests too, and must not raise a problem.
+        // Scanners send malformed requests too. Count those as strays, so that they cause no alert.
         let sender = if source.methods.iter().any(|method| method == line.method) {
             source.provider_headers.sender(&header_names(head), None)
         } else {
@@ -103,7 +103,8 @@ impl<'a> RequestLine<'a> {
     }
 }
 
-/// The first headers of a head, without values. A source recognises its provider by their names.
+/// The names of the first `MAX_HEADERS` headers, with empty values. The names are enough to tell
+/// whether a request seems to come from the source's provider.
 fn header_names(head: &[u8]) -> HeaderMap {
     let mut headers = HeaderMap::new();
     for line in head.split(|byte| *byte == b'\n').skip(1).take(MAX_HEADERS) {

@@ -1,5 +1,5 @@
-//! The last step of both routes: turns a result into a response, and records the requests that were
-//! not accepted.
+//! The last step of `/ingest` and `/publish`: turns a result into a response, and records the
+//! requests that were not accepted.
 
 use crate::http::error::IngestError;
 use crate::intake::request::{IncomingRequest, content_length};
@@ -18,7 +18,8 @@ use log::Level;
 use std::sync::Arc;
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
-/// The `source` label of requests for unknown sources. Anybody can choose their names.
+/// The `source` label of requests for unknown sources. Their names are not used, because anybody
+/// could then create any number of metric series.
 const UNKNOWN_SOURCE_LABEL: &str = "";
 
 pub(super) static REJECTED_LINES: LogLimit = LogLimit::new("rejected requests", Level::Warn);

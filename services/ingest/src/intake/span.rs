@@ -47,7 +47,7 @@ impl IngestSpan {
                 attributes.push(("hooks.event_id", self.event_id.into()));
                 attributes.push(("hooks.sequence", sequence.into()));
             }
-            // The event id is left out, because the original was stored under another one.
+            // The event id is left out, because the original event was stored under a different id.
             StoreOutcome::Duplicate { sequence } => {
                 attributes.push(("hooks.sequence", sequence.into()));
             }

@@ -49,8 +49,8 @@ impl Ingest {
         server::sender(request, &self.trusted_proxies)
     }
 
-    /// Stores an event like [`WriterPool::store`], and also records metrics and a span that starts at
-    /// `began`.
+    /// Stores an event like [`WriterPool::store`], and also records metrics and a trace span that
+    /// starts at `began`.
     pub fn commit(
         &self,
         event: NewEvent,

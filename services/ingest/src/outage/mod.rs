@@ -1,6 +1,7 @@
 //! Tracks whether this process can store events, and which webhooks an outage has lost (ADR 27).
 //!
-//! Only the writers' own results count. Other health checks can merely ask a writer for a test write.
+//! Only the results of the writers, the tasks that commit events, decide this. If another health
+//! check fails, it can merely ask a writer for a test write.
 
 pub mod report;
 mod summary;
@@ -19,12 +20,13 @@ use time::OffsetDateTime;
 use tokio::sync::Notify;
 use tokio_postgres::error::SqlState;
 
-/// Failures are reported once nothing was stored for this long. Reconnecting ends shorter ones.
+/// Failures are reported only after they have lasted this long, because reconnecting often fixes
+/// them sooner.
 const REPORT_AFTER: Duration = Duration::from_secs(2);
-/// An outage ends when nothing is held and nothing has failed for this long. A writer retries more
-/// often.
+/// An outage ends when no webhook is held and nothing has failed for this long. Writers retry more
+/// often than this, so the pause between two retries can't end an outage.
 const QUIET_FOR: Duration = Duration::from_millis(1500);
-/// Other checks cannot cause a test write this soon after a commit.
+/// Other health checks can't trigger a test write this soon after a writer's last attempt.
 const TRUST_COMMIT_FOR: Duration = Duration::from_secs(5);
 /// A problem is not logged again if it last occurred within this time.
 const REPEAT_LOG_AFTER: Duration = Duration::from_secs(10);
@@ -164,8 +166,8 @@ impl Outages {
         });
     }
 
-    /// Asks a writer for a test write, because another health check has failed. Does nothing if a writer has
-    /// recently tried to store.
+    /// Asks a writer for a test write, because another health check has failed. Does nothing if a
+    /// writer has recently tried to store events.
     fn request_test_write(&self) {
         let mut state = self.0.state.lock();
         let last_failed_at = state.last_failure.as_ref().map(|failure| failure.at);
@@ -178,15 +180,15 @@ impl Outages {
         self.0.test_write_requested.notify_one();
     }
 
-    /// Returns when [`Self::needs_test_write`] may have become true without a writer's failure.
+    /// Waits until another health check has asked for a test write.
     pub async fn test_write_requested(&self) {
         self.0.test_write_requested.notified().await;
     }
 
-    /// Whether an idle writer should test the database with a test event.
+    /// Whether an idle writer should run a test write.
     ///
-    /// Without a test write, a process that gets no requests because it is not ready would never be
-    /// ready again.
+    /// A process that is not ready gets no requests, so without test writes it would never notice
+    /// that the database is back.
     pub fn needs_test_write(&self) -> bool {
         let state = self.0.state.lock();
         state.is_test_write_requested || state.failing_since.is_some()
@@ -208,7 +210,8 @@ impl Outages {
         state.open = Some(Outage::new(self.0.clock.now() - began.elapsed(), problem));
     }
 
-    /// Like [`Self::begin`], to report a webhook that has failed alone while others were stored.
+    /// Like [`Self::begin`], but marks a new outage as partial: a quarantined webhook has failed
+    /// while other events were stored.
     pub fn begin_partial(&self, since: Instant) {
         if self.is_open() {
             return;
@@ -262,8 +265,8 @@ impl Outages {
         self.0.state.lock().open.is_some()
     }
 
-    /// Ends the outage if nothing fails any more. Call this only while nothing is held, apart from
-    /// `quarantined` webhooks that fail alone.
+    /// Ends the outage if nothing fails any more. Call this only when all remaining held webhooks
+    /// are quarantined, and pass their number as `quarantined`.
     pub fn end_if_over(&self, quarantined: usize) {
         let mut state = self.0.state.lock();
         let is_quiet = state.recent_failure(QUIET_FOR).is_none();
@@ -339,7 +342,7 @@ impl Outages {
     }
 }
 
-/// Whether the problem is often only the first sign of another cause.
+/// Whether the problem is often just a symptom of another one, such as a missing standby.
 fn is_symptom(problem: StoreProblem) -> bool {
     matches!(problem, StoreProblem::Slow | StoreProblem::Locked)
 }

@@ -1,5 +1,6 @@
-//! Tells others about an outage: `/readyz` and the metrics at once, the overview and
-//! `hooksctl doctor` through the name of a session, and subscribers of `hooks.system` afterwards.
+//! Reports that ingest can't store events. `/readyz` and the metrics show the outage at once. The
+//! console's overview and `hooksctl doctor` learn of it from the name of a database session. After
+//! the outage, an event on `hooks.system` describes it.
 
 use super::{OutageStatus, Outages};
 use crate::sources::CurrentSources;
@@ -23,7 +24,7 @@ pub const STORE: &str = "store";
 
 /// How often the state of the outage is read.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// The pause between statements, which go to a database that is already in trouble.
+/// The pause between statements, so that they add little load to a database that is in trouble.
 const DATABASE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The task that reports outages.
@@ -31,7 +32,8 @@ pub struct Reporter {
     pub outages: Outages,
     pub readiness: Readiness,
     pub pool: Pool,
-    /// The database without a transaction pooler, which would lend the named session to others.
+    /// The database's address that bypasses any transaction pooler, because a pooler would lend the
+    /// named session to other clients.
     pub direct: Target,
     pub notifier: Notifier,
     pub sources: CurrentSources,
@@ -99,8 +101,8 @@ impl Reporter {
 
     /// Keeps a session open during an outage, with the problem in its `application_name`.
     ///
-    /// A server that is full, read-only or without its standby takes no row, but still lists its
-    /// sessions. The view `store_problems` reads the names.
+    /// A server that is full, read-only or without its standby can't store a report in a table, but
+    /// it still lists its sessions. The view `store_problems` reads their names.
     async fn name_session(&self) {
         let mut session = None;
         loop {
@@ -157,7 +159,8 @@ impl Reporter {
     }
 
     async fn announce(&self, event_id: &str, data: &serde_json::Value) -> Result<(), StoreError> {
-        // This commits on its own, because a stopping process may still be unable to store events.
+        // Record the lost webhooks in a separate commit, because the event below may still fail to
+        // be stored before the process stops.
         if !data["lost_since"].is_null() {
             let query = query!(store::RECORD_DROPPED { event_id, data });
             self.pool.get().await?.run(query).await?;

@@ -18,10 +18,10 @@ pub enum Fate {
     /// It was in the log already, for example because another process has stored the provider's
     /// retry.
     Duplicate,
-    /// `hold_for` is off, only its signed content identifies it, it is an interaction, or it could
-    /// not be verified.
+    /// It was never held: `hold_for` is off, `webhook/holding.rs` has ruled it out, or it got its
+    /// 503 before it could be verified.
     NotHeld,
-    /// It was held for as long as it may be.
+    /// Its time limit for being held ran out.
     Expired,
     /// Held webhooks had used their share of `byte_budget`.
     NoCapacity,
@@ -66,7 +66,7 @@ pub struct Outage {
     pub since: OffsetDateTime,
     pub until: OffsetDateTime,
     pub problem: StoreProblem,
-    /// The webhooks that were still held at its end, because they fail alone.
+    /// The number of webhooks that were still quarantined when the outage ended.
     pub quarantined: usize,
     /// Whether other events were stored during this time.
     pub is_partial: bool,

@@ -44,12 +44,13 @@ impl PublishedEvent {
     /// Validates the event, and converts it into one that a writer can store.
     ///
     /// # Errors
-    /// Names the member that cannot be used.
+    /// The event is invalid. The error says which part of it is wrong.
     pub fn into_event(mut self, source: &ReadySource) -> Result<NewEvent, FieldError> {
         self.check_limits(source)?;
         let headers = self.headers_to_store()?;
 
-        // Duplicates are compared on the data, because their envelopes have different times.
+        // Hash the data before it is wrapped, because the envelope's timestamp would make
+        // duplicates differ.
         let mut body_sha256 = Sha256::digest(&self.body).into();
         let rule = self.key.as_ref().map(|key| DedupeRule {
             dedupe: Cow::Owned(Dedupe::Ids(vec![key.clone(), self.event_type.clone()])),
@@ -141,7 +142,7 @@ fn check_text(name: &str, text: &str) -> Result<(), FieldError> {
     Ok(())
 }
 
-/// Checks the application's headers, and returns them after `Content-Type`.
+/// Checks the application's headers, and returns them with `Content-Type` added at the front.
 fn validate_headers(
     custom_headers: &Map<String, Value>,
 ) -> Result<Vec<(String, String)>, FieldError> {

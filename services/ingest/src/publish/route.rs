@@ -47,17 +47,18 @@ impl Ingest {
             return Err(IngestError::BadEvent(message.into()));
         }
 
-        // Until its body has arrived, the request can be displaced like an unverified webhook.
-        // Otherwise one token could take all connections with uploads that never end.
+        // Until its body has arrived, the request can be dropped to make room for others, like an
+        // unverified webhook. Otherwise a client with one token could take all connections with
+        // uploads that never end.
         let sender = remote::accountable(self.sender(request), &self.trusted_proxies);
-        let (mut memory, cut) = self.budget.register(sender);
+        let (mut memory, abort) = self.budget.register(sender);
         let reading = body::read(
             &mut payload,
             content_length(request),
             source.body_limit,
             &memory,
         );
-        let body = Abortable::new(reading, cut)
+        let body = Abortable::new(reading, abort)
             .await
             .unwrap_or(Err(BodyError::Cut))?;
         memory.protect().map_err(BodyError::from)?;
@@ -117,7 +118,8 @@ impl Ingest {
                 ));
             }
 
-            // The first event has the key itself, so that it is the same alone and in a batch.
+            // The first event uses the key without a suffix, so that it has the same key whether it
+            // is sent alone or with others.
             let key_from_header = idempotency_key.map(|key| match number {
                 1 => key.to_owned(),
                 _ => format!("{key}/{number}"),
@@ -243,7 +245,7 @@ fn idempotency_key(request: &HttpRequest) -> Result<Option<&str>, IngestError> {
     }
 }
 
-/// The error for an event of a request. The first one has the number 1.
+/// The error for an invalid event. `number` is its position in the request, counted from 1.
 fn invalid_event(number: usize, error: impl ToString) -> IngestError {
     IngestError::BadEvent(FieldError::new(format!("event {number}"), error))
 }

@@ -1,4 +1,5 @@
-//! Requests to a provider's API. Each run has a limited number.
+//! The client with which recovery calls a provider's API. Each recovery run may send only a limited
+//! number of requests.
 
 use hooks_core::config::Recover;
 use hooks_core::db::StoreError;
@@ -88,17 +89,18 @@ pub struct DeliveryPage {
 /// How the webhook is set up at the provider. The inspector reads it from the stored report.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct WebhookSettings {
-    /// None if that is unknown.
+    /// Whether the webhook is enabled. None if that is unknown.
     pub is_enabled: Option<bool>,
     /// The only types that the provider sends. None if it sends all, or if that is unknown.
     pub event_types: Option<Vec<String>>,
-    /// The version of Stripe's API in which the webhook gets events. None for the account's default.
+    /// The version of Stripe's API in which the webhook gets events. None means the account's
+    /// default.
     #[serde(skip)]
     pub api_version: Option<String>,
 }
 
 impl WebhookSettings {
-    /// Reads a list of types, in which both providers write `*` for all.
+    /// Creates the settings. In `types`, both GitHub and Stripe write `*` for all event types.
     pub fn new(is_enabled: Option<bool>, types: Vec<String>) -> Self {
         let sends_all = types.iter().any(|name| name == "*");
         Self {

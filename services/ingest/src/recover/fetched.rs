@@ -16,9 +16,9 @@ use time::OffsetDateTime;
 const RECOVERED_HEADER: &str = "x-hooks-recovered";
 
 impl Ingest {
-    /// Stores an event that a provider's API has returned. Signs it as the provider does, so that
-    /// it passes the same checks as others, and receivers accept it. Returns false if the event has
-    /// arrived meanwhile.
+    /// Stores an event that a provider's API has returned. Ingest signs it as the provider would,
+    /// so that it passes the same checks as a webhook, and receivers accept it. Returns false if
+    /// the event is a duplicate, because it has arrived meanwhile.
     ///
     /// # Errors
     /// `NotStorable` and `Rejected` are permanent. After any other error, a later attempt may
@@ -47,7 +47,8 @@ impl Ingest {
         memory.protect().map_err(BodyError::from)?;
 
         let mut event = self.build_event(source, checked, verified, raw_head);
-        // We have signed it ourselves, so it must not certify the secret either.
+        // Ingest has signed this event itself, so the event must not count as evidence that the
+        // provider has the right secret.
         event.is_sample = true;
 
         let storing = self

@@ -1,5 +1,5 @@
-//! The deliveries of a webhook in GitHub's API. GitHub lists them for three days, and repeats one
-//! on request.
+//! Reads a webhook's deliveries from GitHub's API. GitHub lists them for three days, and sends a
+//! delivery again on request.
 
 use super::api::{DeliveryPage, ProviderApi, ProviderDelivery, StopReason, WebhookSettings};
 use base64::Engine as _;
@@ -22,7 +22,8 @@ const TOKEN_LIFETIME_SECONDS: i64 = 540;
 
 /// The types that GitHub sends although a webhook's `events` does not list them.
 const UNLISTED_TYPES: &[&str] = &["ping"];
-/// The same for an app, which gets some without asking, and whose list omits others.
+/// Further such types for a GitHub App. An app receives some of them without subscribing, and the
+/// API leaves the others out of its `events`.
 const UNLISTED_APP_TYPES: &[&str] = &[
     "check_run",
     "check_suite",
@@ -34,10 +35,10 @@ const UNLISTED_APP_TYPES: &[&str] = &[
     "security_advisory",
 ];
 
-/// A webhook, or an app.
+/// The settings of a webhook or of a GitHub App, as the API returns them.
 #[derive(Debug, Deserialize)]
 struct Hook {
-    /// An app has none.
+    /// None for an app.
     active: Option<bool>,
     events: Vec<String>,
 }

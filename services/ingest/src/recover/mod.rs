@@ -1,6 +1,10 @@
 //! Recovers events that a provider could not deliver, because ingest, its database or the network
-//! was down. Lists what the provider has sent, and requests again what is missing from the log. The
-//! events arrive like any other.
+//! was down. Ingest lists what the provider has sent, and compares that with the event log. It asks
+//! GitHub to send missing events again, and fetches Stripe's from the API.
+//!
+//! A *pass* goes through the provider's list once, back to where the previous pass began. A *run*
+//! works on one source's pass with a limited number of API requests, so a pass can take several
+//! runs.
 
 mod api;
 mod fetched;
@@ -48,8 +52,8 @@ const MAX_RUNS: usize = 16;
 /// The time limit for one request to a provider.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Starts the recovery task. Cancel `stopping` early in the shutdown, because the task keeps the
-/// writers open.
+/// Starts the recovery task. Cancel `stopping` early in the shutdown, because the writers can't
+/// stop while this task holds a handle to them.
 ///
 /// # Errors
 /// The HTTP client cannot be created.
@@ -140,12 +144,12 @@ impl RunOutcome {
     }
 }
 
-/// The runs on one connection to the database.
+/// The runs that share one database connection, and the sources checked since it was opened.
 #[derive(Default)]
 struct Runs {
     tasks: JoinSet<FinishedRun>,
     running_sources: BTreeSet<String>,
-    /// The sources that were checked, each with the version that it had if it is managed.
+    /// The sources that were checked. A managed source maps to its version at that time.
     checked_versions: HashMap<String, Option<Uuid>>,
 }
 
@@ -292,7 +296,7 @@ impl Recovery {
             return;
         };
 
-        // A change of a managed source may have corrected its key.
+        // Check a managed source again after each change, which may have corrected its API key.
         let version = source
             .definition
             .managed
@@ -399,7 +403,8 @@ impl Recovery {
         let report_json = json!(report);
 
         if !dry_run {
-            // Any later run replaces the report, so the settings in it are never out of date.
+            // Store the provider's webhook settings with the report. Every later run replaces the
+            // report, so outdated settings don't linger.
             let mut stored_report = report_json.clone();
             stored_report["webhook"] = json!(webhook);
             let query = query!(store::SAVE_REPORT {
@@ -408,8 +413,8 @@ impl Recovery {
             });
             connection.run(query).await?;
 
-            // The alerts come first, because no later run raises them once the progress is saved.
-            // A transaction is impossible, because all runs share the connection.
+            // Raise the alerts before saving the progress, because no later run would raise them
+            // afterwards. The two can't share a transaction, because all runs use one connection.
             if let Some(problem) = &problem {
                 self.announce_problem(connection, &state, problem).await?;
             }
@@ -592,7 +597,8 @@ async fn take_request(
     });
     connection.run(query).await?;
 
-    // A real run replaces the current pass, so it must reach at least as far back.
+    // Unless this is a dry run, the new pass replaces the current one, so it must reach at least as
+    // far back.
     let until = if request.dry_run {
         request.since
     } else {
@@ -659,8 +665,8 @@ fn api_token(recover: &Recover) -> Result<String, StopReason> {
     }
 }
 
-/// Says what an operator has to change so that the next run succeeds. `None` if it may succeed
-/// anyway.
+/// Describes why a run has failed and, where possible, what an operator has to change. `None` if
+/// the run has only reached a limit, so that a later run continues.
 fn describe_problem(provider: &Provider, stop: &StopReason) -> Option<String> {
     let requirement = match provider {
         Provider::Stripe { .. } => {

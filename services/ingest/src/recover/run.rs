@@ -1,5 +1,6 @@
-//! One run for one source: goes through what the provider has sent, and requests again what is
-//! missing from the log.
+//! One recovery run for one source. It goes through the provider's list of *deliveries* (the
+//! webhooks that the provider has sent or tried to send), and recovers those that are missing from
+//! the event log.
 
 use super::api::{
     DeliveryPage, MAX_REQUESTS, ProviderApi, ProviderDelivery, StopReason, WebhookSettings,
@@ -19,12 +20,13 @@ use std::collections::HashSet;
 use time::{Duration, OffsetDateTime};
 use tokio_postgres::Row;
 
-/// Requests reserved for redeliveries when the list of deliveries is long.
+/// The API requests that are reserved for redeliveries, so that reading a long list can't use them
+/// all.
 const RESERVED_REQUESTS: u32 = MAX_REQUESTS / 2;
 /// How long before a listed delivery its event can have arrived. The delivery may be a redelivery,
 /// which GitHub allows for three days, and GitHub Enterprise Server for seven.
 const ARRIVED_BEFORE: Duration = Duration::days(8);
-/// GitHub certainly still has a delivery of this age.
+/// GitHub certainly still has a delivery that is younger than this.
 const STILL_LISTED: Duration = Duration::days(2);
 /// How far consecutive passes overlap. A delivery may be listed a while after it began, and the
 /// provider's clock may differ.
@@ -39,11 +41,12 @@ pub struct Pass {
     pub began_at: Option<OffsetDateTime>,
     /// Where the provider's list continues. None at its start and after its end.
     pub cursor: Option<String>,
-    /// Whether an operator requested the pass. Then only the log decides what is missing, not the
-    /// responses that the provider got, nor how often ingest has requested it.
+    /// Whether an operator requested the pass. A manual pass recovers every missing event, even one
+    /// that ingest has rejected or has already requested too often.
     pub is_manual: bool,
-    /// The cursors of Stripe's pages with missing events, newest first; empty for the first page.
-    /// Stripe lists the newest event first, so they are read again when the list has ended.
+    /// The cursors of Stripe's pages that have missing events, newest first. The first page has an
+    /// empty cursor. Stripe lists the newest event first, but events must be stored oldest first,
+    /// so these pages are fetched again after the end of the list is reached.
     pub unstored_pages: Vec<String>,
 }
 
@@ -66,7 +69,7 @@ pub struct Run<'a> {
     pub provider: &'a Provider,
     pub api: ProviderApi,
     pub now: OffsetDateTime,
-    /// Unknown until the run has read them.
+    /// The webhook's settings at the provider. They are empty until the run has fetched them.
     pub webhook: WebhookSettings,
     /// Whether to count the missing events without recovering them.
     pub dry_run: bool,
@@ -216,8 +219,9 @@ impl Run<'_> {
         Ok(rows.iter().map(|row| row.get("provider_id")).collect())
     }
 
-    /// Counts the deliveries that got their last request in the period of the pass, and are still
-    /// missing. The provider's list cannot tell, because it has no entry for a refused request.
+    /// Counts the deliveries that were requested for the last time during the period of the pass,
+    /// and are still missing. This reads the database, because the provider's list has no entry for
+    /// a redelivery request that the provider has refused.
     async fn count_abandoned(&self, pass: &Pass) -> Result<usize, StopReason> {
         if pass.is_manual {
             return Ok(0);
@@ -357,7 +361,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Requests missing deliveries, oldest first, also those of earlier runs that have not arrived.
+    /// Asks GitHub to send the queued deliveries again, oldest first. The queue includes deliveries
+    /// from earlier runs that still haven't arrived.
     async fn request_redeliveries(&mut self) -> Result<(), StopReason> {
         let Provider::GitHub { hook, .. } = self.provider else {
             return Ok(());

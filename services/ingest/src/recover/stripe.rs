@@ -50,7 +50,7 @@ struct StripeEvent {
 
 /// Which of Stripe's events to list.
 pub struct EventFilter<'a> {
-    /// The types that the webhook gets. None stands for all.
+    /// The event types that the webhook endpoint receives. None means all types.
     pub event_types: Option<&'a [String]>,
     pub since: OffsetDateTime,
     pub now: OffsetDateTime,
@@ -58,7 +58,8 @@ pub struct EventFilter<'a> {
     pub includes_delivered: bool,
 }
 
-/// Fetches the settings of the webhook. Without `hook`, finds the webhook by its URL.
+/// Fetches the settings of the webhook endpoint whose id is `hook`. Without `hook`, finds the
+/// endpoint by its URL.
 pub async fn webhook(
     api: &mut ProviderApi,
     hook: Option<&str>,

@@ -1,6 +1,10 @@
-//! Counts requests that were not accepted: those for sources that do not exist, so that
-//! `hooksctl status` shows a mistyped URL, and those that a source rejected, for
-//! the problem `rejecting`. Anybody can send them, so names, memory and statements are bounded.
+//! Counts requests that were not accepted. Requests for unknown sources let `hooksctl status` show
+//! a mistyped URL, and requests that a source has rejected can raise the problem `rejecting`.
+//! Anybody can send such requests, so the names, memory and statements are all limited.
+//!
+//! Some providers test a URL with a [`SignatureCheck`]: one correctly signed request (the *verified
+//! check*) and several wrongly signed ones. Those wrong signatures are *excused*, so that they
+//! raise no problem. A wrong signature is *undecided* while its verified check may still arrive.
 
 use crate::sources::senders::Sender;
 use crate::store;
@@ -14,7 +18,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-/// How many names are counted between two writes.
+/// The most names of unknown sources that are counted between two writes.
 const MAX_NAMES: usize = 20;
 /// How many characters of an unknown name are kept: one more than a valid name can have.
 const MAX_CHARACTERS: usize = 64;
@@ -35,14 +39,15 @@ struct PendingCounts {
     rejected: BTreeMap<Arc<str>, SourceCounts>,
 }
 
-/// The rejected requests of one source. Each group is a part of the one before it.
+/// The rejected requests of one source. `all` includes `suspects`, which includes `from_provider`.
 #[derive(Debug, Default)]
 struct SourceCounts {
     all: Option<Rejections>,
-    /// Those that may be the provider's. Strays must not start, change or end a problem.
+    /// The requests that may have come from the provider. Strays, such as requests from scanners,
+    /// are left out, because they must not start, change or end a problem.
     suspects: Option<Rejections>,
     from_provider: Option<Rejections>,
-    /// Whether the source could not tell who has sent one of the suspects.
+    /// Whether ingest couldn't tell who sent at least one of the `suspects`.
     has_unknown_sender: bool,
     /// Wrong signatures that may belong to a [`SignatureCheck`], oldest first. So far, they count
     /// only in `all`.
@@ -50,7 +55,7 @@ struct SourceCounts {
     verified_checks: usize,
 }
 
-/// A number of rejected requests, and the last one.
+/// A number of rejected requests, with the time, status and reason of the last one.
 #[derive(Debug, Clone, Copy)]
 struct Rejections {
     requests: i64,
@@ -63,7 +68,7 @@ impl Rejections {
     fn add_to(mut self, group: &mut Option<Self>) {
         if let Some(earlier) = group {
             self.requests += earlier.requests;
-            // An undecided rejection is added late.
+            // An undecided rejection is added late, so it can be older than the group's last one.
             self.at = self.at.max(earlier.at);
         }
         *group = Some(self);

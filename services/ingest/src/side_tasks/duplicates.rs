@@ -1,5 +1,6 @@
-//! Duplicates of stored events. They are recorded after the response. If the provider never retries
-//! by itself, the event is redelivered before the response.
+//! Records duplicates of stored events, usually after the response. If the provider never retries
+//! by itself, a duplicate means that a user has asked it to resend the webhook, so the stored event
+//! is redelivered before the response.
 
 use crate::store;
 use crate::store::event::Redelivery;

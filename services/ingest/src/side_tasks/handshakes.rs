@@ -1,4 +1,6 @@
-//! Records answered and rejected handshakes, after the response.
+//! Records answered and rejected handshakes, after the response. A handshake is a request with
+//! which a provider checks a URL. If the provider expects a confirmation request, this sends it
+//! first.
 
 use crate::store;
 use hooks_core::db::{Pool, describe};

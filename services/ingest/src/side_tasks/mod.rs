@@ -78,8 +78,8 @@ impl SideTasks {
         Ok(side_tasks)
     }
 
-    /// Fetches the keys that a request refers to, unless they are cached. Waits only for those that
-    /// verification cannot do without.
+    /// Fetches the provider's keys that a request refers to, unless they are cached. If a cached
+    /// key is old but still usable, it is refreshed in the background.
     pub async fn fetch_keys(
         &self,
         source: &ReadySource,
@@ -203,8 +203,8 @@ impl SideTasks {
             .add_rejected(&source.name, sender, cause.status(source), cause.label());
     }
 
-    /// Queues a rejected request, and records it as a handshake if it was one. Takes at most one
-    /// request per second, source and cause, and drops the others. Never waits.
+    /// Queues a request for the list of rejected requests, and also records it as a handshake if it
+    /// was one. Keeps at most one request per second for each source and cause. Never waits.
     pub fn record_rejected(
         &self,
         source: &Arc<ReadySource>,

@@ -1,6 +1,7 @@
-//! Stores rejected requests for a day, together with the doctor's diagnosis. This happens in the
-//! background and never delays a response. Number, size and rate are limited, because anybody can
-//! send such requests.
+//! Stores rejected requests for a day, each with an explanation from the *doctor*
+//! (`hooks_verify::doctor`), which works out why a verification has failed. This happens in the
+//! background and never delays a response. Anybody can send such requests, so their number, size
+//! and rate are limited.
 
 use crate::http::head::CapturedHead;
 use crate::sources::{CurrentSources, ReadySource};
@@ -64,7 +65,7 @@ impl RejectionCause {
 /// When a request of a source was last stored, for each cause.
 type LastStored = HashMap<(Arc<str>, &'static str), OffsetDateTime>;
 
-/// A request as it was verified, and its head as it was sent.
+/// A request as the verifier saw it, and its target and headers as they were sent.
 pub struct RequestCopy {
     pub request: OwnedRequest,
     pub head: CapturedHead,
@@ -74,9 +75,9 @@ pub struct RequestCopy {
 #[derive(Debug)]
 pub struct RejectedRequest {
     pub source: Arc<ReadySource>,
-    /// The request as it was verified.
+    /// The request as the verifier saw it.
     pub request: OwnedRequest,
-    /// The head as it was sent.
+    /// The target and the headers as they were sent.
     pub head: CapturedHead,
     pub cause: RejectionCause,
     /// The full length of the body. `request` may contain only the beginning.

@@ -1,5 +1,5 @@
-//! The sources in use. A change compiles only the sources that it affects, and requests never wait
-//! for it.
+//! The compiled sources that ingest currently serves. After a change, only the affected sources are
+//! compiled again, and requests use the previous set until that is done.
 
 use super::{CapturedSecret, ReadySource};
 use crate::http::error::IngestError;
@@ -19,7 +19,7 @@ use uuid::Uuid;
 /// the overview.
 const MAX_REASON_CHARACTERS: usize = 500;
 
-/// How ingest serves one name. An unchanged source keeps its `Arc`.
+/// The state of one source name. A source keeps its `Arc` for as long as it is unchanged.
 #[derive(Debug, Clone)]
 pub enum ServedSource {
     Ready(Arc<ReadySource>),
@@ -49,8 +49,8 @@ impl ServedSource {
     }
 }
 
-/// A managed source that cannot be read, decrypted or compiled. [`super::check`] rules this out for
-/// the file.
+/// A managed source that cannot be read, decrypted or compiled. The sources of `hooks.yaml` can't
+/// be invalid, because [`super::check`] rejects such a file.
 #[derive(Debug)]
 pub struct InvalidSource {
     pub name: Arc<str>,
@@ -122,8 +122,8 @@ impl Sources {
             })
     }
 
-    /// Returns the secrets of the other sources, each with the name of its source. The doctor tries
-    /// them to explain a rejection.
+    /// Returns the secrets of the other sources, each with the name of its source.
+    /// `hooks_verify::doctor` tries them on a rejected request, in case two secrets were mixed up.
     ///
     /// Managed sources are left out: an explanation would name them, and its cost would grow with
     /// their number.
@@ -174,7 +174,8 @@ struct Shared {
 }
 
 impl CurrentSources {
-    /// Compiles the sources of the current snapshot. None accepts more than `max_body_size` bytes.
+    /// Compiles the sources of the current snapshot. `max_body_size` caps every source's body
+    /// limit.
     pub fn new(live: LiveSources, max_body_size: u64) -> Self {
         let sources = RwLock::new(Arc::new(Sources::empty(live.current())));
         let current = Self(Arc::new(Shared {
@@ -199,7 +200,8 @@ impl CurrentSources {
             Some(ServedSource::Invalid(source)) => {
                 Err(IngestError::InvalidSource(source.name.clone()))
             }
-            // Some providers disable an endpoint after a 404.
+            // The name may belong to a managed source, and some providers disable an endpoint after
+            // a 404.
             None if !sources.snapshot.is_loaded() => Err(IngestError::SourcesNotLoaded),
             None | Some(ServedSource::Deleted) => Err(IngestError::UnknownSource),
         }
@@ -213,7 +215,7 @@ impl CurrentSources {
         self.0.sources.read().clone()
     }
 
-    /// Keys fetched from providers. They survive every change.
+    /// The keys that were fetched from providers. They are kept when the sources change.
     pub fn keys(&self) -> &Arc<KeyStore> {
         &self.0.keys
     }

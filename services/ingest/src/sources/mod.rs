@@ -24,7 +24,8 @@ use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 use tokio::sync::Semaphore;
 
-/// How many large bodies are verified at once. Each can take a few megabytes beside the budget.
+/// How many large bodies are verified concurrently. Each verification can take a few megabytes that
+/// the memory budget doesn't count.
 pub const MAX_LARGE_VERIFICATIONS: usize = 4;
 
 /// A source that is ready to receive requests.
@@ -32,8 +33,8 @@ pub const MAX_LARGE_VERIFICATIONS: usize = 4;
 pub struct ReadySource {
     pub name: Arc<str>,
     pub verifier: Verifier,
-    /// The verifier's settings, secrets included. The doctor needs them to explain rejected
-    /// requests.
+    /// The verifier's settings, secrets included. `hooks_verify::doctor` needs them to explain
+    /// rejected requests.
     pub settings: VerifierSettings,
     pub record_rejected: bool,
     pub provider_headers: ProviderHeaders,
@@ -43,26 +44,27 @@ pub struct ReadySource {
     pub is_published: bool,
     /// The largest body that the source's settings or its preset allow, in bytes.
     pub configured_body_limit: u64,
-    /// The largest accepted request body, in bytes. The limit of the process can make that less.
+    /// The largest accepted request body, in bytes: `configured_body_limit`, or the limit of the
+    /// process if that is lower.
     pub body_limit: u64,
     pub methods: Vec<String>,
     /// Whether published data is wrapped in the envelope of Standard Webhooks.
     pub envelope: bool,
     pub recover: Option<Recover>,
     pub dedupe_window: DedupeWindow,
-    /// Streams skip events whose signed time is older.
+    /// An event whose signed timestamp is older than this is stale, so listeners skip it.
     pub stale_after: Option<Duration>,
     /// The age at which a one-time token expires, if the source has such tokens.
     pub token_max_age: Option<Duration>,
-    /// Limits how many of its large bodies are verified at once, so that an attack on it leaves
-    /// room for other sources.
+    /// Limits how many of this source's large bodies are verified concurrently, so that an attack
+    /// on one source leaves room for the others.
     pub verification_slots: Arc<Semaphore>,
     /// What the source was compiled from.
     pub definition: Arc<Source>,
     captured: Option<CapturedSecret>,
     compiled_at: Instant,
-    /// Whether the table `sources` has the locations of its credentials. A managed source is saved
-    /// with them.
+    /// Whether the table `sources` already lists where this source's requests carry credentials.
+    /// This is true from the start for a managed source, because they are saved with it.
     are_credentials_recorded: AtomicBool,
 }
 
@@ -77,7 +79,8 @@ impl ReadySource {
     ) -> Result<(Self, Vec<String>), Vec<SettingsError>> {
         let mut settings = verifier_settings(source, config, captured, keys);
         let CompiledVerifier { verifier, warnings } = match Verifier::compile(&settings) {
-            // Anybody may have sent the handshake, so its secret must not disable the source.
+            // Anybody may have sent the handshake, so an invalid captured secret must not disable
+            // the source. Compile the source without it.
             Err(_) if captured.is_some() => {
                 settings = verifier_settings(source, config, None, keys);
                 let without_secret = Verifier::compile(&settings)?;
@@ -123,8 +126,8 @@ impl ReadySource {
         own.eq(other.settings.secrets.iter().map(Secret::expose_secret))
     }
 
-    /// The window for duplicates with an idempotency key. The sender asks for this deduplication,
-    /// so `dedupe_window: off` does not apply.
+    /// The deduplication window for events with an idempotency key. The sender has asked for
+    /// deduplication by sending a key, so `dedupe_window: off` doesn't apply.
     pub fn key_window(&self) -> DedupeWindow {
         match self.dedupe_window {
             DedupeWindow::Off => DedupeWindow::DEFAULT,
@@ -170,8 +173,9 @@ pub struct CapturedSecret {
 impl CapturedSecret {
     /// Whether the secret was captured for the verifier that the source has now.
     ///
-    /// A new verifier erases the secret in the database. It must not get the copy in memory either,
-    /// because its handshake could sign any text with it.
+    /// Changing the verifier erases the secret in the database. The new verifier must not get the
+    /// copy in memory either, because it could define a handshake that signs any text with that
+    /// secret (ADR 24).
     fn belongs_to(&self, source: &Source) -> bool {
         source.managed.is_none() || self.verifier.as_ref() == Some(&source.verifier)
     }
@@ -240,7 +244,7 @@ fn verifier_settings(
         // The captured secret comes first, because responses to handshakes are signed with the
         // first one.
         settings.secrets.insert(0, captured.secret.clone());
-        // It may be older than the others.
+        // The captured secret may be older than the configured ones.
         settings.secrets_are_newest_first = false;
         settings.handshake_until = captured.renewable_until;
     }

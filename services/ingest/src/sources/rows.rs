@@ -1,5 +1,5 @@
-//! Writes what other services need to know about the sources: their heads, their rules, and why one
-//! is invalid.
+//! Writes what other services need to know about each source: its head, its *rules* (settings such
+//! as its retention and body limit), and the reason if it is invalid.
 
 use super::{CurrentSources, ReadySource, ServedSource, Sources};
 use crate::store;
@@ -126,8 +126,9 @@ async fn write_changes(
     Ok(())
 }
 
-/// Makes sure that readers will mask the source's credentials. Writers call this before they store
-/// its events, because [`SourceRows`] writes only after a source is in use.
+/// Records where the source's requests carry credentials, so that other services mask them. Writers
+/// call this before they store the source's events, because [`SourceRows`] writes only after a
+/// source is already in use.
 pub async fn record_credentials(
     connection: &Connection,
     source: &ReadySource,
@@ -155,11 +156,12 @@ pub async fn record_credentials(
 #[derive(Default)]
 struct Changes<'a> {
     names: Vec<&'a str>,
-    /// The rules of those in hooks.yaml.
+    /// The rules of the changed sources in hooks.yaml.
     file: Vec<Value>,
-    /// The rules or the problems of the managed ones.
+    /// The rules of the changed managed sources, or the problem if a source is invalid.
     managed: Vec<Value>,
-    /// Those whose secrets have changed. Their next event ends a series of rejections.
+    /// The sources whose secrets have changed. When such a source accepts its next event, its
+    /// rejections count as fixed at once.
     with_new_secrets: Vec<&'a ReadySource>,
 }
 
@@ -167,8 +169,9 @@ impl<'a> Changes<'a> {
     fn since(last_write: Option<&Sources>, sources: &'a Sources) -> Self {
         let mut changes = Self::default();
 
-        // All processes apply a change at the same time. One with other encryption keys may find
-        // the source invalid, and this process must not clear that problem.
+        // All processes apply a change of a managed source at the same time. A process with
+        // different encryption keys may find the source invalid, and this process must not clear
+        // the problem that it records.
         let follows_change = last_write.is_some_and(|last_write| {
             last_write.snapshot.is_loaded()
                 && Arc::ptr_eq(last_write.snapshot.config(), sources.snapshot.config())

@@ -1,6 +1,7 @@
-//! Tells a provider's rejected requests from strays, such as those of scanners.
+//! Guesses whether a rejected request came from the source's provider, or is a *stray*, such as a
+//! request from a scanner.
 //!
-//! Anybody can imitate a provider. So this decides only what is reported, never what is accepted.
+//! Anybody can imitate a provider, so this decides only what is reported, never what is accepted.
 
 use actix_web::http::header::HeaderMap;
 use hooks_verify::{Locations, Reason};
@@ -19,13 +20,15 @@ const COMMON_HEADERS: [&str; 6] = [
 /// Who seems to have sent a rejected request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sender {
-    /// It has the scheme's signature or credential, or one of the provider's headers.
+    /// The request has the scheme's signature or credential, or one of the provider's headers.
     Provider,
-    /// It has a wrong signature, and the provider is known to send some on purpose.
+    /// The request has a wrong signature, but this provider sends such requests on purpose to test
+    /// a URL.
     TestingProvider,
-    /// It lacks the headers that the provider sends, or is a sample of `hooksctl send`.
+    /// The request lacks the headers that the provider sends, or is a sample from `hooksctl send`.
     Stray,
-    /// The source cannot tell. With `bearer`, a provider without its token looks like anybody.
+    /// There is no way to tell. For example, with a `bearer` verifier, a provider that omits its
+    /// token looks like any other client.
     Unknown,
 }
 
@@ -37,7 +40,7 @@ pub struct ProviderHeaders {
 }
 
 impl ProviderHeaders {
-    /// Reads them from a source's `verifier` setting.
+    /// Reads the header names from a source's `verifier` setting.
     pub fn new(verifier: &Value, is_published: bool) -> Self {
         let locations = Locations::from_verifier(verifier);
         let mut credentials = locations.credential_headers();

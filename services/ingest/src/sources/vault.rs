@@ -1,6 +1,7 @@
-//! The encrypted secrets of sources in the database. Providers send some in a handshake, and every
-//! ingest process loads them from there. Others are set by operators, and ingest hands them over to
-//! push-workers that renew signatures.
+//! Stores and loads two kinds of encrypted secrets in the database. A *captured* secret is one that
+//! a provider has sent in a handshake, and every ingest process loads it from there. Secrets that
+//! an operator has configured are *handed over* through the database to the push-workers, if a
+//! subscription needs them to renew signatures.
 
 use crate::sources::{CapturedSecret, CurrentSources, ReadySource, ServedSource, Sources};
 use crate::store;
@@ -21,7 +22,8 @@ use tokio_util::sync::CancellationToken;
 /// subscription needs.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How long handshakes are rejected without a query after one came too late. Anybody can send them.
+/// After a handshake came too late, further handshakes for its source are rejected without a query
+/// for this long, because anybody can send them.
 const LATE_FOR: Duration = Duration::from_secs(1);
 
 /// Stores secrets. Cheap to clone.
@@ -118,7 +120,7 @@ struct SecretsRow {
 }
 
 /// The secrets that one source hands over to push-workers. They are cached, because computing them
-/// compiles its schemes.
+/// requires compiling the source's signature schemes.
 struct ExportedSecrets {
     source: Arc<ReadySource>,
     secrets: Option<Secret>,
@@ -142,9 +144,10 @@ impl ExportedSecrets {
 
 /// The secrets that push-workers should have for a source.
 struct Handover {
-    /// None if they should have none.
+    /// None if the push-workers should have no secrets for the source.
     secrets: Option<Secret>,
-    /// When this process read the configuration that says so. The newest configuration wins.
+    /// When this process read the configuration behind this decision. If processes disagree, the
+    /// newest configuration wins.
     configured_at: Instant,
 }
 
@@ -213,10 +216,11 @@ impl Watcher {
         Ok(())
     }
 
-    /// Whether this process has the keys with which others have handed over secrets. Otherwise it
-    /// would replace those with values that no push-worker can decrypt.
+    /// Whether this process can decrypt the secrets that other processes have handed over. If it
+    /// can't, it has the wrong keys, and would replace those secrets with values that no
+    /// push-worker can decrypt.
     ///
-    /// That is no reason not to be ready, because ingest needs none of them to accept webhooks.
+    /// This doesn't affect readiness, because ingest can accept webhooks without these secrets.
     fn may_encrypt(&mut self, rows: &[SecretsRow]) -> bool {
         let mut error = None;
         for row in rows {
@@ -244,8 +248,8 @@ impl Watcher {
         false
     }
 
-    /// Decides which secrets push-workers should have. Returns `None` if this process cannot tell;
-    /// another one may.
+    /// Decides which secrets push-workers should have. Returns `None` if this process can't tell,
+    /// which leaves the decision to other processes.
     fn handover_for(&mut self, row: &SecretsRow, sources: &Sources) -> Option<Handover> {
         let served = sources.served(&row.source);
         if let Some(ServedSource::Deleted) = served {

@@ -1,6 +1,6 @@
--- Stores a batch while the heads are locked. It must be the second statement of the transaction:
--- only then does its snapshot include what the previous holder of the locks committed, and no
--- duplicate is missed.
+-- Stores a batch of events while the heads of their sources are locked. The lock must be taken by
+-- an earlier statement, because only then does this statement's snapshot include what the previous
+-- holder of the lock committed, so that no duplicate is missed.
 --
 -- Requires: lock_heads for every source of the batch, in the same transaction.
 -- Returns: one row for each input that is now in the log, new or duplicate. After a promotion or a
@@ -68,7 +68,7 @@ inserted_events as (
     where is_new
 ),
 per_source as (
-    -- The range of sequences that each source has got, and its day.
+    -- The range of new sequences for each source, and the day on which they arrived.
     select source, min(sequence) as first_sequence, max(sequence) as last_sequence,
         max(sequence) filter (where is_sample) as sample_sequence,
         max(sequence) filter (where not is_sample) as provider_sequence,
@@ -78,7 +78,8 @@ per_source as (
     group by source
 ),
 moved_heads as (
-    -- Moves each head to its newest event. If that is a sample, remembers the provider's newest.
+    -- Moves each head to its newest event. If that event is a sample, such as one from
+    -- `hooksctl send`, also remembers the newest event that really came from the provider.
     update hooks_relay.source_heads
     set last_sequence = per_source.last_sequence, last_received_at = per_source.at,
         (last_sample_sequence, sequence_without_samples, received_at_without_samples) = (

@@ -1,24 +1,26 @@
--- Stores a batch. This one statement is the whole transaction: it needs a single round trip and no
--- planning. It stores the events of a source only if all of this is true, and otherwise nothing
--- (then lock_heads and append store them):
+-- Stores a batch of events. This one statement is the whole transaction, so it needs a single round
+-- trip and no planning. It stores a source's events only if both conditions below are met.
+-- Otherwise the writer falls back to lock_heads.sql and append.sql.
 --
--- * Nobody has moved the head since the statement began. While the update waits for the head's
---   lock, somebody may; then PostgreSQL compares the new version with the number in `heads`. So the
---   search has seen every earlier event, and no sequence number is used twice.
--- * It is still the day {today}, which has begun for the source, and the database has not been
---   promoted or restored.
+-- * Nobody has moved the source's head since the statement began. This means that the search for
+--   duplicates has seen every earlier event, and that no sequence number is used twice. If somebody
+--   moves the head while the update waits for its lock, PostgreSQL checks the new row against the
+--   number in `heads`, and skips it.
+-- * It is still {today}, the source already has a row for that day in `event_days`, and the
+--   database has not been promoted or restored.
 --
--- The parameters are those of append, with one element per event. They are read by subscript `n`,
--- the event's ordinal in the batch, because `unnest` would copy each value.
--- No two events of the batch may be duplicates of each other. None may be a sample of
--- `hooksctl send`, so that ordinary batches don't pay for telling samples apart.
+-- The parameters are arrays with one element per event, as in append.sql. They are read by
+-- subscript `n`, the event's ordinal in the batch, because `unnest` would copy each value. The
+-- batch must not contain two duplicates of each other. Nor may it contain a sample, such as one
+-- from `hooksctl send`, because handling samples would slow down every batch.
 --
--- Each row of the result has ordinals in the batch, whose sequence numbers follow `before`. There
--- is one row for the new events of each source, and one for each event that was in the log already.
--- `before` is null if only the first condition failed. The rows arrive before the commit, so the
--- result must be read to its end.
+-- Each result row lists the ordinals of events, which have consecutive sequence numbers that follow
+-- `before`. There is one row for the new events of each source, and one for each event that was
+-- already stored. `before` is null if only the first condition failed. The rows arrive before the
+-- commit, so the caller must read the result to its end.
 with log as (
-    -- Never runs, but locks `events` before its partitions, as statements that change the table do.
+    -- Never runs, but locks `events` before its partitions. Statements that alter the table lock in
+    -- this order too, so they can't deadlock with this one.
     select from hooks_relay.events
 ),
 duplicates as materialized (

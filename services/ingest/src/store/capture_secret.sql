@@ -1,6 +1,6 @@
--- Stores the secret of a handshake, within $window_seconds after the source was added, or while an
--- operator allows it. Otherwise anybody could take over the source with a handshake. `is_late` says
--- that the time for a first one is over.
+-- Stores the secret that a provider has sent in a handshake. Anybody could take over a source this
+-- way, so it is allowed only within $window_seconds after the source was added, or while an
+-- operator permits it. `is_late` means that the source has no secret, and that this time is over.
 with state as (
     -- Whether the source has a secret, and whether the time for its first handshake is running.
     select exists (select from hooks_relay.captured_secrets where source = $source) as has_secret,

@@ -8,8 +8,9 @@ set (provider_requests, provider_first_at, provider_longest_pause) = (
                 existing.provider_longest_pause, last_rejection.at - existing.provider_last_at)
             end
         from (
-            -- The count starts again after an hour without one. While no event arrives, that takes
-            -- a day, so that a provider which rarely sends also reaches three.
+            -- The count restarts after an hour without such a rejection. If no event has arrived
+            -- since the last rejection, it restarts only after a day, so that a provider which
+            -- rarely sends can still reach the three rejections that an alert needs.
             select existing.provider_last_at > now() - interval '1 hour'
                 or existing.provider_last_at > (
                     select greatest(provider_received_at, now() - interval '1 day')

@@ -1,6 +1,7 @@
--- Adds $requests rejected requests of any sender to a source's total. $age_seconds and $reason
--- describe the last one. Both series of the row stay as they are, and are empty in a new row.
--- The lock on the source's row serialises concurrent processes.
+-- Adds $requests rejected requests, whoever sent them, to a source's total. $age_seconds and
+-- $reason describe the last one. The row's other counts start empty, and are updated by
+-- count_suspect_rejections.sql and count_provider_rejections.sql. The lock on the source's row
+-- serialises concurrent processes.
 with counted as (
     insert into hooks_relay.source_rejections as existing (
         source, total, classified_total, newest_reason,

@@ -1,11 +1,13 @@
--- Adds $requests rejected requests that may be the provider's, which are all but the strays.
--- $age_seconds, $status and $reason describe the last one. $has_unknown_sender says that the source
--- could not tell for at least one. `count_rejections.sql` has created the row.
+-- Adds $requests rejected requests that may have come from the provider, which excludes strays such
+-- as those of scanners. $age_seconds, $status and $reason describe the last one.
+-- $has_unknown_sender means that, for at least one of them, ingest couldn't tell whether the
+-- provider sent it. `count_rejections.sql` has created the row.
 update hooks_relay.source_rejections existing
 set (requests, first_at, classified_total) = (
         select $requests::bigint + case when continues then existing.requests else 0 end,
             case when continues then existing.first_at else last_rejection.at end,
-            -- This equals `total` unless the series has a request of an unknown sender.
+            -- `classified_total` equals `total`, unless the current series of rejections includes a
+            -- request from an unknown sender.
             case
                 when $has_unknown_sender::bool then null
                 when continues then existing.classified_total

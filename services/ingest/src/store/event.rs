@@ -1,5 +1,5 @@
-//! A verified event that is about to be stored. The verifier made its id and type short and
-//! printable, and everything else is stored as bytes, so that no event can make its batch fail.
+//! A verified event that is about to be stored. The verifier has made its id and type short and
+//! printable, and the rest is stored as bytes, so that the database has no value to reject.
 
 use bytes::Bytes;
 use hooks_core::config::{DedupeWindow, SYSTEM_SOURCE};
@@ -11,8 +11,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use time::OffsetDateTime;
 
-/// The memory that a held event takes besides its content: a job of 400 bytes in a tree whose nodes
-/// are half full, and its key in an index.
+/// The memory that a held event takes besides its content: its 400-byte job in a B-tree whose nodes
+/// are half full, and its entry in a hash map.
 const OVERHEAD_BYTES: usize = 1024;
 /// The size of a test event's body: four of PostgreSQL's pages.
 const TEST_WRITE_BODY_BYTES: usize = 32 << 10;
@@ -30,7 +30,7 @@ pub struct NewEvent {
     pub provider_timestamp: Option<OffsetDateTime>,
     /// See [`hooks_verify::VerifiedEvent::scheme`].
     pub verified_scheme: Option<i64>,
-    /// Whether it says nothing about the provider's webhook, because it has the
+    /// True if the event doesn't prove that the provider's webhook works, because it has the
     /// [`hooks_core::event::SAMPLE_HEADER`] or was fetched from the provider's API.
     pub is_sample: bool,
     pub method: String,
@@ -54,8 +54,8 @@ impl NewEvent {
         request_bytes + id_bytes + type_bytes + OVERHEAD_BYTES
     }
 
-    /// A hash of the whole request and its sender. None if the log recognises the event's
-    /// duplicates by its key.
+    /// A hash of the whole request and its sender's address, which lets the queue merge identical
+    /// held webhooks. None if deduplication is on, because `dedupe_key` then serves that purpose.
     pub fn fingerprint(&self) -> Option<[u8; 32]> {
         if self.window_seconds > 0 {
             return None;

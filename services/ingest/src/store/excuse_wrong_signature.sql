@@ -1,5 +1,7 @@
--- Attributes a wrong signature of $age_seconds ago to a verified check within $window_seconds of
--- it. Returns no row if no such check expects another one. Locks that check.
+-- Some providers test a URL with one correctly signed request, which `signature_checks` records,
+-- and several wrongly signed ones. This attributes a wrong signature from $age_seconds ago to such
+-- a check within $window_seconds of it, and locks that check. Returns no row if no check in that
+-- period expects another wrong signature.
 update hooks_relay.signature_checks
 set excused = excused + 1
 where source = $source

@@ -1,6 +1,6 @@
 -- Records which of the sources $names get their secret in a handshake: those in $handshake_names.
--- Does not open the time for it. Locks only rows that change, in the order of their names, so that
--- two processes never deadlock.
+-- This doesn't start the period in which a handshake is accepted. Locks only rows that change, in
+-- the order of their names, so that two processes never deadlock.
 with changed as (
     select name from hooks_relay.sources
     where name = any($names::text[]) and expects_handshake <> (name = any($handshake_names::text[]))

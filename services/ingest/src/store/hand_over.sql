@@ -1,10 +1,10 @@
--- Stores the encrypted secrets for renewing a source's signatures, or removes them if they are
--- null. This process read the source $config_age_seconds ago. While processes with two
--- configurations run, the secrets of the newer one stay.
+-- Stores the encrypted secrets with which push-workers renew a source's signatures, or removes them
+-- if $sealed_secrets is null. This process read the source's configuration $config_age_seconds ago.
+-- If running processes have different configurations, the secrets of the newer configuration win.
 insert into hooks_relay.source_secrets as existing (source, for_renewal, configured_at)
 select $source::text, $sealed_secrets::bytea, now() - make_interval(secs => $config_age_seconds)
--- A process that has not noticed a revocation stores nothing. This check looks back at most a
--- minute, because clocks drift apart over time.
+-- Store nothing if the secrets were revoked after this process read them. This check looks back at
+-- most a minute, because clocks drift apart over time.
 where not exists (
     select from hooks_relay.sources
     where name = $source

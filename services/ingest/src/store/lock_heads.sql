@@ -3,7 +3,8 @@
 -- without writing it. The sources are sorted, so that two batches never deadlock. The locks are
 -- held until the commit is flushed.
 with log as (
-    -- Never runs, but locks `events` before the heads, as statements that change the table do.
+    -- Never runs, but locks `events` before the heads. Statements that alter the table lock in this
+    -- order too, so they can't deadlock with this one.
     select from hooks_relay.events
 )
 insert into hooks_relay.source_heads (source)

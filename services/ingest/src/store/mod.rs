@@ -23,11 +23,12 @@ hooks_core::statements! {
          where to_regclass('hooks_relay.events_' || to_char(day, 'YYYYMMDD')) is not null
          order by day desc";
 
-    /// Whether the database was promoted or restored. If so, append writes nothing.
+    /// Whether the database was promoted or restored. If so, `APPEND` and `APPEND_ONCE` store
+    /// nothing until `RAISE_HEADS` has run.
     pub DIAGNOSE = "select hooks_relay.must_raise_heads() as must_raise from hooks_relay.log_state";
 
     /// Creates the heads of configured sources, so that readers see a source before its first
-    /// event. Sorted like lock_heads, to avoid deadlocks.
+    /// event. Sorted as in `lock_heads.sql`, to avoid deadlocks.
     pub ENSURE_HEADS =
         "insert into hooks_relay.source_heads (source)
          select distinct source
@@ -71,8 +72,8 @@ hooks_core::statements! {
     /// A time before the longest `dedupe_window`, by the database's clock.
     pub BEFORE_DEDUPE_WINDOW = "select now() - interval '4 days' as time";
 
-    /// The ids of some events of a source. The time is a parameter, because with `now()` the
-    /// statement would lock all days (ADR 4).
+    /// The ids of some events of a source. `$received_after` is a parameter, because with `now()`
+    /// the statement would lock the partitions of all days (ADR 4).
     pub EVENT_IDS =
         "select sequence, event_id
          from hooks_relay.events
@@ -97,14 +98,15 @@ hooks_core::statements! {
                  and name not in (
                      select name from hooks_relay.unknown_sources order by requests desc limit 20)";
 
-    /// Records that this process has used other secrets for a source for `$age_seconds`. Only a
-    /// source that has rejected requests has a row.
+    /// Records that a source's secrets changed `$age_seconds` ago. Does nothing for a source that
+    /// has never rejected a request, because it has no row.
     pub NOTE_CHANGED_SECRET =
         "update hooks_relay.source_rejections
          set secret_changed_at = now() - make_interval(secs => $age_seconds)
          where source = $source";
 
-    /// Records a verified check, with which `$expected` wrong signatures may come.
+    /// Records the correctly signed request with which a provider has tested its URL. Up to
+    /// `$expected` deliberately wrong signatures may belong to the same test.
     pub INSERT_SIGNATURE_CHECK =
         "insert into hooks_relay.signature_checks (source, expected) values ($source, $expected)
          on conflict do nothing";
@@ -148,8 +150,8 @@ hooks_core::statements! {
              and (verifier is null or not $allows_managed)";
 }
 
-/// The template that [`append_once`] completes. It already has all parameters, so `params!` can use
-/// it.
+/// The template that [`append_once`] completes. It already contains all parameters, so `params!`
+/// can bind them.
 pub(crate) const APPEND_ONCE: Sql = Sql {
     name: "store::APPEND_ONCE",
     text: include_str!("append_once.sql"),
@@ -172,7 +174,8 @@ pub fn append_once(days: &[Day]) -> String {
         .replace("{today}", &today)
 }
 
-/// Builds the query for the events of one day whose key begins like that of an input event.
+/// Builds the query for one day's possible duplicates of an input event. It compares the first
+/// seven bytes of the key, because only those are indexed (ADR 11).
 fn search_partition(day: &Day) -> String {
     let partition = day.partition();
     format!(

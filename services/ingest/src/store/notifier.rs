@@ -1,5 +1,6 @@
-//! Sends coalesced NOTIFYs on a separate connection, never in the transaction that stores events. A
-//! transaction with a NOTIFY holds a cluster-wide lock until its commit is flushed.
+//! Tells other services about new events, with one NOTIFY for many commits. It uses a separate
+//! connection, because a transaction with a NOTIFY holds a cluster-wide lock until its commit is
+//! flushed, which would make the writers wait for one another.
 
 use hooks_core::db::{ConnectionOptions, ReconnectingConnection, StoreError, Target, notify};
 use hooks_core::tasks::restarting;

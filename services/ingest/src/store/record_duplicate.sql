@@ -1,8 +1,9 @@
--- Records a duplicate of an event. $provider is null, unless that provider's late duplicates
--- request a redelivery. Returns whether the event is redelivered; null if nobody requested it.
+-- Records a duplicate of an event. $provider is set only if the provider never retries by itself,
+-- so that a duplicate means that a user wants the event delivered again. Returns whether the event
+-- is redelivered, or null if nobody asked for that.
 with requested as materialized (
-    -- Whether recovery asked for this delivery. Then it is an ordinary duplicate: the event has
-    -- arrived another way meanwhile.
+    -- Whether ingest's own recovery asked the provider to resend this webhook. In that case the
+    -- event has arrived another way meanwhile, and no user wants it delivered again.
     select exists (
         select
         from hooks_relay.redelivery_requests

@@ -1,4 +1,5 @@
-//! The statements that recover events from providers.
+//! The statements that recover missed events from providers. Here, a *delivery* is a webhook that
+//! the provider has sent or tried to send. `recover/mod.rs` explains runs and passes.
 
 hooks_core::statements! {
     /// Tries to take the lock that every run of source `$name` needs. The first key is "recv" in
@@ -6,8 +7,8 @@ hooks_core::statements! {
     pub LOCK = "select pg_try_advisory_lock(1919247222, hashtext($name)) as locked";
     pub UNLOCK = "select pg_advisory_unlock(1919247222, hashtext($name))";
 
-    /// Creates the missing rows of the sources `$names`. Their first check reaches back only to
-    /// now: before `recover` was set, events may have gone elsewhere.
+    /// Creates the missing rows of the sources `$names`. Recovery starts from now, because before
+    /// `recover` was configured, the provider may have sent its events somewhere else.
     pub ENSURE =
         "insert into hooks_relay.recoveries (source)
          select source
@@ -49,8 +50,8 @@ hooks_core::statements! {
 
     pub SAVE_REPORT = "update hooks_relay.recoveries set report = $report where source = $source";
 
-    /// Which of the provider's ids are in the log. `$since` is earlier than the arrival of any of
-    /// them.
+    /// Which of the provider's ids are in the event log. `$since` limits the search, so it must be
+    /// earlier than any of these events can have arrived.
     pub IN_LOG =
         "select distinct provider_id
          from hooks_relay.events
@@ -65,7 +66,8 @@ hooks_core::statements! {
              and provider_id = any($provider_ids::text[])
              and request_count >= 3";
 
-    /// The deliveries whose last request was made since `$since`, and has had a minute to succeed.
+    /// The deliveries whose third and last redelivery request was made since `$since`, and has had
+    /// a minute to succeed.
     pub LAST_REQUESTED =
         "select provider_id, attempt, delivered_at from hooks_relay.redelivery_requests
          where source = $source
@@ -73,7 +75,8 @@ hooks_core::statements! {
              and requested_at >= $since
              and requested_at < clock_timestamp() - interval '1 minute'";
 
-    /// Queues missing deliveries. In a manual pass, earlier requests for them no longer count.
+    /// Queues missing deliveries to be requested again. In a manual pass, a delivery that is
+    /// already queued starts again with a request count of 0.
     pub ADD =
         "insert into hooks_relay.redelivery_requests (source, provider_id, attempt, delivered_at)
          select $source, missing.provider_id, missing.attempt, missing.delivered_at
@@ -92,9 +95,10 @@ hooks_core::statements! {
          set arrived = true
          where source = $source and provider_id = any($provider_ids::text[])";
 
-    /// Counts a request for a delivery before it is sent, so that the event cannot arrive earlier.
-    /// `$increment` is -1 if the provider did not accept it. With `$is_requested`, the delivery
-    /// goes to the end of the queue, and counts as requested if it arrives.
+    /// Counts a redelivery request. This runs before the request is sent, so that it is on record
+    /// when the event arrives. `$increment` is -1 to undo the count after a failure. With
+    /// `$is_requested`, the delivery moves to the end of the queue, and if it arrives, ingest knows
+    /// that it has asked for it.
     pub COUNT =
         "update hooks_relay.redelivery_requests
          set request_count = request_count + $increment,

@@ -1,14 +1,15 @@
--- The next deliveries of a source to ask for. Those that were never asked for come first,
--- so that one whose request keeps failing blocks no others. Runs under the source's advisory lock.
+-- The next missed deliveries of a source to request again from GitHub. Those that were never
+-- requested come first, so that a request that keeps failing blocks no others. Runs under the
+-- source's advisory lock.
 select provider_id, attempt, delivered_at
 from hooks_relay.redelivery_requests
 where source = $source and delivered_at > $retention_cutoff and not arrived and request_count < 3
     and (requested_at is null
-        -- One that was just asked for may still be on its way.
+        -- A delivery that was just requested may still be on its way.
         or requested_at < clock_timestamp() - interval '1 minute'
-        -- Ingest may reach GitHub while GitHub cannot reach ingest. Save the last request until
-        -- webhooks arrive again, or until the last of the three days for which GitHub keeps the
-        -- delivery.
+        -- Ingest may reach GitHub while GitHub cannot reach ingest. So the third and last request
+        -- waits until webhooks arrive again, or until the last of the three days for which GitHub
+        -- keeps the delivery.
         and (request_count < 2
             or $is_manual
             or requested_at < (

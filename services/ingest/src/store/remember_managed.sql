@@ -1,8 +1,8 @@
--- Records the rules of managed sources from a JSON list, like remember_sources.sql. For an invalid
--- source, records only its `problem`, so that it keeps its last retention. Skips a row that was
--- edited since this process read it. With `keeps_problem`, a problem that another process has
--- recorded stays. Locks only rows that change, in the order of their names, so that two processes
--- never deadlock.
+-- Like remember_sources.sql, but for managed sources: records the settings that other services
+-- need, from the JSON list $rules. For an invalid source, it records only the `problem`, so that
+-- the source keeps its last retention. It skips a row that was edited since this process read it.
+-- `keeps_problem` preserves a problem that another process has recorded. Locks only rows that
+-- change, in the order of their names, so that two processes never deadlock.
 with new_rules as (
     -- What each row should contain. An invalid source keeps its existing rules.
     select existing.name, input.problem, input.keeps_problem,

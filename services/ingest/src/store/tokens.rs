@@ -10,11 +10,12 @@ use tokio::sync::Mutex;
 
 /// Looks up publish tokens.
 ///
-/// Known tokens have their own connections, so a flood of invalid tokens does not delay them.
+/// Tokens that were valid before are checked on their own connections, so that a flood of invalid
+/// tokens doesn't delay them.
 #[derive(Debug, Clone)]
 pub struct Tokens {
-    /// Hashes of the tokens that were valid when they were last used. This selects the pool and
-    /// grants nothing.
+    /// Hashes of the tokens that were valid when they were last used. This only selects the pool,
+    /// and never authorises a request.
     known_hashes: Arc<Mutex<HashSet<Vec<u8>>>>,
     known_token_pool: Pool,
     unknown_token_pool: Pool,

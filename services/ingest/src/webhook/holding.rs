@@ -1,5 +1,8 @@
-//! Decides whether a webhook may be held after its 503, and for how long. A duplicate is better
-//! than a loss, but holding must never make a provider's retry useless.
+//! Decides whether a webhook may be *held*, and for how long. A held webhook got 503 because it
+//! couldn't be stored in time, but ingest keeps it in memory and still tries to store it.
+//!
+//! Storing an event twice is better than losing it, so most webhooks are held. But holding must
+//! never make the provider's own retry useless.
 
 use super::verify::{CheckedRequest, dedupe_rule};
 use crate::sources::ReadySource;
@@ -16,7 +19,8 @@ pub fn deadline(
     checked: &CheckedRequest,
     verified: &VerifiedEvent,
 ) -> Option<OffsetDateTime> {
-    // The user of an interaction has already seen an error.
+    // A person was waiting for the response and has already seen an error, so storing the request
+    // later would be useless.
     if verified.is_interaction {
         return None;
     }
@@ -27,8 +31,8 @@ pub fn deadline(
         None => verified.dedupe.as_ref(),
     };
 
-    // If only the signed content identifies the webhook, each newly signed retry would become
-    // another event.
+    // If only the signed content identifies the webhook, a retry with a new signature is not
+    // recognised as a duplicate, so holding would turn every retry into another event.
     let provider_retries = verified.duplicate_policy != DuplicatePolicy::Redelivery;
     if provider_retries && matches!(identity, Some(Dedupe::SignedContent(_))) {
         return None;
@@ -41,14 +45,16 @@ pub fn deadline(
     }
     let mut until = saturating_add(checked.at, limit);
 
-    // A stale copy would make the fresh retry a duplicate, and streams would skip it.
+    // Stop holding when the signature becomes stale. Listeners would skip the stale event, and the
+    // provider's fresh retry would be discarded as its duplicate.
     if let Some(signed_at) = verified.timestamp
         && let Some(max_age) = source.stale_after
     {
         until = until.min(saturating_add(signed_at, max_age));
     }
 
-    // Once a token has expired, retention may delete the event that shows that it was used.
+    // Stop holding when a one-time token expires. From then on, retention may delete the event that
+    // first used the token, so a second use would go unnoticed.
     if let Some(signed_at) = verified.timestamp
         && let Some(max_age) = source.token_max_age
     {
@@ -57,7 +63,7 @@ pub fn deadline(
     Some(until)
 }
 
-/// Adds a duration from the configuration, which can be too long for a date.
+/// Adds without overflowing, because a configured duration can reach beyond the latest valid date.
 fn saturating_add(start: OffsetDateTime, duration: Duration) -> OffsetDateTime {
     start.saturating_add(duration.try_into().unwrap_or(time::Duration::MAX))
 }

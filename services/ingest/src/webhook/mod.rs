@@ -29,7 +29,8 @@ use std::time::Instant;
 use time::OffsetDateTime;
 use verify::{CheckedRequest, ReceivedRequest, rejection_error};
 
-/// An event that relays have sent on this often is in a loop. A chain of three relays still works.
+/// An event that relays have forwarded this many times is rejected as a loop. A chain of three
+/// relays still works.
 const MAX_HOPS: u32 = 3;
 
 const SEQUENCE_HEADER: HeaderName = HeaderName::from_static("x-hooks-sequence");
@@ -58,7 +59,7 @@ pub async fn ingest(request: HttpRequest, payload: Payload, ingest: Data<Ingest>
             }
             result
         }
-        // Anybody can choose the name, so the loss is counted under a fixed one.
+        // The name in the URL is untrusted, so the lost webhook is counted under a fixed name.
         Err(error @ IngestError::SourcesNotLoaded) => {
             ingest
                 .outages
@@ -159,7 +160,8 @@ impl Ingest {
     /// Gets everything that verification needs: the body, the provider's key, and permits for a
     /// large body.
     ///
-    /// Until this returns, other requests can take the body's memory, which fails this one.
+    /// Until this returns, the memory budget may drop the body to make room for other requests.
+    /// This request then fails with `NoCapacity`.
     async fn receive(
         &self,
         request: WebhookRequest<'_>,
@@ -168,7 +170,7 @@ impl Ingest {
         let source = request.source;
         let sender = self.sender(request.http);
         let accountable_sender = remote::accountable(sender, &self.trusted_proxies);
-        let (mut memory, cut) = self.budget.register(accountable_sender);
+        let (mut memory, abort) = self.budget.register(accountable_sender);
 
         let receiving = async {
             let declared_length = content_length(request.http);
@@ -181,11 +183,11 @@ impl Ingest {
             let permits = self.acquire_permits(source, incoming.body.len()).await;
             Ok((incoming, permits))
         };
-        let (incoming, permits) = Abortable::new(receiving, cut)
+        let (incoming, permits) = Abortable::new(receiving, abort)
             .await
             .unwrap_or(Err(IngestError::NoCapacity))?;
 
-        // From here on, the body is needed and can no longer be dropped.
+        // From here on, the budget can no longer drop this body to make room for others.
         memory.protect().map_err(BodyError::from)?;
         Ok(ReceivedRequest {
             incoming,
@@ -256,8 +258,8 @@ impl Ingest {
         }
     }
 
-    /// Records a duplicate. If the provider never retries by itself, a user requested the
-    /// duplicate, so this redelivers the event.
+    /// Records a duplicate. If the provider never retries by itself, as with GitHub, a user must
+    /// have asked it to resend the webhook, so the stored event is also delivered again.
     async fn record_duplicate(
         &self,
         source: &ReadySource,
@@ -309,6 +311,8 @@ fn check_method(source: &ReadySource, checked: &CheckedRequest) -> Result<(), In
     Ok(())
 }
 
+/// Guesses why a request has used a method that the source doesn't accept, so that the operator
+/// gets suitable advice.
 fn guess_purpose(source: &ReadySource, checked: &CheckedRequest) -> Purpose {
     let incoming = &checked.incoming;
     let asks_for_cors = incoming
@@ -318,7 +322,8 @@ fn guess_purpose(source: &ReadySource, checked: &CheckedRequest) -> Purpose {
 
     match incoming.method.as_str() {
         "OPTIONS" if asks_for_cors => Purpose::Preflight,
-        // A `challenge` of the source would replace the handshakes of its preset.
+        // Don't advise configuring a `challenge`, because it would replace the handshakes of the
+        // source's preset.
         _ if source.verifier.has_handshakes() => Purpose::Unknown,
         "GET" if may_be_event(checked) => Purpose::EventByGet,
         "GET" => Purpose::UrlTest("GET"),
@@ -328,9 +333,11 @@ fn guess_purpose(source: &ReadySource, checked: &CheckedRequest) -> Purpose {
     }
 }
 
-/// Whether a request has data, a signature or a credential, as an SMS in a query does.
+/// Whether a request may be an event rather than a test of the URL, because it has data, a
+/// signature or a credential. For example, some SMS gateways send messages in the query.
 ///
-/// A `challenge` for such a request would acknowledge events without storing them.
+/// The operator must not be advised to answer such requests with a `challenge`, because that would
+/// acknowledge events without storing them.
 fn may_be_event(checked: &CheckedRequest) -> bool {
     let has_data = checked.incoming.target.contains('?') || !checked.incoming.body.is_empty();
     let is_unsigned = matches!(

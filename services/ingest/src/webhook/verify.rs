@@ -54,7 +54,8 @@ impl CheckedRequest {
         }
     }
 
-    /// Whether this is the correctly signed request of a provider that also sends wrong signatures.
+    /// Some providers, such as Xero, test a URL with one correctly signed request and several
+    /// wrongly signed ones. Returns whether this is the correctly signed request of such a test.
     pub fn is_verified_check(&self, source: &ReadySource) -> bool {
         let is_check = match (source.signature_check, &self.verdict) {
             (Some(SignatureCheck::Handshake), Verdict::Challenge(challenge)) => challenge.is_signed,
@@ -136,7 +137,8 @@ pub fn dedupe_rule<'a>(
     })
 }
 
-/// Returns the source's window for duplicates, raised to the minimum that the scheme requires.
+/// Returns the source's deduplication window, raised to the minimum that the signature scheme
+/// requires.
 fn dedupe_window(source: &ReadySource, verified: &VerifiedEvent) -> DedupeWindow {
     let Some(minimum) = verified.min_dedupe_window else {
         return source.dedupe_window;
@@ -183,7 +185,8 @@ impl Ingest {
         })
     }
 
-    /// Verifies a request, on a blocking thread if it is large, and hands its memory back.
+    /// Verifies a request, on a blocking thread if it is large. Also returns its memory
+    /// reservation.
     pub async fn verify(
         &self,
         source: &Arc<ReadySource>,
@@ -199,8 +202,8 @@ impl Ingest {
             return Ok((check(source, incoming, now), memory));
         };
 
-        // The thread owns the memory and the permits. If the sender hangs up, both stay taken until
-        // the work is done.
+        // The thread owns the memory reservation and the permits, so that they aren't released
+        // before the work is done, even if the sender disconnects.
         let source = source.clone();
         let checking = move || {
             let checked = check(&source, incoming, now);

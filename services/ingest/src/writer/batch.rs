@@ -11,8 +11,8 @@ use time::OffsetDateTime;
 /// The values for a statement that appends a batch, one array for each column.
 pub type AppendParameters<'a> = [Parameter<'a>];
 
-/// Binds the columns to a statement. Both statements use these names, but in another order.
-/// Further arguments name the columns that only this statement has.
+/// Binds the columns to a statement by name, because the two statements use these parameters in
+/// different orders. Further arguments name the columns that only this statement has.
 macro_rules! bind {
     ($statement:ident, $columns:ident $(, $more:ident)*) => {
         *params!($statement {
@@ -68,7 +68,7 @@ impl<'a> Columns<'a> {
         columns
     }
 
-    /// Adds an event, whose duplicates are searched `window_seconds` back.
+    /// Adds an event. The statement will look `window_seconds` back for an earlier copy of it.
     pub fn push(&mut self, event: &'a NewEvent, window_seconds: i64) {
         self.bytes += event.size();
 

@@ -1,9 +1,10 @@
-//! One writer: keeps its connection, and sends a batch once. The queue gives a batch that has failed
-//! to the next free writer.
+//! A single writer, which owns a database connection and commits batches on it. If a batch fails,
+//! the queue gives its jobs to the next free writer.
 //!
-//! The events keep their keys, so an earlier attempt that did commit is found instead of stored
-//! twice. A query for the rows could miss them while the commit of a lost connection is still being
-//! flushed. Sending again waits for that commit on the heads' locks, and then finds the rows.
+//! If the connection breaks during a commit, the batch may or may not have been stored, and it is
+//! simply sent again. Its events keep their deduplication keys, so the second attempt waits for the
+//! first on the locks of the sources' heads, and then finds its rows. Merely querying for the rows
+//! could miss them while the first commit is still being flushed.
 
 use super::burst::{self, LogPosition, burst};
 use super::direct::DirectWriter;
@@ -28,18 +29,20 @@ const CONNECTION_OPTIONS: ConnectionOptions = ConnectionOptions {
     ..ConnectionOptions::service("hooks-ingest writer")
 };
 
-/// How many times to repair the cause of an empty response before returning a batch to the queue.
+/// After a promotion or a restore, the database stores nothing until the heads are raised. This is
+/// how often a writer raises them and resends a batch before it returns the batch to the queue.
 const MAX_REPAIRS: usize = 4;
 /// The longest time from the start of one failed attempt to the next. Within this time, ingest
 /// notices that the database is back.
 const MAX_PAUSE: Duration = Duration::from_secs(1);
 /// The shortest time from the start of one failed test write to the next.
 const MIN_TEST_WRITE_PAUSE: Duration = Duration::from_millis(250);
-/// After this many failed commits, a webhook is sent alone, and only after a test write has shown that
-/// the database works.
+/// After this many failed commits, a webhook is sent in a batch of its own, and only after a test
+/// write has shown that the database works.
 const SUSPECT_AFTER: u32 = 2;
-/// After this many failed commits, a webhook is quarantined. It has then failed twice right after a
-/// successful test write. A single such failure could be a second outage.
+/// After this many failed commits, a webhook is quarantined. By then it has failed twice right
+/// after a successful test write. Once is not enough, because another outage could have caused
+/// that.
 const QUARANTINE_AFTER: u32 = SUSPECT_AFTER + 2;
 
 /// One writer: a connection, and the logic that commits batches on it.
@@ -79,7 +82,8 @@ impl BatchWriter {
         }
     }
 
-    /// Connects, and prepares the statements of a burst, so that a burst needs only one round trip.
+    /// Connects, and prepares the statements of a burst (a pipelined transaction, see `burst.rs`),
+    /// so that a burst needs only one round trip.
     pub async fn connect(&mut self) {
         self.last_used_at = Instant::now();
         if let Err(error) = self.prepare_statements().await {
@@ -100,7 +104,7 @@ impl BatchWriter {
         Ok(())
     }
 
-    /// Stores a batch and finishes its jobs. Leaves those in `jobs` that must be tried again.
+    /// Stores a batch and finishes its jobs. The jobs that must be retried remain in `jobs`.
     pub async fn store(&mut self, jobs: &mut Vec<Job>) {
         self.last_used_at = Instant::now();
         if let Err(error) = self.store_all(jobs).await {
@@ -108,8 +112,7 @@ impl BatchWriter {
             self.handle_failure(error).await;
         }
 
-        // A connection that will not be used again may have large buffers. Free them before the
-        // next batch.
+        // A broken connection may still own large buffers, so free them before the next batch.
         if !self.is_connected() {
             self.database.close();
         }
@@ -129,7 +132,8 @@ impl BatchWriter {
             Ok(()) => self.record_success(),
             Err(error) => {
                 self.handle_failure(error).await;
-                // Some failures return without a pause. No event waits for a test write, so add one.
+                // `handle_failure` doesn't pause after every failure. Pausing here avoids a busy
+                // loop, and no event is waiting for a test write.
                 tokio::time::sleep_until((self.last_used_at + MIN_TEST_WRITE_PAUSE).into()).await;
             }
         }
@@ -194,7 +198,8 @@ impl BatchWriter {
                 Err(error) => error,
             };
 
-            // The queue retries these jobs, with a separate batch for each source.
+            // Return the jobs to the queue, which retries each source in a separate batch. Only a
+            // bad value in a batch of a single source is handled here.
             if error.failure() != FailureKind::BadValue || has_several_sources(&jobs[..batch_size])
             {
                 count_failure(&mut jobs[..batch_size], &error);
@@ -228,7 +233,7 @@ impl BatchWriter {
         burst::test_write(connection, &event).await
     }
 
-    /// Tells the queue to let newer events pass this job.
+    /// Marks the job as quarantined, so that the queue lets newer events overtake it.
     fn quarantine(&mut self, job: &mut Job) {
         log::error!(source = job.event.source.as_ref(), event_id = job.event.event_id.as_str(),
             bytes = job.event.body.len();
@@ -267,7 +272,8 @@ impl BatchWriter {
         ))
     }
 
-    /// Sends a batch as a single statement, or as a burst if that cannot store it.
+    /// Sends a batch as a single statement. If that can't store it, falls back to a burst, the
+    /// transaction that first locks the sources' heads.
     async fn send(
         &mut self,
         connection: &Arc<Connection>,
@@ -276,7 +282,7 @@ impl BatchWriter {
         match self.direct.store(connection, batch).await {
             Ok(Some(positions)) => Ok(Some(positions)),
             Ok(None) => burst(connection, batch).await,
-            // For example, a partition is gone, or may not be read.
+            // For example, a partition that the statement names was dropped, or may not be read.
             Err(error) if failure_kind(&error) == FailureKind::Other => {
                 log::debug!(writer = self.number;
                     "storing a batch with a burst: {}", describe(&error));
@@ -286,7 +292,8 @@ impl BatchWriter {
         }
     }
 
-    /// Raises the heads after a promotion or a restore, because append writes nothing until then.
+    /// After a promotion or a restore, makes every source's sequence numbers skip ahead, so that
+    /// none is used twice. The append statements store nothing until this is done.
     async fn raise_heads_if_needed(&self, connection: &Connection) -> Result<(), StoreError> {
         let Some(state) = connection.row(query!(store::DIAGNOSE)).await? else {
             let message = "log_state is empty; run `hooksctl migrate`";
@@ -319,8 +326,8 @@ impl BatchWriter {
         self.settings.outages.record_failure(&error);
 
         match error.failure() {
-            // Neither needs a pause: the writer has already waited for the lock, and the queue splits
-            // a batch with a bad value by source.
+            // Neither needs a pause: the writer has already waited for the lock, and the queue
+            // splits a batch with a bad value by source.
             FailureKind::Contended | FailureKind::BadValue => return,
             // A demoted server accepts connections but rejects every write.
             FailureKind::Lost | FailureKind::ReadOnly => self.database.close(),
@@ -352,7 +359,7 @@ impl BatchWriter {
                 changed_sources.insert(job.event.source.clone());
                 self.finish(job, StoreOutcome::Stored { sequence }, Fate::Stored);
             } else {
-                // Only a sender that is still waiting can ask for a redelivery.
+                // Redelivery is up to the request's handler, so a held duplicate causes none.
                 self.finish(job, StoreOutcome::Duplicate { sequence }, Fate::Duplicate);
             }
         }
@@ -365,7 +372,7 @@ impl BatchWriter {
         }
     }
 
-    /// Finishes a job. If its sender has already got a 503, also records its `fate`.
+    /// Finishes a job. If its sender has already got 503, also records `outage_outcome`.
     fn finish(&self, job: Job, outcome: StoreOutcome, fate: Fate) {
         if job.is_held() || job.waiting_since.elapsed() >= self.settings.deadline {
             job.record_fate(&self.settings.outages, fate);
@@ -374,7 +381,8 @@ impl BatchWriter {
     }
 }
 
-/// Counts a failed commit against the webhooks in it, unless no event can cause such a failure.
+/// Counts a failed commit against each webhook of the batch. Failures that no event can have
+/// caused, such as a lock timeout or a read-only server, don't count.
 fn count_failure(jobs: &mut [Job], error: &StoreError) {
     let is_from_statement = matches!(error, StoreError::Query(_));
     if !is_from_statement
@@ -391,7 +399,6 @@ fn count_failure(jobs: &mut [Job], error: &StoreError) {
     }
 }
 
-/// Whether a batch has events of several sources.
 fn has_several_sources(batch: &[Job]) -> bool {
     batch
         .iter()

@@ -1,5 +1,6 @@
-//! A burst sends a whole transaction at once: begin, lock the heads, append, commit. It does not
-//! wait for responses in between, so the heads stay locked only briefly.
+//! A *burst* is a pipelined transaction that stores a batch: begin, lock the sources' heads,
+//! append, commit. All four are sent without waiting for responses, so the heads stay locked only
+//! briefly. Writers use a burst if the single statement in `direct.rs` can't store a batch.
 
 use super::Job;
 use super::batch::{AppendParameters, Columns};
@@ -18,8 +19,8 @@ pub struct LogPosition {
     pub is_new: bool,
 }
 
-/// Stores a batch and returns one entry per job, in order. `None` means that append returned no row
-/// for some job, so none may be acknowledged.
+/// Stores a batch and returns one position per job, in order. `None` means that `append.sql`
+/// returned no row for some job, so no job may be acknowledged.
 pub async fn burst(
     connection: &Connection,
     jobs: &[Job],
@@ -32,7 +33,8 @@ pub async fn burst(
     match_rows_to_jobs(&rows, jobs.len())
 }
 
-/// Runs `append` in a transaction that has locked the heads, so that nobody can overtake it.
+/// Runs `append` in a transaction that first locks the heads, so that no other process can move
+/// them meanwhile.
 pub async fn append_with_locks(
     connection: &Connection,
     append: &Statement,
@@ -53,8 +55,9 @@ pub async fn append_with_locks(
     pipeline(connection, columns.bytes, statements).await
 }
 
-/// Writes an event and rolls it back, but commits the lock on its head. This fails or waits
-/// wherever a batch would: for a full disk, a read-only server or a missing standby.
+/// Inserts an event and rolls it back, but commits the lock on its source's head. Because it really
+/// commits, this fails or waits whenever a batch would, such as on a full disk, on a read-only
+/// server, or without a synchronous standby.
 pub async fn test_write(connection: &Connection, event: &NewEvent) -> Result<(), Error> {
     connection.statement(store::LOCK_HEADS).await?;
     let append = connection.statement(store::APPEND).await?;

@@ -1,4 +1,5 @@
-//! Stores a batch with a single statement, if it contains nothing unusual. See `append_once.sql`.
+//! The fast way to store an ordinary batch: the single statement in `append_once.sql` (ADR 11).
+//! Other batches need a *burst*, the transaction in `burst.rs` that first locks the sources' heads.
 
 use super::Job;
 use super::batch::Columns;
@@ -13,18 +14,19 @@ use std::time::{Duration, Instant};
 use tokio_postgres::{Error, Row, Statement};
 
 const DAY_SECONDS: i64 = 86_400;
-/// How long to lock the heads first after another process has overtaken the statement.
+/// If another process has moved a head while the statement ran, the writer locks the heads before
+/// each statement for this long, because the conflict is likely to recur.
 const LOCK_FOR: Duration = Duration::from_secs(1);
-/// How long a statement is reused. After a long idle time, it would lock days that maintenance may
-/// be compacting.
+/// How long a prepared statement is reused. It names the partitions of fixed days, so an old
+/// statement would lock partitions that maintenance may be compacting.
 const MAX_STATEMENT_AGE: Duration = Duration::from_secs(3600);
 
 /// Stores batches with `append_once.sql`, and caches its prepared statements for one connection.
 #[derive(Debug, Default)]
 pub struct DirectWriter {
     connection: Weak<Connection>,
-    /// The statements, by the number of days before today that they search. A long window then
-    /// slows down only its own batches.
+    /// The statements, by the number of days before today that they search for duplicates. This
+    /// way, a long deduplication window slows down only the batches that need it.
     prepared: HashMap<i64, PreparedAppend>,
     /// When another process last moved a head while the statement ran.
     overtaken_at: Option<Instant>,
@@ -41,8 +43,8 @@ struct PreparedAppend {
 impl DirectWriter {
     /// Stores a batch, and returns one position per job.
     ///
-    /// Returns `None` if the batch needs a burst. A part of it may be stored already; the burst
-    /// finds that part.
+    /// Returns `None` if the batch needs a burst. Some of its events may already be stored, but the
+    /// burst finds those instead of storing them again.
     pub async fn store(
         &mut self,
         connection: &Arc<Connection>,
@@ -61,8 +63,8 @@ impl DirectWriter {
             return Ok(None);
         }
 
-        // The statement leaves the cache while it runs. After an error it is therefore prepared
-        // again, because a partition may be gone.
+        // Take the statement out of the cache while it runs, so that it is prepared again after an
+        // error, which can mean that one of its partitions is gone.
         let days_back = days_to_search(jobs);
         let prepared = match self.prepared.remove(&days_back) {
             Some(cached) if cached.prepared_at.elapsed() < MAX_STATEMENT_AGE => cached,
@@ -74,7 +76,8 @@ impl DirectWriter {
             self.overtaken_at = Some(Instant::now());
         }
 
-        // An empty result can mean that the day has ended. Only then is a new plan worth its cost.
+        // An empty result can mean that a new day has begun. Preparing is expensive, so keep the
+        // statement unless the days to search have really changed.
         if !rows.is_empty() || prepared.days == partition_days(connection, days_back).await? {
             self.prepared.insert(days_back, prepared);
         }
@@ -82,8 +85,8 @@ impl DirectWriter {
         match_rows_to_jobs(&rows, jobs.len())
     }
 
-    /// Runs the statement. It needs no explicit transaction, unless the heads are contended or the
-    /// batch needs extra time.
+    /// Runs the statement. An explicit transaction is needed only to lock contended heads first, or
+    /// to give a large batch a longer time limit.
     async fn append(
         &self,
         connection: &Connection,

@@ -1,5 +1,5 @@
-//! Gives work to writers. One transaction for all sources costs less than one for each, so a second
-//! writer starts only if the first one is slow or could not take everything. Only a connected writer
+//! Assigns work to the writers. One transaction for all sources costs less than one per source, so
+//! a second writer starts only if the first is slow or its batch is full. Only a connected writer
 //! gets a batch, so no event waits for one particular writer to connect.
 
 use super::batch_writer::BatchWriter;
@@ -14,18 +14,18 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-/// Other sources no longer wait for a batch that has run this long.
+/// Once a batch has run this long, another writer may start on the events of other sources.
 const SLOW_AFTER: Duration = Duration::from_millis(10);
 /// A transaction that has run this long counts as failing, until it ends.
 const STUCK_AFTER: Duration = Duration::from_secs(3);
-/// How often held events are checked for their age, and an outage for its end.
+/// How often to check whether held webhooks have expired, and whether an outage has ended.
 const REVIEW_EVERY: Duration = Duration::from_millis(250);
 
 /// What a writer does next.
 enum Work {
     Connect,
     Store(Batch),
-    /// Finds out whether events can be stored, while there is none to try it with.
+    /// Finds out whether events can be stored, when no real event is waiting that would show it.
     TestWrite,
 }
 
@@ -34,18 +34,19 @@ struct Dispatcher {
     settings: WriterSettings,
     queue: Queue,
     idle_writers: Vec<BatchWriter>,
-    /// When each writer that is in a transaction began it.
+    /// When each busy writer began its transaction, by the writer's number.
     writing_since: BTreeMap<usize, Instant>,
     /// The number of writers that are connecting.
     connecting: usize,
     /// The writer whose commit new events wait for, so that they collect into one batch.
     awaited_writer: Option<usize>,
     reviewed_at: Instant,
-    /// Whether all senders are dropped, so that no more jobs arrive.
+    /// Whether all clones of the `WriterPool` are dropped, so that no more jobs can arrive.
     is_closed: bool,
 }
 
-/// Runs until all senders are dropped and all jobs are finished, or until `abandon`.
+/// Runs until all clones of the `WriterPool` are dropped and all jobs are finished, or until
+/// `settings.abandon` is cancelled.
 pub async fn run(settings: WriterSettings, mut new_jobs: UnboundedReceiver<Job>) {
     let abandon = settings.abandon.clone();
     let outages = settings.outages.clone();
@@ -88,7 +89,7 @@ pub async fn run(settings: WriterSettings, mut new_jobs: UnboundedReceiver<Job>)
         }
     }
 
-    // Jobs remain only after `abandon`. It has interrupted all work, so the batches return at once.
+    // Jobs remain only if `abandon` was cancelled. That interrupts all work, so this doesn't wait.
     while !dispatcher.queue.is_empty()
         && let Some((writer, work)) = running.next().await
     {
@@ -98,7 +99,7 @@ pub async fn run(settings: WriterSettings, mut new_jobs: UnboundedReceiver<Job>)
     outages.end();
 }
 
-/// Lets a writer do its work until that is done or abandoned, and hands both back.
+/// Runs a writer's work until it is done or abandoned, and returns both the writer and the work.
 async fn perform(
     mut writer: BatchWriter,
     mut work: Work,
@@ -158,8 +159,8 @@ impl Dispatcher {
             return None;
         }
 
-        // Prefer connected writers: the server may reject new connections while it still serves open
-        // ones. Sorting moves them to the end, where the next writer is taken.
+        // Prefer connected writers, because the server may reject new connections while it still
+        // serves open ones. Sorting moves them to the end, from where the next writer is taken.
         self.idle_writers.sort_by_key(BatchWriter::is_connected);
         if !self.idle_writers.last()?.is_connected() {
             return self.connect_next();
@@ -179,8 +180,8 @@ impl Dispatcher {
         Some((writer, Work::Store(batch)))
     }
 
-    /// Picks a writer to connect. WriterPool connect one at a time, so that a server that has just
-    /// returned is not flooded.
+    /// Picks a writer to connect. Writers connect one at a time, so that they don't flood a server
+    /// that has just come back.
     fn connect_next(&mut self) -> Option<(BatchWriter, Work)> {
         if self.connecting > 0 {
             return None;

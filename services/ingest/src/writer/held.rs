@@ -23,7 +23,7 @@ impl HeldJobs {
         self.bytes
     }
 
-    /// Adds a job, or merges it with the one that has the same merge key.
+    /// Adds a job. If a held job has the same merge key, the two are duplicates and are merged.
     pub fn insert(&mut self, mut job: Job) {
         if let Some(&number) = self.numbers.get(&job.merge_key)
             && let Some(duplicate) = self.remove(number)
@@ -69,9 +69,10 @@ impl HeldJobs {
     }
 }
 
-/// Keeps the earlier of two duplicates, as the log would.
+/// Keeps the earlier of two duplicates, as the event log would.
 ///
-/// A retry with a fresher signature takes its place instead, because it can be held for longer.
+/// If the retry has a newer signed timestamp, it replaces the earlier job at that job's position,
+/// because it can be held for longer.
 fn merge(mut first: Job, mut retry: Job) -> Job {
     if retry.number < first.number {
         std::mem::swap(&mut first, &mut retry);

@@ -1,4 +1,5 @@
-//! An event on its way into the log, and what happens to it if its sender cannot wait.
+//! A *job* is an event that waits for a writer to store it. If its sender gets 503 before that, the
+//! job is either dropped or *held*, which means that ingest still tries to store it.
 
 use crate::outage::{Fate, Outages};
 use crate::sources::{CurrentSources, ReadySource};
@@ -37,12 +38,13 @@ impl StoreOutcome {
     }
 }
 
-/// Who has sent an event. This decides what happens after `ingest.commit_deadline`.
+/// Who has sent an event, which decides whether it may be held after `ingest.commit_deadline`.
 #[derive(Debug)]
 pub enum Origin {
-    /// A publisher or recovery. They send it again, so nothing is lost.
+    /// A publishing application, or recovery. Both retry after a failure, so their events are never
+    /// held.
     Retrying,
-    /// A provider, which may never send it again.
+    /// A provider, which may never retry.
     Webhook(Webhook),
 }
 
@@ -58,7 +60,7 @@ pub struct Webhook {
     /// The source as it was when it verified the request.
     pub source: Arc<ReadySource>,
     pub verified_at: OffsetDateTime,
-    /// Until when it may be held. None if it must not be held.
+    /// Until when the webhook may be held. None if it must not be held.
     pub hold_until: Option<OffsetDateTime>,
 }
 
@@ -69,30 +71,30 @@ pub struct Job {
     pub origin: Origin,
     /// Releases the memory when the job is dropped.
     pub memory: Reservation,
-    /// Makes a stopping process wait for this job. Set if it may be held.
+    /// Makes a stopping process wait for this job. Set if the job may be held.
     pub _delays_stop: Option<TaskTrackerToken>,
     /// Sends the outcome to the waiting sender. None once the job is held. Dropping it gives the
     /// sender its 503.
     pub reply: Option<oneshot::Sender<StoreOutcome>>,
     /// When its sender began to wait.
     pub waiting_since: Instant,
-    /// Its position in the order of arrival. The queue sets it.
+    /// The job's position in the order of arrival. The queue sets it.
     pub number: u64,
     /// See [`NewEvent::fingerprint`].
     pub fingerprint: Option<[u8; 32]>,
-    /// Of the held jobs with this key, only one is kept. It is the event's duplicate key, or that
-    /// of an identical request directly before it.
+    /// Held jobs with the same merge key are merged into one. This is the event's `dedupe_key`, or
+    /// the merge key of the source's previous job if both have the same fingerprint.
     pub merge_key: [u8; 32],
     /// Whether it was in a batch that failed.
     pub has_failed: bool,
-    /// How often storing it has failed in a way that it may have caused. Counted only for webhooks:
-    /// the events of an application never overtake one another.
+    /// The number of failed commits that this event may have caused. Too many lead to quarantine,
+    /// so only webhooks count them: published events must never overtake one another.
     pub failed_commits: u32,
-    /// The time of its next attempt, if it fails alone.
+    /// If the job is quarantined, when to try storing it again.
     pub quarantined_until: Option<Instant>,
-    /// Whether it has ever failed alone.
+    /// Whether the job has ever been quarantined.
     pub was_quarantined: bool,
-    /// For how many seconds it had been held when it was last taken. None while its sender waits.
+    /// How many seconds the job had been held when it last joined a batch. None if it isn't held.
     pub held_seconds: Option<i64>,
 }
 
@@ -122,7 +124,7 @@ impl Job {
         }
     }
 
-    /// Records what became of the job after its sender had stopped waiting.
+    /// Records what became of a job whose sender has got 503, for the report about the outage.
     pub fn record_fate(&self, outages: &Outages, fate: Fate) {
         if self.was_quarantined {
             outages.begin_partial(self.waiting_since);
@@ -142,8 +144,8 @@ impl Job {
         self.event.window_seconds + self.held_seconds.unwrap_or(0)
     }
 
-    /// Gives the sender its 503. From now on, the whole event counts against the budget, not only
-    /// its body.
+    /// Marks the job as held, which gives the sender its 503. From now on, the whole event counts
+    /// against the memory budget, not only its body.
     pub fn begin_holding(&mut self) {
         self.reply = None;
 

@@ -1,9 +1,10 @@
-//! Group commit. A writer is one connection. It stores the waiting events of all sources in one
-//! transaction, and replies when the commit is flushed. The next batch collects while the current
-//! one commits.
+//! Stores events with group commit. A *writer* is a task with its own database connection. It
+//! stores the waiting events of all sources in one transaction, and replies when the commit is
+//! flushed. Meanwhile, new events queue up for the next batch.
 //!
-//! Only the sender of an event has a deadline. Connecting and committing have their own limits, so
-//! a request that has waited too long interrupts nobody else's work (ADR 27).
+//! The commit deadline limits only how long an event's sender waits. Connecting and committing have
+//! their own time limits, so a request that times out doesn't interrupt the other events of its
+//! batch (ADR 27).
 
 mod batch;
 mod batch_writer;
@@ -45,8 +46,9 @@ pub struct WriterPool {
 #[derive(Debug, Clone)]
 pub struct WriterSettings {
     pub target: Target,
+    /// The number of writers.
     pub writers: usize,
-    /// How long a sender waits.
+    /// How long a sender waits for its commit before it gets 503 (`ingest.commit_deadline`).
     pub deadline: Duration,
     /// The memory for held webhooks.
     pub max_held_bytes: usize,
@@ -55,15 +57,16 @@ pub struct WriterSettings {
     pub outages: Outages,
     pub metrics: Metrics,
     pub clock: Clock,
-    /// Tracks the unfinished webhooks that are held or may be, also those in a batch that hangs.
+    /// Tracks every unfinished webhook that is held or may still be held, even while its batch
+    /// hangs, so that a stopping process can wait for them.
     pub holdable: TaskTracker,
     /// Tells the writers to drop what they have not stored.
     pub abandon: CancellationToken,
 }
 
 impl WriterPool {
-    /// Returns the writers and the task that runs them. It ends when all clones are dropped and all
-    /// events are finished, or at `abandon`.
+    /// Returns the pool, and the task that runs its writers. The task ends when all clones of the
+    /// pool are dropped and all events are finished, or when `abandon` is cancelled.
     pub fn new(settings: WriterSettings) -> (Self, impl Future<Output = ()> + use<>) {
         // Unbounded, because the memory budget already limits the jobs.
         let (queue, new_jobs) = mpsc::unbounded_channel();
@@ -79,8 +82,9 @@ impl WriterPool {
     /// Queues an event immediately. The future waits for the result; dropping it does not cancel
     /// the storing.
     ///
-    /// The deadline counts from `waiting_since`. Events that must stay in order need the same one:
-    /// otherwise the first could expire, and be sent again after the second is stored.
+    /// The deadline counts from `waiting_since`. Events that must stay in order need the same
+    /// `waiting_since`. Otherwise the first event could time out while the second is stored, and
+    /// its retry would then come after the second.
     pub fn store(
         &self,
         event: NewEvent,
@@ -111,7 +115,7 @@ impl WriterPool {
             held_seconds: None,
         };
 
-        // If the writers have ended, this drops the job, and `result` ends.
+        // If the writers have ended, the job is dropped, and `result` returns an error at once.
         let _ = self.queue.send(job);
 
         async move {

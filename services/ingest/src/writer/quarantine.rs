@@ -1,5 +1,5 @@
-//! Held webhooks that fail alone, while the database stores other events. They wait outside their
-//! source's queue, so that newer events pass them.
+//! The quarantine is for held webhooks that keep failing while the database stores other events.
+//! They wait outside their source's queue, so that newer events can overtake them.
 
 use super::Job;
 use super::held::HeldJobs;
@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
-/// The first pause between attempts. It is long, because an attempt can crash a server that has too
-/// little memory.
+/// The first pause between attempts. It is long, because storing such a webhook can crash a
+/// database server that has too little memory.
 const MIN_PAUSE: Duration = Duration::from_secs(30);
 /// The longest pause. The default `hold_for` then allows about ten attempts.
 const MAX_PAUSE: Duration = Duration::from_secs(600);
-/// How long before the end of its hold a job is tried for the last time.
+/// How long before its `hold_until` a job gets its last attempt.
 const LAST_ATTEMPT_MARGIN: Duration = Duration::from_secs(5);
 
 /// The jobs that are quarantined until their next attempt.
@@ -53,7 +53,7 @@ impl Quarantine {
 }
 
 /// When to try a job again. The pause is as long as the job has waited so far, so it doubles each
-/// time. The last attempt comes shortly before its hold ends.
+/// time. The last attempt comes shortly before the job would expire.
 pub fn next_attempt(job: &Job, now: OffsetDateTime) -> Instant {
     let mut pause = job.waiting_since.elapsed().clamp(MIN_PAUSE, MAX_PAUSE);
 

@@ -1,6 +1,9 @@
-//! The events that wait for a writer. A source is in at most one batch at a time, and its held events
-//! come first, so its events keep their order. Only one that is [quarantined](Quarantine) loses its
-//! place.
+//! The queue of jobs, which are the events that wait for a writer. A job is *overdue* once its
+//! sender has stopped waiting and got 503. It is then either dropped, or *held* in memory to be
+//! stored later.
+//!
+//! Each source's events keep their order, because a source is in at most one batch at a time, and
+//! its held jobs come first. Only a [quarantined](Quarantine) job can be overtaken.
 
 use super::held::HeldJobs;
 use super::quarantine::Quarantine;
@@ -16,9 +19,9 @@ use time::OffsetDateTime;
 /// The most rows in a batch. Larger batches cost more per row, because PostgreSQL scans an array
 /// for each subscript.
 const MAX_ROWS: usize = 256;
-/// The most bytes in a batch. A larger event has a batch of its own, and only one such batch runs
-/// at a time: the client library copies it up to three times, and `byte_budget` does not count
-/// that.
+/// The most bytes in a batch. A larger event gets a batch of its own. Only one such batch runs at a
+/// time, because the database client copies the event up to three times, and `byte_budget` doesn't
+/// count those copies.
 const MAX_BYTES: usize = MAX_KEPT_BUFFER_BYTES;
 
 /// The jobs of all sources, from which the writers take their batches.
@@ -49,7 +52,7 @@ struct SourceQueue {
     last_merge_key: [u8; 32],
 }
 
-/// The limits of holding, and how much is held now.
+/// Applies the limits on held jobs, and tracks how much is held now.
 #[derive(Debug)]
 struct Holding {
     deadline: Duration,
@@ -67,13 +70,14 @@ pub struct HeldAmount {
     pub bytes: usize,
 }
 
-/// Jobs for one transaction. Their sources get no other batch until [`Queue::release`].
+/// The jobs for one transaction. Their sources can't join another batch until
+/// [`JobQueue::release`].
 #[derive(Debug, Default)]
 pub struct Batch {
     sources: Vec<Arc<str>>,
-    /// The held jobs that it had when it was taken.
+    /// The amount of held jobs that the batch had when it was taken from the queue.
     held: HeldAmount,
-    /// The size of the events that it had when it was taken.
+    /// The size of the batch's events when it was taken from the queue.
     bytes: usize,
     pub jobs: Vec<Job>,
 }
@@ -103,7 +107,8 @@ impl Queue {
         self.last_number += 1;
         job.number = self.last_number;
 
-        // Only neighbours are merged, because `open`, `closed`, `open` are three events.
+        // Identical requests are merged only if they are consecutive, because a series such as
+        // `open`, `closed`, `open` is three separate events.
         let queue = queue_for(&mut self.by_source, &mut self.ready, &job);
         if job.fingerprint.is_some() && job.fingerprint == queue.last_fingerprint {
             job.merge_key = queue.last_merge_key;
@@ -132,14 +137,14 @@ impl Queue {
         self.quarantine.len()
     }
 
-    /// Gives each job that is quarantined one last attempt. The port is closed, so waiting for it
-    /// would lose other webhooks.
+    /// Gives each quarantined job one last attempt, without its usual pause. The HTTP port is
+    /// closed by now, so delaying the exit would lose new webhooks.
     pub fn prepare_to_stop(&mut self) {
         self.is_stopping = true;
         self.retry_quarantined();
     }
 
-    /// Puts the jobs whose pause is over back into the queues of their sources.
+    /// Puts the quarantined jobs whose pause is over back into the queues of their sources.
     pub fn retry_quarantined(&mut self) {
         let now = Instant::now();
         let due_jobs = self
@@ -159,8 +164,8 @@ impl Queue {
         self.holding.total
     }
 
-    /// Takes the jobs of one source after the other, until the batch is full. It is empty if all
-    /// have expired or must wait.
+    /// Builds a batch from the jobs of one source after another, until it is full. The batch is
+    /// empty if all jobs have expired, or must wait for a large batch to end.
     pub fn take_batch(&mut self) -> Batch {
         let mut batch = Batch::default();
         let now = Instant::now();
@@ -168,8 +173,8 @@ impl Queue {
         while let Some(source) = self.ready.front()
             && let Some(queue) = self.by_source.get_mut(source)
         {
-            // A job that is overdue and not held must not be stored: the one before it may have
-            // been given up.
+            // An overdue job that isn't held must not be stored, because the job before it may
+            // already have been dropped, and the sender's retries would then be out of order.
             self.holding.settle_overdue(queue, now);
 
             if self.is_storing_large && queue.next().is_some_and(is_large) {
@@ -200,8 +205,8 @@ impl Queue {
         batch
     }
 
-    /// Ends a batch. Its remaining jobs are the next ones of their sources, and will not share a
-    /// batch with other sources.
+    /// Ends a batch. Any jobs that it failed to store return to the front of their sources' queues,
+    /// and won't share a batch with other sources again.
     pub fn release(&mut self, batch: Batch) {
         if batch.is_large() {
             self.is_storing_large = false;
@@ -254,7 +259,7 @@ impl Queue {
         self.forget_empty();
     }
 
-    /// Drops the held jobs whose time is over. This reads all of them.
+    /// Drops the held jobs that are past their `hold_until`. This scans all held jobs.
     pub fn drop_expired(&mut self) {
         let now = self.holding.clock.now();
         for job in self.quarantine.remove_where(|job| has_expired(job, now)) {

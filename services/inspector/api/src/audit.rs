@@ -8,7 +8,8 @@ use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-/// Who acted: `by ada@example.com`, or `by the API token “deploy”` for a token without an owner.
+/// Formats an actor for use in a sentence: `by ada@example.com`, or `by the API token “deploy”` for
+/// a token without an owner.
 pub fn by(actor: &str) -> String {
     match actor.strip_prefix("token ") {
         Some(name) => format!("by the API token “{name}”"),

@@ -73,7 +73,7 @@ pub struct ReplayBatch {
 }
 
 impl ReplayBatch {
-    /// The events that at least one subscription has in the given list.
+    /// The sequences that are in the given list, such as `queued`, for at least one subscription.
     pub fn events(&self, list: EventList) -> BTreeSet<i64> {
         distinct_events(&self.subscriptions, list)
     }
@@ -82,7 +82,7 @@ impl ReplayBatch {
 /// Picks one of the lists in a subscription's result, such as `queued`.
 pub type EventList = fn(&SubscriptionBatch) -> &Vec<i64>;
 
-/// The events that at least one of the results has in the given list.
+/// The sequences that are in the given list, such as `queued`, in at least one of the results.
 pub fn distinct_events(results: &[SubscriptionBatch], list: EventList) -> BTreeSet<i64> {
     results.iter().flat_map(list).copied().collect()
 }
@@ -107,7 +107,7 @@ pub struct SubscriptionBatch {
 }
 
 impl SubscriptionBatch {
-    /// Whether the subscription gets any of the events without the replay.
+    /// Whether the replay skipped any events because the subscription will get them anyway.
     pub fn has_left_alone(&self) -> bool {
         !self.open.is_empty() || !self.not_reached.is_empty()
     }
@@ -144,7 +144,7 @@ pub struct BusySubscription {
 }
 
 impl BusySubscription {
-    /// How many events it has to send.
+    /// How many events the subscription has to send before the next batch.
     pub fn pending(&self) -> i64 {
         self.untried + self.new_events
     }
@@ -165,16 +165,17 @@ impl fmt::Display for BusySubscription {
     }
 }
 
-/// The totals of several batches. Each counts an event once, for any number of subscriptions.
+/// The totals of several batches. Each total counts an event only once, even if the event concerns
+/// several subscriptions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplayTotals {
     /// Events that are sent again.
     pub queued: u32,
-    /// Events that are sent against a filter.
+    /// Events that are sent although a filter excludes them.
     pub ignored_filter: u32,
     /// Events that a filter excludes.
     pub filtered_out: u32,
-    /// Events with an open delivery.
+    /// Events whose delivery is already pending or being sent.
     pub open: u32,
     /// Events that a subscription has not reached yet.
     pub not_reached: u32,
@@ -213,8 +214,8 @@ impl ReplayTotals {
     }
 }
 
-/// The most events in a batch, and in a request for results. A new event may have to wait until all
-/// events of a batch are sent.
+/// The maximum number of events in a batch, and in a request for a batch's results. Batches are
+/// kept small because a new event may have to wait until a whole batch has been sent.
 pub const BATCH_EVENTS: usize = 500;
 
 /// Names events that a replay or a retry has queued for one subscription.
@@ -253,7 +254,9 @@ pub struct BatchResults {
 }
 
 impl BatchResults {
-    /// Whether more deliveries have failed than succeeded, and the rest cannot soon change that.
+    /// Whether failures would still outnumber successes if every untried delivery succeeded.
+    /// Untried deliveries don't count while requests are suspended, because they won't be sent
+    /// soon.
     pub fn mostly_fails(&self) -> bool {
         let counts = &self.counts;
         let failing = counts.retrying + counts.failed;
@@ -261,7 +264,8 @@ impl BatchResults {
         failing > counts.delivered + may_succeed
     }
 
-    /// The first attempts that are worth waiting for, if there are any.
+    /// Describes the subscription as busy if a client should keep waiting for its first attempts.
+    /// None if no delivery is untried, the subscription is not active, or most deliveries fail.
     pub fn waiting_for(&self) -> Option<BusySubscription> {
         if self.untried == 0 || self.state != SubscriptionState::Active || self.mostly_fails() {
             return None;
@@ -308,7 +312,7 @@ impl ResultCounts {
         add(&mut self.queued, other.queued);
     }
 
-    /// Whether a first attempt has failed.
+    /// Whether the first attempt of any delivery has failed, even if a retry then succeeded.
     pub fn has_failure(&self) -> bool {
         self.retrying > 0 || self.failed > 0 || self.delivered_on_retry > 0
     }

@@ -1,4 +1,5 @@
-//! What `hooksctl dev` passes to its inspector, and the links that sign in there.
+//! The settings that `hooksctl dev` passes to its inspector, and the links that sign in to that
+//! inspector without a password.
 
 use crate::invite;
 use hooks_core::service::dev::{self, COMPOSE_BIND};
@@ -8,9 +9,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The name of the token with which commands in the folder of `dev` listen.
+/// The name of the listener token that commands use in the folder where `hooksctl dev` runs.
 pub const LISTENER_TOKEN: &str = "dev listener";
-/// The name of the administrator's token in that folder.
+/// The name of the administrator token that commands use in the same folder.
 pub const ADMIN_TOKEN: &str = "dev admin";
 
 /// The variable with the address of ingest on this machine, such as `http://localhost:8080`.
@@ -21,7 +22,7 @@ pub const SUBSCRIBE_URL: &str = "HOOKS_DEV_SUBSCRIBE_URL";
 /// How long a sign-in link is valid.
 const LIFETIME: Duration = Duration::from_secs(600);
 
-/// What a service knows if `dev` or Compose started it for development.
+/// The settings of a service that `hooksctl dev` or Compose has started for development.
 #[derive(Debug, Clone)]
 pub struct Dev {
     /// The links that sign in without a password.
@@ -37,8 +38,8 @@ pub struct Dev {
 impl Dev {
     /// Reads the variables for development.
     ///
-    /// Returns `None` in production, whoever started the service, and if Compose lets other
-    /// machines connect.
+    /// Returns `None` in production, no matter what started the service. Also returns `None` if
+    /// Compose lets other machines connect.
     pub fn from_env(env: &dyn Fn(&str) -> Option<String>) -> Option<Self> {
         let non_empty = |name: &str| env(name).filter(|text| !text.is_empty());
         let folder = dev::folder(env)?;
@@ -52,8 +53,8 @@ impl Dev {
     }
 }
 
-/// The open sign-in links of a `.hooks` folder. Each link is an empty file that is named after the
-/// hash of its code. Deleting the file uses the link, so only one request can succeed.
+/// The unused sign-in links of a `.hooks` folder. Each link is an empty file that is named after
+/// the hash of its code. Using a link deletes its file, so only one request can succeed.
 #[derive(Debug, Clone)]
 pub struct SignInLinks(PathBuf);
 

@@ -1,4 +1,5 @@
-//! Erasing the content of events. A plan finds the events, and an erasure names them.
+//! Erasing the content of events takes two requests. A *plan* finds the events that match a query,
+//! and an *erasure* then lists the events to erase by source and sequence.
 
 use hooks_core::Timestamp;
 use postgres_from_row::FromRow;
@@ -6,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use utoipa::ToSchema;
 
-/// The most events that one request may name, and the most rejected requests. Deliveries of the
-/// events' sources wait while they are erased.
+/// The maximum number of events in one erasure, and also of rejected requests. It is limited
+/// because deliveries of the events' sources are blocked while the erasure runs.
 pub const MAX_EVENTS: usize = 1000;
 
 /// Names an event. Displays as `demo/2`.
@@ -95,7 +96,7 @@ pub struct PlannedEvent {
 }
 
 impl PlannedEvent {
-    /// The key by which an erasure names this event.
+    /// The source and sequence that identify this event in an erasure.
     pub fn key(&self) -> EventKey {
         EventKey {
             source: self.source.clone(),

@@ -244,13 +244,14 @@ impl DeliverySummary {
         self.cancelled > self.cancelled_by_script
     }
 
-    /// Whether a subscription lacks the event, although no filter or script has excluded it, and no
-    /// newer event has replaced it.
+    /// Whether a subscription should have received the event but hasn't. Events that a filter or
+    /// script excluded, or that a newer event replaced, don't count.
     pub fn is_undelivered(&self) -> bool {
         self.failed > 0 || self.pending > 0 || self.is_cancelled()
     }
 
-    /// Names the subscription that lacks the event: `billing`, or `billing, if its filter matches`.
+    /// Names the subscription that hasn't received the event: `billing`, or
+    /// `billing, if its filter matches`.
     pub fn subscription_label(&self) -> Option<String> {
         let name = self.subscription.as_ref()?;
         if self.filter_unchecked {

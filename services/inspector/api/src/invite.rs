@@ -6,7 +6,7 @@ use rand::RngCore;
 use sha2::{Digest, Sha256};
 use std::time::Duration;
 
-/// The longest validity of an invite.
+/// The longest time for which an invite can be valid.
 pub const MAX_LIFETIME: Duration = Duration::from_secs(90 * 86_400);
 
 const CODE_LENGTH: usize = 16;

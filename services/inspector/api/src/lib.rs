@@ -1,6 +1,6 @@
-//! What the inspector offers to hooksctl: the types of its API, its section of hooks.yaml, and the
-//! actions that both do in the database (ADR 9). Server and client use the same types, so they
-//! cannot disagree.
+//! What the inspector shares with hooksctl: the types of its API, its section of hooks.yaml, and
+//! the database actions that both programs perform (ADR 9). Server and client use the same types,
+//! so they cannot disagree.
 
 pub mod accounts;
 pub mod audit;
@@ -24,7 +24,7 @@ pub mod store;
 pub use error_response::{ErrorCode, ErrorDetail, ErrorResponse};
 pub use roles::{Role, TokenKind};
 
-/// In successful responses of the inspector, the [`Role`] with which the caller acts.
+/// The header of successful responses that names the [`Role`] with which the caller acts.
 pub const ROLE_HEADER: &str = "X-Hooks-Role";
 
 /// The `WWW-Authenticate` of a 403 if an administrator's token lacks the scope `admin` (RFC 6750).

@@ -82,8 +82,8 @@ pub struct Rejections {
 }
 
 impl Rejections {
-    /// Says that only some of the requests can be inspected: `with details for 10`, or `without
-    /// details`. None if all are stored.
+    /// A note for when only some of the rejected requests were stored: `with details for 10`, or
+    /// `without details`. None if all were stored.
     pub fn note(&self) -> Option<String> {
         if self.kept >= self.requests {
             None
@@ -94,7 +94,7 @@ impl Rejections {
         }
     }
 
-    /// [`Self::note`] as the end of a sentence: after a comma, or empty.
+    /// [`Self::note`] with a leading comma, to append to a sentence. Empty if there is no note.
     pub fn qualifier(&self) -> String {
         self.note()
             .map(|note| format!(", {note}"))

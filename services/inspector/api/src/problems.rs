@@ -7,7 +7,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-/// For how many problems of a list the errors are read. Each takes up to 2,000 deliveries.
+/// How many problems in a list get their most frequent errors added. This is limited because
+/// finding the errors of one problem reads up to 2,000 deliveries.
 pub const MAX_WITH_ERRORS: usize = 10;
 
 /// The parameters of `GET /api/problems`. The relay's own problems concern everything, so no
@@ -65,7 +66,8 @@ impl Problem {
         self.severity != Severity::Notice
     }
 
-    /// Whether it is about deliveries that fail. A subscription has at most one such problem.
+    /// Whether the problem is about failing deliveries. A subscription has at most one such
+    /// problem.
     pub fn is_about_failures(&self) -> bool {
         matches!(
             self.kind,
@@ -73,7 +75,7 @@ impl Problem {
         )
     }
 
-    /// The first sentence of the message, which stands for the problem in a list.
+    /// The first sentence of the message, which lists show as the problem's summary.
     pub fn summary(&self) -> &str {
         split_first_sentence(&self.message).0
     }
@@ -283,7 +285,8 @@ text_enum! {
     }
 }
 
-/// Reads a kind. A client must still show a problem that only a newer server knows.
+/// Reads a problem's kind. An unknown kind becomes `Other`, because a client must still show
+/// problems that only a newer server knows.
 fn kind_or_other<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ProblemKind, D::Error> {
     let name = String::deserialize(deserializer)?;
     Ok(name.parse().unwrap_or(ProblemKind::Other))

@@ -35,7 +35,8 @@ pub fn time_left(seconds: f64) -> String {
     duration((seconds / unit).round() * unit)
 }
 
-/// The [`duration`] of a request. It is stored in whole milliseconds, so 0 means less than one.
+/// Formats the [`duration`] of a request. Durations are stored in whole milliseconds, so 0 is shown
+/// as `<1 ms`.
 pub fn took(millis: i32) -> String {
     let seconds = f64::from(millis) / 1000.0;
     duration(seconds.max(f64::MIN_POSITIVE))

@@ -1,13 +1,14 @@
-//! Puts foreign text into the commands that pages, alerts and hooksctl suggest.
+//! Safely puts untrusted text into the shell commands that pages, alerts and hooksctl suggest.
 //!
-//! A pasted command passes through a terminal and a line editor before a shell parses it. Quotes
-//! mean nothing to those two, so some characters must not be in the command at all.
+//! A pasted command passes through a terminal and a line editor before a shell parses it. Both of
+//! them ignore quotes, so some characters must not be in the command at all.
 
 use hooks_core::api::name::is_invisible;
 
 /// Writes text as one argument for bash, zsh and fish, in quotes if it needs them.
 ///
-/// The result is always safe to paste, but it has the same value only if [`can_quote`] says so.
+/// The result is always safe to paste. Unsafe characters are escaped, so the program receives the
+/// original text only if [`can_quote`] returns true.
 pub fn quoted(text: &str) -> String {
     if is_plain(text) {
         return text.to_owned();
@@ -18,21 +19,21 @@ pub fn quoted(text: &str) -> String {
 
 /// Whether text in quotes reaches the program unchanged when somebody pastes it.
 ///
-/// A line break doesn't: on the next line, bash may forget the open quote and expand a `!` or `^`
-/// from its history, even one in a later argument.
+/// Text with a line break may not, because on the next line bash may forget the open quote and
+/// expand a `!` or `^` from its history, even in a later argument.
 pub fn can_quote(text: &str) -> bool {
     !text.contains(is_unsafe)
 }
 
 /// Quotes text that may have several lines. None if it can't be pasted safely.
 ///
-/// No other foreign text may follow it in the command, for the reason that [`can_quote`] gives.
+/// No other untrusted text may follow it in the command, for the reason that [`can_quote`] gives.
 pub fn quoted_last(text: &str) -> Option<String> {
     if can_quote(text) {
         return Some(quoted(text));
     }
 
-    // After a line break, ssh also obeys `~`.
+    // `~` is unsafe too, because ssh treats it as its escape character after a line break.
     let is_safe = !text.contains(['!', '^', '~']) && text.split('\n').all(can_quote);
     is_safe.then(|| in_quotes(text))
 }
@@ -41,7 +42,8 @@ fn in_quotes(text: &str) -> String {
     let mut word = String::from('\'');
     for c in text.chars() {
         match c {
-            // Only fish reads escapes inside single quotes, so both are escaped outside of them.
+            // Unlike other shells, fish interprets backslashes inside single quotes. So close the
+            // quotes, escape the character, and open them again.
             '\'' | '\\' => word.extend(['\'', '\\', c, '\'']),
             _ => word.push(c),
         }
@@ -62,9 +64,11 @@ pub fn printable(text: &str) -> String {
     out
 }
 
-/// How the command in an alert names a subscription. The SQL function `name_or_id` does the same.
+/// Identifies a subscription in a command that an alert suggests: by name if the name needs no
+/// quotes, and otherwise by id. The SQL function `name_or_id` does the same.
 ///
-/// Quotes would not help there, because a chat formats the text, and we don't know the shell.
+/// Quoting is not an option in alerts, because chat apps reformat the text, and we don't know the
+/// reader's shell.
 pub fn name_or_id<'a>(name: &'a str, id: &'a str) -> &'a str {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     if name.starts_with('-') || !name.chars().all(is_allowed) {
@@ -75,9 +79,11 @@ pub fn name_or_id<'a>(name: &'a str, id: &'a str) -> &'a str {
 
 /// Whether a terminal or a line editor may take this character for something else.
 ///
-/// Control characters act as keys. Even a tab does, and its completion can close our quotes.
+/// Control characters act as key presses. Even a tab is unsafe, because it triggers completion,
+/// which can close our quotes.
 fn is_unsafe(c: char) -> bool {
-    // zsh and fish use private characters and noncharacters themselves: zsh reads U+E027 as `'`.
+    // zsh and fish use private-use characters and noncharacters internally. For example, zsh reads
+    // U+E027 as `'`.
     is_invisible(c) || matches!(c, '\u{e000}'..='\u{f8ff}' | '\u{fdd0}'..='\u{fdef}')
 }
 

@@ -169,8 +169,8 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// How many events it receives up to and including this one. `behind` leaves out gaps in the
-    /// numbers.
+    /// How many more events the listener must receive to reach `sequence`. Sequences can have gaps,
+    /// so the result is capped at `behind`, which counts only events that exist.
     pub fn events_until(&self, sequence: i64) -> i64 {
         (sequence - self.cursor).min(self.behind)
     }

@@ -1,7 +1,8 @@
-//! What operators do to subscriptions and deliveries, without pages and without HTTP.
+//! Operators' actions on subscriptions and deliveries, and the code that reads the event log.
+//! Nothing here depends on pages or HTTP requests.
 //!
-//! The inspector offers these actions. They are a crate of their own so that the push-worker's
-//! tests can run them beside a worker without compiling the inspector.
+//! The inspector offers these actions. They are in a separate crate so that the push-worker's tests
+//! can run them beside a worker without compiling the inspector.
 
 pub mod event_log;
 pub mod push;

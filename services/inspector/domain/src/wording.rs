@@ -10,7 +10,7 @@ use hooks_push_api::{Lag, SignatureRenewal, WindowReason};
 
 /// Says who paused or disabled a subscription, and why, such as ` by ada: a move`.
 ///
-/// If the relay did it by itself, it gives only the reason.
+/// If the relay disabled the subscription automatically, the text has only the reason.
 pub fn state_cause(by: Option<&str>, reason: Option<&str>) -> String {
     let mut cause = String::new();
 
@@ -85,7 +85,8 @@ pub fn age(elapsed: time::Duration) -> String {
     duration(elapsed.as_seconds_f64().max(1.0).floor())
 }
 
-/// The status of a subscription while its window pauses.
+/// The status of a subscription that is backing off, which means that it starts no request for
+/// `wait`.
 pub fn backing_off(reason: Option<WindowReason>, wait: time::Duration) -> String {
     let wait = duration(wait.as_seconds_f64().max(1.0));
     let because = hooks_inspector_api::push::window::because(reason);
@@ -107,7 +108,7 @@ pub fn status_name(status: i32) -> Option<&'static str> {
     code.canonical_reason()
 }
 
-/// What became of the provider's signature in an attempt (`attempts.signature`).
+/// Explains whether an attempt renewed the provider's signature (`attempts.signature`).
 pub fn signature(renewal: SignatureRenewal) -> &'static str {
     match renewal {
         SignatureRenewal::Renewed => "The provider's signature was renewed.",

@@ -1,4 +1,4 @@
-//! The audit log: filtered, paged, exported.
+//! The API routes that list, show and export entries of the audit log.
 
 use super::store;
 use super::store::entries::{AuditFilter, AuditRow};
@@ -17,7 +17,8 @@ use uuid::Uuid;
 /// How many rows one statement of an export reads.
 const BATCH_SIZE: i64 = 500;
 
-/// Splits `<type>:<id>`. Ids of subscriptions and deliveries may lack the type.
+/// Splits a subject of the form `<type>:<id>`. Subscriptions and deliveries may be stored as a bare
+/// id, whose prefix then gives the type.
 fn target(subject: &str) -> (String, String) {
     let (kind, id) = match subject.split_once(':') {
         Some((kind, id)) => (kind, id),
@@ -144,7 +145,7 @@ pub(crate) async fn export(
 struct Export {
     state: State,
     format: ExportFormat,
-    /// The text before the first row. It is empty once it was sent.
+    /// The header line of a CSV file. Empty for other formats, and once it has been sent.
     head: &'static str,
     /// The batch that was read but not sent yet.
     next_batch: Option<ExportBatch>,
@@ -239,8 +240,8 @@ fn csv_line(event: &AuditEvent) -> String {
     fields.map(|field| csv_field(&field)).join(",") + "\r\n"
 }
 
-/// Quotes a field as RFC 4180 requires. Text that a spreadsheet would run as a formula gets an
-/// apostrophe.
+/// Quotes a field as RFC 4180 requires. Text that a spreadsheet would run as a formula gets a
+/// leading apostrophe, which prevents that.
 fn csv_field(text: &str) -> String {
     let may_be_formula = text.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']);
     let field = if may_be_formula {

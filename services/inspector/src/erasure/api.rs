@@ -1,4 +1,5 @@
-//! Plans and performs erasures. A plan is a POST, because proxies log URLs.
+//! The API routes that plan and perform erasures. Planning uses POST although it only reads,
+//! because the searched text is personal data, and proxies log URLs.
 
 use crate::http::error::Error;
 use crate::http::{Json, RequestContext};

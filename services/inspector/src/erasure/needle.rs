@@ -1,6 +1,6 @@
-//! Looks for a text in a request. It decodes without parsing, so it also finds the text in names of
-//! fields, in broken JSON, and in JSON or URLs inside of strings. Values in Base64 are decoded
-//! too, and so are signed tokens.
+//! Looks for a text, such as an email address, in a stored request. The search removes encodings
+//! but doesn't parse the request, so it also finds the text in field names, in broken JSON, and in
+//! JSON or URLs inside strings. It also decodes Base64 values and signed tokens (JWTs).
 
 use crate::event_log::encoded::{decode_base64, decode_claims};
 use crate::http::error::Error;
@@ -11,11 +11,12 @@ use percent_encoding::percent_decode_str;
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
-/// The length of the text in characters. Nearly every event contains a shorter one.
+/// The allowed length of the text, in characters. A shorter text would match nearly every event.
 const LENGTH: RangeInclusive<usize> = 3..=1000;
 /// How often each encoding is removed. A URL in JSON in a JSON string in a form needs three rounds.
 const ROUNDS: usize = 3;
-/// How many tokens may lie within each other. Apple's notification has a token for its transaction.
+/// How deeply nested tokens are decoded. For example, Apple's notification is a token that contains
+/// another token for its transaction.
 const TOKEN_LEVELS: usize = 2;
 /// The first bytes of gzip (RFC 1952).
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
@@ -72,7 +73,8 @@ impl Needle {
             })
     }
 
-    /// Looks into the claims of the values that are signed tokens, and of the tokens in those.
+    /// Searches the claims of each value that is a signed token, and of tokens nested in those
+    /// claims.
     fn is_in_tokens(&self, text: &str, levels: usize) -> bool {
         if levels == 0 {
             return false;
@@ -94,7 +96,7 @@ impl Needle {
         self.0.contains(' ') && text.contains('+') && any_decoding(&text.replace('+', " "), is_in)
     }
 
-    /// Looks into the values that are wholly Base64, but not into Base64 inside them.
+    /// Searches each value that consists entirely of Base64. Nested Base64 is not decoded.
     fn is_in_base64(&self, text: &str) -> bool {
         let min_length = self.0.chars().count();
         values(text)
@@ -104,8 +106,8 @@ impl Needle {
     }
 }
 
-/// Whether `is_match` holds before or after any step of removing escapes. Each step counts, because
-/// the searched text may itself look encoded.
+/// Whether `is_match` holds for the text as it is, or after any step of removing escapes. Every
+/// step is checked, because the searched text may itself look encoded.
 fn any_decoding(text: &str, is_match: impl Fn(&str) -> bool) -> bool {
     if is_match(text) {
         return true;
@@ -125,8 +127,8 @@ fn any_decoding(text: &str, is_match: impl Fn(&str) -> bool) -> bool {
     false
 }
 
-/// The pieces of a text that can be a JSON string or the value of a form. A piece ends before `=`,
-/// so Base64 loses its padding.
+/// Splits a text into pieces that may be JSON strings or form values. The text is also split at
+/// `=`, so Base64 loses its padding.
 fn values(text: &str) -> impl Iterator<Item = &str> {
     // In a multipart form, a value lies between an empty line and the next boundary.
     let parts = text
@@ -139,7 +141,7 @@ fn values(text: &str) -> impl Iterator<Item = &str> {
         .flat_map(|text| text.split(['"', '&', '=']))
 }
 
-/// The body without its compression and character set. None if it cannot be decompressed.
+/// Decompresses the body and converts it from its character set. None if it cannot be decompressed.
 fn body_text(headers: &[Header], body: &Bytes) -> Option<Bytes> {
     let format = BodyFormat::from_headers(headers);
     let mut body = format.decompress(body).ok()?;
@@ -193,8 +195,8 @@ fn decode_json_escapes(text: &str) -> Option<String> {
     Some(decoded + rest)
 }
 
-/// The character that the text after a backslash stands for, and how many bytes of that text it
-/// takes.
+/// Decodes the escape at the start of `after`, the text that follows a backslash. Returns the
+/// character and the escape's length in bytes, without the backslash.
 fn json_escape(after: &str) -> Option<(char, usize)> {
     let character = match after.chars().next()? {
         plain @ ('"' | '\\' | '/') => plain,

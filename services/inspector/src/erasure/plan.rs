@@ -1,5 +1,5 @@
-//! Finds the events that a query selects. It reads the primary, because a standby may lack the
-//! newest events.
+//! Plans an erasure by finding the events that a query selects. It reads the primary database,
+//! because a standby may lack the newest events.
 
 use super::needle::Needle;
 use super::scan::Scan;
@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 /// How much of an unknown source's name an error repeats. No valid name is longer.
 const MAX_QUOTED_CHARS: usize = 64;
 
-/// Finds the next part of the events that a query selects.
+/// Finds the next page of the events that a query selects.
 pub(crate) async fn plan(
     context: &RequestContext,
     query: ErasureQuery,
@@ -124,8 +124,8 @@ async fn plan_by_search(
     })
 }
 
-/// The last sequence of each chosen source, or of all. A misspelt name is an error, because an
-/// empty plan would say that there is nothing to erase.
+/// The newest sequence of each chosen source, or of every source if `chosen` is empty. A misspelt
+/// name is an error, because an empty plan would suggest that there is nothing to erase.
 async fn chosen_heads(
     context: &RequestContext,
     db: &Connection,

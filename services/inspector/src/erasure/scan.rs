@@ -1,5 +1,5 @@
-//! Reads the rejected requests, then every stored event, source by source and oldest first, and
-//! looks for a text. It does not use the search index, which has only whole values.
+//! Searches for a text in the rejected requests, and then in every stored event, source by source
+//! and oldest first. The search index can't help, because it only knows whole values.
 
 use super::needle::{Needle, SearchOutcome};
 use super::store::{self, EventContent, RejectedContent};
@@ -13,14 +13,14 @@ use hooks_subscribe_api::event_days::day_after;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// How long one request scans. It holds a connection of the pool meanwhile.
+/// How long one API request may scan. The scan occupies a pooled connection for that time.
 const SCAN_TIME: Duration = Duration::from_secs(3);
 
 /// A source, and the sequence up to which it has been scanned. Sources whose names sort before it
 /// are done.
 type ScanPosition = (String, i64);
-/// Stands for the rejected requests in a [`ScanPosition`], whose number is then an id. It sorts
-/// before every source.
+/// The source name in a [`ScanPosition`] while rejected requests are scanned. The position's number
+/// is then a request's id. The empty name sorts before every source.
 const REJECTED: &str = "";
 
 /// A search for a text in everything that is stored.
@@ -33,8 +33,8 @@ pub struct Scan {
 }
 
 impl Scan {
-    /// Scans from `start` up to the `heads` of the sources, or until the time is up or the response
-    /// is full.
+    /// Scans from `start` up to each source's newest sequence in `heads`, or until the time is up
+    /// or the response is full.
     pub async fn run(
         &self,
         db: &Connection,
@@ -80,8 +80,8 @@ impl Scan {
     /// Scans the next rejected requests. Returns the id that it has reached, or None if there are
     /// no more.
     ///
-    /// Those that cannot be read are planned, too. Their bodies are often cut off, and nothing
-    /// depends on them.
+    /// Requests whose body cannot be read are added to the plan too. Stored bodies are often cut
+    /// off, and deleting a rejected request does no harm, because nothing depends on it.
     async fn step_rejected(
         &self,
         db: &Connection,
@@ -95,8 +95,8 @@ impl Scan {
         let needle = self.needle.clone();
         let outcomes = examine(batch, deadline, move |request: RejectedContent| {
             let mut headers = decode_headers(&request.headers);
-            // Search the reasons as if they were headers, because one can quote a body that is not
-            // stored.
+            // Search the reasons for the rejection as if they were headers, because a reason can
+            // quote a body that is not stored.
             for reason in request.reasons {
                 headers.push((Vec::new(), reason.into_bytes()));
             }
@@ -160,7 +160,7 @@ impl Scan {
     }
 }
 
-/// Examines the requests in order until the deadline, but at least one.
+/// Applies `search` to the requests in order until the deadline, but always to at least one.
 async fn examine<R: Send + 'static, F: Send + 'static>(
     batch: Vec<R>,
     deadline: Instant,

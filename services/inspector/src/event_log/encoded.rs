@@ -18,11 +18,12 @@ pub fn decode_base64(value: &str) -> Option<Vec<u8>> {
     STANDARD_NO_PAD.decode(symbols).ok()
 }
 
-/// The claims of a compact JSON Web Signature (RFC 7515). Its header has only keys and algorithms.
+/// Decodes the claims of a signed token, a compact JSON Web Signature (RFC 7515). The token's
+/// header is skipped, because it only names keys and algorithms.
 pub fn decode_claims(value: &str) -> Option<Vec<u8>> {
     let parts = JwtParts::split_leniently(value)?;
 
-    // A JSON object in Base64 begins with this letter.
+    // The header must be a JSON object, and `{` always encodes to Base64 that begins with `e`.
     if !parts.header.starts_with('e') {
         return None;
     }

@@ -1,12 +1,13 @@
-//! Prepares stored events for the hints about a search or filter that finds nothing.
+//! Prepares sample events for *hints*, which explain why a search or filter finds nothing.
 
 use super::schemes::Schemes;
 use hooks_filter::{Document, EventParts, Sample};
 
-/// How many of the newest events hints read, besides the newest of each type.
+/// How many of the newest events are sampled for hints, in addition to the newest of each type.
 pub const NEWEST_SAMPLES: usize = 20;
 
-/// An event of this source as hints may see it, which is without its credentials.
+/// Turns an event into a sample for hints. Credentials in its path and headers are masked, and
+/// `is_credential` identifies those in its body.
 pub fn sample(schemes: &Schemes, source: &str, event: &EventParts<'_>) -> Sample {
     let locations = schemes.locations(source);
     let document = Document::event(&EventParts {
@@ -24,7 +25,8 @@ pub fn sample(schemes: &Schemes, source: &str, event: &EventParts<'_>) -> Sample
     }
 }
 
-/// Says that a source's provider encodes its data, so that no search or filter can read it.
+/// The advice to show if the source's provider encodes its data, so that no search or filter can
+/// read it.
 pub fn encoding_advice(schemes: &Schemes, source: &str) -> Option<&'static str> {
     let preset = hooks_verify::preset(&schemes.get(source)?.verifier)?;
     preset.setup?.search.as_deref()

@@ -1,4 +1,4 @@
-//! The position up to which a client has seen the log.
+//! How far a client of the live stream has read the event log, so that it can resume from there.
 
 use hooks_core::FieldError;
 use std::collections::BTreeMap;
@@ -11,9 +11,9 @@ const MAX_LENGTH: usize = 4_000;
 /// Stands for the sources that did not fit.
 const OTHERS: &str = "*";
 
-/// The newest sequence seen of each source; as text `billing:3,orders:17`. A source that is missing
-/// has had no event. If not all sources fit, the text ends with `*`, and the positions of the
-/// missing ones are unknown.
+/// The newest sequence that a client has seen of each source, written as `billing:3,orders:17`. A
+/// source that is not listed has had no events. If not all sources fit, the text ends with `*`, and
+/// the positions of unlisted sources are then unknown.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Position {
     seen: BTreeMap<String, i64>,
@@ -58,7 +58,8 @@ impl Position {
         }
     }
 
-    /// Moves back to the end of a log that lost events. False if nothing seen was lost.
+    /// Moves a source's position back to `sequence`, because the log has lost its later events.
+    /// Returns false if the client had seen none of the lost events.
     pub fn go_back(&mut self, source: &str, sequence: i64) -> bool {
         match self.seen.get_mut(source) {
             Some(seen) if *seen > sequence => {

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use time::Date;
 
 /// The largest body that is read for a title, so that a page of 50 events parses about 6 MiB at
-/// most. A pull request of GitHub has 30 KiB.
+/// most. For comparison, GitHub's event for a pull request has 30 KiB.
 const MAX_BODY_BYTES: usize = 128 * 1024;
 
 /// The title of an event.
@@ -81,8 +81,8 @@ impl Title {
 pub struct Titles(HashMap<(String, i64), Title>);
 
 impl Titles {
-    /// Reads the titles of these events, with one statement for each day on which some were
-    /// received. Leaves out those of a locked day.
+    /// Reads the titles of these events, with one statement for each day on which any was received.
+    /// Leaves out events whose daily partition is locked.
     pub async fn read(
         db: &Connection,
         schemes: &Arc<Schemes>,
@@ -121,7 +121,7 @@ impl Titles {
         Self(titles)
     }
 
-    /// The types of the events, with repeats.
+    /// The types of the events, including duplicates.
     pub fn types(&self) -> impl Iterator<Item = &str> {
         self.0
             .values()
@@ -139,8 +139,8 @@ fn title_fields(schemes: &Schemes, source: &str) -> Option<&'static SummaryField
     preset(&schemes.get(source)?.verifier)?.summary
 }
 
-/// Parses a body as JSON. None for a large body, and for a compressed one, whose size is only known
-/// after the work is done.
+/// Parses a body as JSON. Returns None for a large body, and also for a compressed body, because
+/// its real size is unknown until it has been decompressed.
 fn parse_body(headers: &[Header], body: &Bytes) -> Option<Value> {
     let format = BodyFormat::from_headers(headers);
     if body.len() > MAX_BODY_BYTES || format.is_compressed() {

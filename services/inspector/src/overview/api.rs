@@ -23,7 +23,7 @@ use time::OffsetDateTime;
 /// Ingest deletes rejected requests and their counts after this period.
 const REJECTIONS_KEPT: Period = Period::Day;
 
-/// The time series that concern the whole relay, so only those who see all sources get them.
+/// The time series that concern the whole relay. Only callers who may see all sources get them.
 #[derive(Default)]
 struct RelaySeries {
     pending: Vec<Point>,
@@ -43,7 +43,7 @@ impl RelaySeries {
     }
 }
 
-/// Reads the parts that the caller may see, and the span that their time series cover.
+/// Reads the overview, limited to what the caller may see, and the span that its time series cover.
 pub(crate) async fn read(
     context: &RequestContext,
     period: Period,

@@ -1,5 +1,5 @@
-//! Takes a sample per minute. All processes try; the minute is part of the key, so only one
-//! succeeds.
+//! Stores figures such as the backlog once per minute, for plots. Every inspector process tries to,
+//! but the minute is part of a sample's key, so only one of them succeeds.
 
 use crate::sources::store::samples;
 use crate::state::State;
@@ -7,7 +7,8 @@ use hooks_core::db::StoreError;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// The time between two tries. Several fall into each minute, so one failure leaves no gap.
+/// How often a process tries to take a sample. It does so several times per minute, so that one
+/// failure leaves no gap.
 const INTERVAL: Duration = Duration::from_secs(20);
 
 /// Takes samples until shutdown.

@@ -1,4 +1,5 @@
-//! The flag that ends the first visit, and the facts about its steps that nothing else reads.
+//! SQL for the *first visit*, during which a new relay's home page shows setup steps. It stores
+//! whether that phase has ended, and checks the per-minute samples for a connected listener.
 
 use hooks_core::db::{Connection, StoreError};
 use hooks_core::query;
@@ -7,7 +8,7 @@ hooks_core::statements! {
     FIRST_VISIT_END = "select ended_at from hooks_relay.first_visit";
     END_FIRST_VISIT = "insert into hooks_relay.first_visit default values on conflict do nothing";
 
-    /// A sample that counted a listener of one of `$sources`.
+    /// Any per-minute sample in which one of `$sources` had a listener.
     SAMPLED_LISTENER =
         "select at from hooks_relay.samples
          where series = 'listeners' and subject = any($sources) and value > 0
@@ -20,7 +21,7 @@ hooks_core::statements! {
          on conflict do nothing";
 }
 
-/// Whether the first steps were finished or hidden.
+/// Whether the setup steps were finished or hidden.
 pub(crate) async fn has_first_visit_ended(db: &Connection) -> Result<bool, StoreError> {
     Ok(db.row(query!(FIRST_VISIT_END)).await?.is_some())
 }

@@ -41,7 +41,7 @@ const CHAT_URLS: [(&str, &str, AlertFormat); 14] = [
     ("webhook.office.com", "/", AlertFormat::Teams),
     ("chat.googleapis.com", "/spaces/", AlertFormat::GoogleChat),
 ];
-/// Zulip has this path on every host.
+/// Zulip is recognised by this path alone, whatever the host.
 const ZULIP_PATH: &str = "/api/v1/external/slack_incoming/";
 
 impl AlertFormat {

@@ -1,5 +1,7 @@
-//! Makes the waiting deliveries of a subscription due: after an outage of its receiver, a resume or
-//! a change of its URL.
+//! Makes a subscription's retries due at once: when its receiver recovers from an outage, when it
+//! is resumed, or when its URL changes.
+//!
+//! A *retry cycle* is one pass of a delivery through the retry schedule.
 
 use hooks_core::db::{Connection, transaction};
 use hooks_core::query;
@@ -9,9 +11,10 @@ use tokio_postgres::{Error, Row};
 /// How many deliveries one transaction changes. Claims for the subscription wait meanwhile.
 const BATCH_SIZE: usize = 2_000;
 
-/// The end of an outage leaves a delivery alone once it has had this many attempts besides those of
-/// its current cycle, which is twice the default schedule. Otherwise an event that can never
-/// succeed would never fail for good while its receiver comes and goes.
+/// Once a delivery has had this many attempts outside its current retry cycle, the end of an outage
+/// no longer grants it more. Otherwise an event that can never succeed would be retried for ever,
+/// as long as its receiver keeps going down and up. The value is twice the length of the default
+/// schedule.
 pub const MAX_EXTRA_ATTEMPTS: i32 = 20;
 
 hooks_core::statements! {
@@ -26,16 +29,17 @@ hooks_core::statements! {
     FAILED_IN_OUTAGE = include_str!("failed_in_outage.sql");
     LOCK_CURSOR =
         "select from hooks_relay.subscription_cursors where subscription_id = $subscription for no key update";
-    /// Makes deliveries due, a microsecond apart, so that they keep their order. Locks them in the
-    /// same order as the recorders.
+    /// Starts a new retry cycle for deliveries, and makes them due a microsecond apart so that they
+    /// keep their order. Locks them in the same order as the workers' recorders do, to avoid
+    /// deadlocks.
     RESTART =
         "update hooks_relay.deliveries delivery
          set cycle_attempts = 0, unsent = 0, due_reason = 'replay', retry_after_until = null,
              next_attempt_at = statement_timestamp()
-                 - (cardinality($delivery_ids) - locked.place) * interval '1 microsecond'
+                 - (cardinality($delivery_ids) - locked.ordinal) * interval '1 microsecond'
          from (
-             select id, place
-             from unnest($delivery_ids::text[]) with ordinality as requested (id, place)
+             select id, ordinal
+             from unnest($delivery_ids::text[]) with ordinality as requested (id, ordinal)
              join hooks_relay.deliveries using (id)
              where state = 'pending'
              order by id collate \"C\"
@@ -45,16 +49,17 @@ hooks_core::statements! {
     RETRY_EARLY = include_str!("retry_early.sql");
 }
 
-/// A time in which every try of a subscription failed, and that a success has ended.
+/// A period in which all deliveries of a subscription failed, and which has just ended with a
+/// success.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outage {
-    /// It began at this time, and lasted at least a minute.
+    /// The outage began at this time, and lasted at least a minute.
     Short(OffsetDateTime),
-    /// It lasted at least five minutes.
+    /// The outage lasted at least five minutes.
     Long,
 }
 
-/// How deliveries become due.
+/// What happens to the retry schedule of the deliveries that are made due.
 #[derive(Clone, Copy)]
 enum Change {
     NewCycle,
@@ -75,11 +80,12 @@ pub async fn restart(connection: &Connection, subscription: &str) -> Result<u64,
     make_due(connection, subscription, &rows, Change::NewCycle).await
 }
 
-/// Sends what an outage has held up, and returns how many deliveries that is. Must run outside a
-/// transaction.
+/// Makes the deliveries that an outage has delayed due now, and returns their number. Must run
+/// outside a transaction.
 ///
-/// A long outage ends like a [`restart`]. After a short one, the deliveries that failed in it get
-/// one extra attempt, and keep their place in the retry schedule. [`MAX_EXTRA_ATTEMPTS`] limits both.
+/// After a long outage, deliveries get a new retry cycle, as in [`restart`]. After a short outage,
+/// the deliveries that failed during it get one extra attempt, and keep their position in the retry
+/// schedule. [`MAX_EXTRA_ATTEMPTS`] applies in both cases.
 ///
 /// # Errors
 /// If a statement fails. The remaining deliveries then follow their schedule.

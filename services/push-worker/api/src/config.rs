@@ -14,7 +14,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3600);
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// A worker has four fixed sessions, and needs at least one more for its pool.
+/// A worker has four dedicated database sessions, and needs at least one more for its pool.
 const MIN_CONNECTIONS: u64 = 5;
 /// The default leaves four sessions for the pool.
 const DEFAULT_CONNECTIONS: usize = 8;
@@ -49,7 +49,8 @@ pub struct PushSettings {
 }
 
 impl PushSettings {
-    /// Reads the section. The table collects the errors. `retention` is the top-level one.
+    /// Reads the section, and reports errors to `table`. `retention` is the top-level setting, on
+    /// which the default backlog limit depends.
     pub fn read(table: Table<'_>, retention: &Retention) -> Self {
         let duration_or = |key, default| table.duration(key).unwrap_or(default);
         let default_backlog_limit = match retention {
@@ -72,8 +73,8 @@ impl PushSettings {
             subscriptions: table.raw("subscriptions").cloned(),
         };
 
-        // Maintenance creates partitions a week ahead, so several daily runs may fail before one is
-        // missing.
+        // Maintenance creates partitions a week ahead, so even with the longest interval, several
+        // runs can fail before a partition is missing.
         if !(SECOND..=DAY).contains(&settings.maintenance_every) {
             table.reject("maintenance_every", "must be from 1s to 1d");
         }
@@ -84,7 +85,7 @@ impl PushSettings {
     }
 
     /// Checks the invariant "send only under a valid claim": the lease must be longer than an
-    /// attempt and its recording, and a drain must end before the lease.
+    /// attempt and its recording, and `drain` must not be longer than the lease.
     fn check(&self, table: &Table<'_>) {
         let limits = &self.limits;
         if limits.attempt_timeout.is_zero() || self.connect_timeout.is_zero() {
@@ -183,8 +184,8 @@ pub struct DeliverySettings {
     pub no_proxy: Vec<String>,
 }
 
-/// Reads one entry of `allow_destinations`. So that it can come from a variable, it may be empty or
-/// have several destinations with commas between them.
+/// Reads one entry of `allow_destinations`. An entry may be empty or list several destinations
+/// separated by commas, so that it can come from an environment variable.
 ///
 /// # Errors
 /// If a destination is not `loopback`, `private` or an address range.

@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The periods that the column's check allows.
+/// The periods that the database column's check constraint allows.
 const PERIODS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(1);
 const EXPECTED: &str = "must be a duration from 1s to 1h, such as 30s or 5m";
 
@@ -21,11 +21,12 @@ const EXPECTED: &str = "must be a duration from 1s to 1h, such as 30s or 5m";
 pub struct Debounce(pub Duration);
 
 impl Debounce {
-    /// What to say wherever an ended delivery can be sent again, because nothing replaces a replay.
+    /// The warning to show wherever a finished delivery can be retried or replayed. Newer events
+    /// never replace such a delivery, so it can arrive after them.
     pub const RESEND_WARNING: &str = "With debounce, a retry or replay can send older state \
                                       last, so choose only the newest event of each key.";
 
-    /// What to say before a retry by filter, which does not have that risk.
+    /// The note to show before a bulk retry, which cannot send older state last.
     pub const BULK_RETRY_NOTE: &str = "With debounce, a bulk retry sends only the newest event \
                                        of each key, and marks older given-up ones as replaced.";
 
@@ -61,7 +62,7 @@ impl FromStr for Debounce {
     }
 }
 
-/// Takes any value, so that the error for `true` or `30` also says what to write.
+/// Accepts any JSON value, so that `true` or `30` also gets the error that says what to write.
 impl TryFrom<Value> for Debounce {
     type Error = FieldError;
 

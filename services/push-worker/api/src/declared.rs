@@ -19,8 +19,8 @@ type Validation<T> = Result<T, Vec<FieldError>>;
 /// The members of `tls` that can come from a file, with the suffix `_file`.
 const TLS_FILES: [&str; 3] = ["ca", "cert", "key"];
 
-/// Reads a mapping from names to settings, with its variables and files. Relative paths start in
-/// `folder`.
+/// Reads the declared subscriptions, expands their variables, and reads the files that they refer
+/// to. Relative paths start in `folder`.
 ///
 /// # Errors
 /// All invalid settings, each with its path below `push.subscriptions`.
@@ -38,7 +38,7 @@ pub fn read(
 /// Checks the settings that need neither a variable nor a file.
 ///
 /// # Errors
-/// As [`read`].
+/// The same as for [`read`].
 pub fn check(config: &Config, push: &PushSettings) -> Validation<()> {
     read_entries(config, push, literal_members)?;
     Ok(())
@@ -143,7 +143,8 @@ fn unknown_key_error(name: &str, valid_keys: &[String]) -> FieldError {
     hooks_core::api::body::unknown(name, &valid_keys)
 }
 
-/// Leaves out a key that needs a variable or a file. A required one gets a valid placeholder.
+/// Returns None for a key whose value needs a variable or a file. `source` and `url` are required,
+/// so they get a valid placeholder instead.
 fn literal((name, value): (String, Value)) -> Option<(String, Value)> {
     let has_file = match name.as_str() {
         "transform_file" => true,
@@ -175,8 +176,8 @@ fn expand(raw_members: &Members, env: Env<'_>) -> Result<Members, FieldError> {
     Ok(members)
 }
 
-/// Expands variables and reads files. The variables come first, so that `${…}` in a file stays as
-/// it is.
+/// Expands variables and reads files. Variables are expanded first, so that `${…}` inside a file,
+/// such as a script, is left unchanged.
 fn resolve(raw_members: &Members, folder: &Path, env: Env<'_>) -> Result<Members, FieldError> {
     let mut members = expand(raw_members, env)?;
     read_file(&mut members, "transform", folder)?;
@@ -190,7 +191,8 @@ fn resolve(raw_members: &Members, folder: &Path, env: Env<'_>) -> Result<Members
     Ok(members)
 }
 
-/// Turns the text of a variable into the number or boolean that it spells.
+/// Converts a string such as `"10"` or `"true"`, which a variable has produced, into a number or a
+/// boolean.
 fn parse_scalars(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(parse_scalars),
@@ -203,8 +205,8 @@ fn parse_scalars(value: &mut Value) {
     }
 }
 
-/// Replaces `<name>_file` by `<name>` with the text of the file. [`MASK`] stands for the stored
-/// text, and stays.
+/// Replaces the key `<name>_file` with `<name>`, whose value is the file's text. If the path is
+/// [`MASK`], which means "keep the stored text", the mask is passed on and no file is read.
 fn read_file(members: &mut Members, name: &str, folder: &Path) -> Result<(), FieldError> {
     let key = format!("{name}_file");
     let path = match members.remove(&key) {

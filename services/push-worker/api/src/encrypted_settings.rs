@@ -22,7 +22,8 @@ pub fn seal(keyring: &Keyring, id: &str, settings: &EncryptedSettings) -> Option
 /// Reads the column of the subscription `id`. Null means that no setting is set.
 ///
 /// # Errors
-/// As [`Keyring::open`]. Never send a request without the settings then.
+/// If [`Keyring::open`] fails, or the content is malformed. The caller must not fall back to
+/// sending requests without these settings.
 pub fn open(
     keyring: &Keyring,
     id: &str,

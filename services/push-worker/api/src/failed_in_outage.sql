@@ -1,5 +1,5 @@
--- The deliveries of a $subscription that wait for a retry, and whose last try failed in the outage
--- that began at $since. Oldest first. Takes no locks.
+-- Lists the deliveries of a $subscription that wait for a retry, and whose latest failure happened
+-- during the outage that began at $since. Oldest first. Takes no locks.
 select delivery.id
 from hooks_relay.deliveries delivery
 where delivery.subscription_id = $subscription

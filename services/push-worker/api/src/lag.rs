@@ -5,7 +5,7 @@ use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// How many open deliveries of a subscription `lag.sql` counts (ADR 31).
+/// The most open deliveries of a subscription that `lag.sql` counts (ADR 31).
 const MAX_COUNTED_OPEN: i64 = 10_000;
 
 /// How many events a subscription still has to get, and the age of the oldest.
@@ -25,19 +25,20 @@ pub struct Lag {
 }
 
 impl Lag {
-    /// For a subscription with `debounce`: whether events are pending, but none is due or has a
-    /// failing key.
+    /// For a subscription with `debounce`: whether events are pending, but all of them are only
+    /// waiting for their debounce period to end.
     pub fn only_waits_for_period(&self) -> bool {
         self.events > 0 && self.oldest_seconds.is_none()
     }
 
-    /// Whether a filter has yet to be applied to some of the events, and all were counted.
+    /// Whether `events` is an upper bound only because a filter has yet to be applied, and not
+    /// because there were too many to count.
     fn is_unfiltered(&self) -> bool {
         self.is_upper_bound && self.events <= MAX_COUNTED_OPEN
     }
 
-    /// Returns what must precede the number of events: `up to ` for a backlog that is too long to
-    /// count, or nothing.
+    /// Returns the text to show before the number of events: `up to ` if the backlog is too long to
+    /// count, and otherwise an empty string.
     pub fn qualifier(&self) -> &'static str {
         if self.is_upper_bound && !self.is_unfiltered() {
             "up to "
@@ -46,7 +47,8 @@ impl Lag {
         }
     }
 
-    /// Returns what must follow the number of events if a filter may yet exclude some.
+    /// Returns the text to show after the number of events, if a filter may still exclude some of
+    /// them.
     pub fn note(&self) -> Option<&'static str> {
         self.is_unfiltered().then_some("before filtering")
     }

@@ -1,5 +1,5 @@
-//! How real OAuth2 token endpoints differ from RFC 6749. Push and single sign-on both call such
-//! endpoints.
+//! Handles the ways in which real OAuth2 token endpoints differ from RFC 6749. Both the push-worker
+//! and single sign-on call such endpoints.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,7 +9,8 @@ use url::form_urlencoded::byte_serialize;
 
 /// Longer `error` codes are not recorded. Those of RFC 6749 have at most 25 characters.
 const MAX_CODE_BYTES: usize = 64;
-/// Where servers explain an error: as in RFC 6749, as Okta does, and as gateways do.
+/// The JSON pointers at which to look for an error's explanation: first the field of RFC 6749, then
+/// Okta's, then those of API gateways.
 const DESCRIPTIONS: [&str; 4] = [
     "/error_description",
     "/errorSummary",
@@ -31,7 +32,7 @@ impl ClientCredentials<'_> {
     /// Returns the value of `Authorization`. With `form_encodes`, the id and the secret are
     /// form-encoded first.
     ///
-    /// RFC 6749 (section 2.3.1) requires that, but many servers do not decode them.
+    /// RFC 6749 (section 2.3.1) requires that encoding, but many servers don't decode it.
     pub fn basic(self, form_encodes: bool) -> String {
         let pair = if form_encodes {
             format!("{}:{}", form_encoded(self.id), form_encoded(self.secret))
@@ -41,7 +42,8 @@ impl ClientCredentials<'_> {
         format!("Basic {}", STANDARD.encode(pair))
     }
 
-    /// Whether encoding changes the credentials, so that the other form is worth a second request.
+    /// Whether form-encoding changes the credentials. If it does, a rejected request is worth
+    /// repeating with the other encoding.
     pub fn has_two_forms(self) -> bool {
         self.basic(true) != self.basic(false)
     }
@@ -60,7 +62,8 @@ fn form_encoded(text: &str) -> String {
     byte_serialize(text.as_bytes()).collect()
 }
 
-/// Whether an `error` is a code. Some servers put a sentence there.
+/// Whether a response's `error` field is a code, such as `invalid_client`. Some servers put a
+/// sentence there.
 pub fn is_error_code(error: &str) -> bool {
     let is_code_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);
     (1..=MAX_CODE_BYTES).contains(&error.len()) && error.bytes().all(is_code_byte)
@@ -87,8 +90,8 @@ pub fn error_description(response: &Value, secrets: &Secrets) -> Option<String> 
     description.or(sentence).map(|text| secrets.mask(text))
 }
 
-/// Whether the server may have misread the id or the secret. Few servers use the status and the
-/// code of RFC 6749.
+/// Whether an error response may mean that the server has misread the client's id or secret. This
+/// has to guess, because few servers use the status and the code that RFC 6749 prescribes.
 pub fn may_be_about_credentials(status: u16, code: Option<&str>) -> bool {
     match code {
         Some("invalid_client") => true,
@@ -97,14 +100,14 @@ pub fn may_be_about_credentials(status: u16, code: Option<&str>) -> bool {
     }
 }
 
-/// Joins the explanations after both forms of the credentials have failed. Either response can have
-/// the real cause.
+/// Joins the explanations after both encodings of the credentials have failed, because either
+/// response may name the real cause.
 pub fn join_descriptions(first: Option<&str>, second: Option<&str>) -> Option<String> {
     if let Some(first) = first
         && let Some(second) = second
         && first != second
     {
-        // Both must fit into a stored error.
+        // Truncate the first explanation, so that both fit into a stored error message.
         return Some(format!(
             "{first:.200}; with the other encoding of the secret: {second}"
         ));

@@ -1,7 +1,8 @@
 //! Ordering keys: the setting, the key of an event, and its hash. Workers and the inspector must
 //! agree on all three.
 //!
-//! Keys limit head-of-line blocking: a failing delivery holds up only the later ones of its key.
+//! Keys limit head-of-line blocking: a failing delivery holds up only later deliveries with the
+//! same key.
 
 use hooks_core::event::delivery::DeliveryId;
 use hooks_core::{FieldError, Timestamp};
@@ -15,10 +16,11 @@ use uuid::Uuid;
 
 /// The maximum number of fields in a key. Each can cost a pass over the body.
 const MAX_FIELDS: usize = 4;
-/// The maximum length of a field's name, which bounds its depth.
+/// The maximum length of a field's name, which also limits how deeply the field can be nested.
 const MAX_FIELD_BYTES: usize = 256;
 
-/// The setting `ordering_key`. It is read from a field or a list of fields, and written as a list.
+/// The setting `ordering_key`. It deserializes from one field name or a list of names, and always
+/// serializes as a list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "FieldNames", into = "Vec<String>")]
 pub struct OrderingKey {
@@ -101,9 +103,9 @@ impl OrderingKey {
         Ok(())
     }
 
-    /// Returns the first field that has a value, and that value. Returns None if there is none, or
-    /// if that field has different values, as in a batch. The value is part of the event, and may
-    /// be a credential.
+    /// Finds an event's key: returns the first field that has a value, and that value. Returns None
+    /// if no field has a value, or if that field has several different values, as in a batch of
+    /// events. The value comes from the event, so it may be a credential.
     pub fn find<'a>(&self, event: &'a Document) -> Option<(&Field, Cow<'a, str>)> {
         for field in &self.fields {
             let mut values = field.values(event).filter(|value| !value.is_empty());
@@ -161,7 +163,8 @@ impl KeyRule {
     pub fn hash(&self, subscription_id: &str, event: &Document) -> Option<Uuid> {
         match self {
             Self::Fields(key) => key.hash(subscription_id, event),
-            // No field gives an empty key, so a change of the rule cannot mix up two keys.
+            // `Fields` never yields an empty key, so this hash cannot collide with one from before
+            // a change of the rule.
             Self::SameForAll => hash_value(subscription_id, ""),
         }
     }

@@ -1,18 +1,19 @@
-//! Advice for a receiver that rejects requests. Problems, deliveries and tests share it.
+//! Advice for users whose receiver rejects requests. It is shown with problems, deliveries and test
+//! requests.
 
 use crate::SigningScheme;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_verify::SignatureObstacle;
 use serde_json::Value;
 
-/// The first step, because a status alone does not tell the causes apart.
+/// The general advice, for when the cause is unknown. A status alone doesn't tell the causes apart.
 pub const READ_FIRST: &str = "Read the receiver's response or its log, which usually says why.";
 
 /// Says why a handler with the right secret can reject the provider's signature, and what to do.
 /// The last sentence has no full stop.
 ///
-/// A subscription that `is_declared` gets no `subscriptions update`, because `subscriptions apply`
-/// would undo it.
+/// If the subscription `is_declared` in hooks.yaml, the advice is to edit that file, because
+/// `subscriptions apply` would undo a `subscriptions update`.
 pub fn signature_advice(
     verifier: &Value,
     signing: &SigningScheme,

@@ -1,4 +1,6 @@
-//! Decides whether a subscription removes a credential that its receiver may check (ADR 29).
+//! Some providers authenticate with a fixed credential, such as GitLab's token, which subscriptions
+//! remove by default. This decides whether a receiver may be expecting that credential, so that
+//! users can be told how to forward it (ADR 29).
 
 use crate::alerts::AlertFormat;
 use crate::settings::SubscriptionSettings;
@@ -11,11 +13,12 @@ use serde_json::Value;
 pub struct RemovedCredential(SourceCredential);
 
 impl RemovedCredential {
-    /// Applies the rule to a subscription's `settings`, which must include the encrypted ones, and
-    /// to its source's `verifier`.
+    /// Returns the credential of the source's `verifier` that a subscription removes, if any.
+    /// `settings` must include the encrypted settings.
     ///
-    /// `None` also if the receiver cannot expect the credential: it is a chat, it checks the chosen
-    /// `signing`, or it gets a value of the subscription's own in that header.
+    /// Also returns `None` if the receiver can't be expecting the credential: if it is a chat
+    /// service, if it verifies the subscription's `signing` scheme instead, or if the subscription
+    /// sets that header itself.
     pub fn find(settings: &SubscriptionSettings, verifier: &Value) -> Option<Self> {
         let is_chat = AlertFormat::detect(&settings.url).is_some();
         if is_chat || !settings.signing.keeps_provider_signature() {
@@ -33,23 +36,26 @@ impl RemovedCredential {
             return None;
         }
 
-        // Without `preserve_path`, the advice brings back only the headers.
+        // Without `preserve_path`, following the advice restores only the headers, so don't mention
+        // the query parameters.
         if !is_only_in_query && !settings.preserve_path {
             credential.parameters.clear();
         }
         Some(Self(credential))
     }
 
-    /// Whether a receiver that misses a credential may respond with this status.
+    /// Whether the missing credential could explain a response with this status.
     pub fn may_cause(status: Option<i32>) -> bool {
         matches!(status, Some(400 | 401 | 403))
     }
 
-    /// Names the credential, the way to forward it, and the risk. For one that expires, it says
-    /// what to check instead. The last sentence has no full stop.
+    /// Returns advice that names the credential, says how to forward it, and warns of the risk. If
+    /// the credential expires, the advice says what the receiver should check instead. The last
+    /// sentence has no full stop.
     ///
-    /// The command has the id, because a name may need quotes. A subscription that `is_declared`
-    /// gets no command, because the next `subscriptions apply` would undo it.
+    /// The suggested command uses the id, because a name may need quoting. If the subscription
+    /// `is_declared` in hooks.yaml, the advice is to edit that file, because the next
+    /// `subscriptions apply` would undo a command.
     pub fn advice(&self, id: &SubscriptionId, is_declared: bool) -> String {
         let credential = &self.0;
         if credential.expires {

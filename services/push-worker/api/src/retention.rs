@@ -1,7 +1,8 @@
 //! Decides how long data is kept.
 //!
 //! The services record in the database which retention they use. Maintenance compares that with its
-//! own hooks.yaml, and the longer value wins, so that one stale file deletes nothing (ADR 44).
+//! own hooks.yaml (*the file*), and the longer value wins, so that one outdated copy of the file
+//! cannot delete data early (ADR 44).
 
 use crate::config::PushSettings;
 use hooks_core::config::{Config, Retention, Table};
@@ -42,7 +43,7 @@ pub fn read_audit_retention(inspector: &Table<'_>) -> Retention {
         .unwrap_or(Retention::For(DEFAULT_AUDIT_RETENTION))
 }
 
-/// Reads the top-level retention with which ingest has last run, if it ever has.
+/// Reads the top-level `retention` that ingest last used. Returns None if ingest has never run.
 ///
 /// # Errors
 /// If the database cannot be read.
@@ -56,8 +57,8 @@ pub async fn last_used(connection: &Connection) -> Result<Option<Retention>, Sto
 pub enum OnConflict {
     /// The longer value applies, so that a stale file deletes nothing.
     KeepLonger,
-    /// The file's value applies. This is for a full disk, on which the services cannot record a
-    /// shorter one.
+    /// The file's value applies. This is needed when the disk is full, because the services then
+    /// cannot record a shorter retention.
     TrustFile,
 }
 
@@ -67,7 +68,7 @@ pub struct Retentions {
     by_source: HashMap<String, Retention>,
     /// The retention of sources without a row, such as `hooks.system`.
     default: Retention,
-    /// The retention of events that push still needs, counted from their arrival.
+    /// How long to keep events that a subscription has yet to receive, counted from their arrival.
     pub backlog_limit: Duration,
     /// The retention of finished deliveries and their attempts.
     pub history: Duration,
@@ -77,8 +78,9 @@ pub struct Retentions {
 }
 
 impl Retentions {
-    /// Compares a file with the database. Sources that are deleted, invalid or no longer in the
-    /// file keep the retention of their row in `sources`.
+    /// Determines the retentions by comparing the file with the values recorded in the database.
+    /// Sources that are deleted, invalid or no longer in the file keep the retention of their row
+    /// in `sources`.
     ///
     /// # Errors
     /// If the database cannot be read.
@@ -124,8 +126,8 @@ impl Retentions {
         self.by_source.get(source).copied().unwrap_or(self.default)
     }
 
-    /// Says where the file and the database disagree, and what to do. `file` is what the text calls
-    /// the file.
+    /// Returns a warning that says where the file and the database disagree, and what to do. `file`
+    /// is how the warning refers to the file.
     pub fn describe_conflicts(&self, file: &str) -> Option<String> {
         if self.conflicts.is_empty() {
             return None;

@@ -21,8 +21,8 @@ impl Default for RetrySchedule {
 }
 
 impl RetrySchedule {
-    /// The most attempts that a schedule may allow. It bounds the rows in `attempts` for one cycle
-    /// of a delivery.
+    /// The most attempts that a schedule may allow. It limits how many rows a delivery adds to
+    /// `attempts` in one pass through the schedule.
     pub const MAX_ATTEMPTS: usize = 100;
 
     /// Returns the wait after this number of attempts, or None if there are no attempts left.
@@ -31,7 +31,7 @@ impl RetrySchedule {
         self.0.get(index as usize).copied()
     }
 
-    /// Returns how many attempts one cycle of a delivery has.
+    /// Returns how many attempts the schedule allows.
     pub fn max_attempts(&self) -> u32 {
         self.0.len() as u32 + 1
     }
@@ -59,8 +59,8 @@ impl RetrySchedule {
         Self::from_list(map.get("schedule").unwrap_or(&Value::Null))
     }
 
-    /// Converts `5s, 1m` or `none`, as the form and `--retry` take it, to the setting.
-    /// [`Self::from_value`] checks it.
+    /// Converts the text of the console's form or of `--retry`, such as `5s, 1m` or `none`, to the
+    /// setting's JSON value. Use [`Self::from_value`] to validate the result.
     pub fn setting(text: &str) -> Value {
         let waits: Vec<&str> = if text.trim() == "none" {
             Vec::new()

@@ -138,15 +138,15 @@ impl Default for SubscriptionSettings {
     }
 }
 
-/// The columns of a row, as `to_jsonb` writes them. Columns that are not settings are ignored, so
-/// that an older build works beside a newer schema. Reading never fails, because one row must not
-/// hide the others. The encrypted settings are missing: see
-/// [`SubscriptionSettings::with_encrypted`].
+/// The settings in a row of `subscriptions`, read from the output of `to_jsonb`. Columns that are
+/// not settings are ignored, so that an older build works with a newer schema. An invalid value
+/// causes no error, because one bad row must not make a query for all subscriptions fail. The
+/// encrypted settings are not included: see [`SubscriptionSettings::with_encrypted`].
 #[derive(Debug, Clone)]
 pub struct StoredSettings {
     /// The settings, with the default in place of a value that cannot be used.
     pub settings: SubscriptionSettings,
-    /// The first column with such a value.
+    /// The name of the first column whose value cannot be used.
     pub unusable: Option<String>,
 }
 
@@ -209,7 +209,8 @@ impl From<StoredSettings> for SubscriptionSettings {
     }
 }
 
-/// Describes a value of the wrong type, without quoting one that may be a secret.
+/// Builds the error for a value of the wrong type. For encrypted settings, it doesn't quote the
+/// value, which may be a secret.
 fn type_error(name: &str, error: &serde_json::Error) -> FieldError {
     match name.parse::<EncryptedSetting>() {
         Ok(setting) => FieldError::new(name, setting.type_error_message()),
@@ -218,11 +219,11 @@ fn type_error(name: &str, error: &serde_json::Error) -> FieldError {
 }
 
 impl SubscriptionSettings {
-    /// Returns a copy with changes.
+    /// Returns a copy with `changes` applied, which is a JSON object of new values by setting name.
     ///
     /// # Errors
-    /// One for each member that is unknown or has the wrong type. Ranges are not checked: see
-    /// [`Self::errors`].
+    /// One error for each member of `changes` that is unknown or has the wrong type. Ranges are not
+    /// checked: see [`Self::errors`].
     pub fn with(&self, changes: &Map<String, Value>) -> Result<Self, Vec<FieldError>> {
         self.apply_changes(changes, &[])
     }
@@ -332,8 +333,9 @@ impl SubscriptionSettings {
         }
     }
 
-    /// Whether the URL may be a chat's webhook, whose path lets anybody post. With a script, any
-    /// source can send to one.
+    /// Whether the URL may be a chat service's webhook. The path of such a URL must be hidden,
+    /// because anybody who knows it can post to the chat. This is not limited to `hooks.system`,
+    /// because a script lets any source send to a chat.
     pub fn may_be_chat(&self, source: &str) -> bool {
         source == SYSTEM_SOURCE || AlertFormat::detect(&self.url).is_some()
     }
@@ -356,13 +358,13 @@ impl SubscriptionSettings {
         self.ordered || self.has_keys()
     }
 
-    /// Whether its deliveries have keys: see [`crate::KeyRule`].
+    /// Whether the subscription's deliveries have ordering keys: see [`crate::KeyRule`].
     pub fn has_keys(&self) -> bool {
         self.ordering_key.is_some() || self.debounce.is_some()
     }
 
-    /// Returns everything that is invalid, except for addresses, the content of `tls` and the
-    /// syntax of the script.
+    /// Returns an error for each invalid setting. It doesn't check whether the URLs' addresses are
+    /// allowed, nor the content of `tls` or the syntax of the script.
     pub fn errors(&self) -> Vec<FieldError> {
         let Self {
             name,
@@ -569,11 +571,12 @@ impl NewSubscription {
         }
     }
 
-    /// Reads the members of a request or of `hooks.yaml`.
+    /// Reads a subscription from the JSON object in an API request, or from its entry in
+    /// `hooks.yaml`.
     ///
     /// # Errors
-    /// One for each member that is missing, unknown or has the wrong type. Ranges are not checked:
-    /// see [`Self::errors`].
+    /// One error for each member that is missing, unknown or has the wrong type. Ranges are not
+    /// checked: see [`Self::errors`].
     pub fn read(mut members: Map<String, Value>) -> Result<Self, Vec<FieldError>> {
         let mut errors = Vec::new();
         let source = take(&mut members, "source", &mut errors);
@@ -581,7 +584,7 @@ impl NewSubscription {
         let secret = take(&mut members, "secret", &mut errors);
         let declared = take(&mut members, "declared", &mut errors).unwrap_or(false);
 
-        // An invalid source has its error already.
+        // Don't report the source as missing if it was already reported as invalid.
         if source.is_none() && !errors.iter().any(|error| error.field == "source") {
             errors.push(body::missing("source"));
         }
@@ -610,7 +613,8 @@ impl NewSubscription {
         }
     }
 
-    /// Returns everything that is invalid, except for the destination's address.
+    /// Returns the errors of [`SubscriptionSettings::errors`], and checks `format` and the secret
+    /// too.
     pub fn errors(&self) -> Vec<FieldError> {
         let mut errors = self.settings.errors();
         errors.extend(self.settings.format_error(&self.source));
@@ -631,9 +635,8 @@ fn is_valid_secret(secret: &str) -> bool {
     (16..=512).contains(&secret.len()) && secret.chars().all(|c| c.is_ascii_graphic())
 }
 
-/// Sets the signing scheme of a new subscription, if it has none. The events that your own
-/// applications publish are signed as in Standard Webhooks, because receivers can verify that with
-/// the official libraries.
+/// Defaults `signing` to Standard Webhooks if the source `is_published`, which means that your own
+/// applications publish its events. Receivers can verify that scheme with the official libraries.
 pub fn sign_by_default(members: &mut Map<String, Value>, is_published: bool) {
     let has_scheme = members
         .get("signing")

@@ -8,9 +8,9 @@ use tokio_postgres::types::{FromSql, Type};
 
 /// How the requests of a subscription are signed.
 ///
-/// Every name can be read, so that a build can show a subscription whose preset only a newer build
-/// knows. [`SubscriptionSettings::errors`](crate::settings::SubscriptionSettings::errors) reports
-/// an unknown one.
+/// Any name deserializes, so that an older build can still show a subscription that uses a newer
+/// preset. [`SubscriptionSettings::errors`](crate::settings::SubscriptionSettings::errors) reports
+/// unknown names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub enum SigningScheme {
@@ -40,7 +40,8 @@ impl SigningScheme {
         }
     }
 
-    /// Whether the receiver gets the provider's signature, which can be too old for it.
+    /// Whether requests keep the provider's original signature, which may be stale by the time they
+    /// are sent.
     pub fn keeps_provider_signature(&self) -> bool {
         *self == Self::Hooks
     }

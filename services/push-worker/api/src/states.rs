@@ -1,4 +1,5 @@
-//! States, kinds and outcomes. Check constraints in the schema list the same spellings.
+//! Enums for the states and outcomes of push delivery. Check constraints in the database schema
+//! list the same spellings.
 
 use hooks_core::text_enum;
 
@@ -62,7 +63,8 @@ text_enum! {
 }
 
 impl ErrorKind {
-    /// Whether the request was sent before this error, so that it may have caused it.
+    /// Whether this error happens after the request was sent, so that the request may have caused
+    /// it.
     pub fn follows_request(self) -> bool {
         self == Self::ConnectionClosed
     }

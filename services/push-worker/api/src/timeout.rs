@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The timeouts that the column's check allows.
+/// The timeouts that the database column's check constraint allows.
 const TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(1);
 const EXPECTED: &str = "must be a duration from 1s to 1h, such as 45s or 1500ms";
 
@@ -22,8 +22,8 @@ const PREPARATION: Duration = Duration::from_secs(5);
 
 /// A signature is short-lived if the provider's SDK accepts it for no longer than Paddle's does.
 const SHORT_LIFETIME: Duration = Duration::from_secs(5);
-/// The timeout for such signatures. One second is lost because timestamps are rounded down, and
-/// one is left for clocks that differ.
+/// The timeout for short-lived signatures. Of their five seconds, one is lost because timestamps
+/// are rounded down, and one is kept as a margin for clock skew.
 const SHORT_TIMEOUT: Timeout = Timeout(Duration::from_secs(3));
 
 /// The time limit of each attempt of a subscription.
@@ -51,7 +51,7 @@ impl FromStr for Timeout {
     }
 }
 
-/// Takes any value, so that the error for `30` also says what to write.
+/// Accepts any JSON value, so that a bare `30` also gets the error that says what to write.
 impl TryFrom<Value> for Timeout {
     type Error = FieldError;
 
@@ -73,15 +73,16 @@ impl From<Timeout> for String {
 }
 
 impl TimeLimits {
-    /// The longest timeout that fits into the lease. `attempt_timeout` always does, or no worker
-    /// would start.
+    /// The longest timeout that fits into the lease. It is at least `attempt_timeout`, because a
+    /// worker refuses to start unless that fits.
     pub fn longest_timeout(&self) -> Duration {
         let room = self.lease.saturating_sub(self.margin + PREPARATION);
         room.max(self.attempt_timeout)
     }
 
-    /// The timeout that applies to a subscription with this setting. It is shorter than the setting
-    /// if the lease has shrunk, because no request could start otherwise.
+    /// The timeout that applies to a subscription with this setting. If `push.lease` was reduced so
+    /// far that the setting no longer fits, the timeout is shortened, because otherwise no request
+    /// could start.
     pub fn timeout(&self, setting: Option<Timeout>) -> Duration {
         match setting {
             Some(timeout) => timeout.0.min(self.longest_timeout()),
@@ -109,7 +110,8 @@ impl TimeLimits {
         Some(FieldError::new("timeout", message))
     }
 
-    /// Warns of a timeout for which a stopping worker does not wait.
+    /// Returns a warning if the timeout is longer than `push.drain`, because a stopping worker
+    /// would then cut off slow requests.
     pub fn drain_warning(&self, timeout: Timeout) -> Option<String> {
         if timeout.0 <= self.drain {
             return None;
@@ -125,8 +127,9 @@ impl TimeLimits {
 
 /// A signature that can expire while its request waits in the receiver's queue.
 ///
-/// The handler in Paddle's README responds with 200 to an expired signature. It loses no event only
-/// because Paddle has stopped waiting by then, so the relay must do the same.
+/// The sample handler in Paddle's README responds with 200 to an expired signature, and drops the
+/// event. Paddle has stopped waiting by then, so it retries and nothing is lost. The relay must
+/// time out just as early, or it would take that 200 for a success.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ShortLivedSignature {
     lifetime: Duration,

@@ -24,11 +24,12 @@ use url::Url;
 /// How long to wait for one address before also trying the next (RFC 8305, section 5).
 const HEAD_START: Duration = Duration::from_millis(300);
 
-/// TLS settings for some of the routes. Clones share their connections and sessions, and nothing
-/// else does.
+/// TLS settings that a route can use instead of those of the [`Connector`]. Pooled connections and
+/// TLS sessions are shared only between clones of the same client.
 #[derive(Clone, derive_more::Debug)]
 pub struct TlsClient {
-    /// Unique in this process. Part of the key of idle connections.
+    /// Unique in this process. It is part of the pool's key, which keeps clients' connections
+    /// apart.
     id: u64,
     #[debug(skip)]
     connector: TlsConnector,
@@ -45,7 +46,7 @@ impl TlsClient {
     }
 }
 
-/// Why a URL names no server. The URL is not quoted, because it may contain a password.
+/// Why a URL can't be connected to. The error doesn't quote the URL, which may contain a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidUrl {
     /// It cannot be parsed.
@@ -61,8 +62,8 @@ pub enum InvalidUrl {
 pub struct Route {
     /// Whether the scheme is `https`.
     pub tls: bool,
-    /// The route's own TLS settings. None uses those of the [`Connector`], as the route to the
-    /// proxy always does.
+    /// The route's own TLS settings, or `None` to use those of the [`Connector`]. The connection to
+    /// a proxy always uses the connector's settings.
     pub tls_client: Option<TlsClient>,
     /// A host name, or an address without brackets.
     pub host: String,
@@ -118,7 +119,7 @@ pub enum ConnectError {
     /// The route has no address.
     #[error("the host has no address")]
     NoAddress,
-    /// No address has accepted. This is the one whose error says most about the server.
+    /// Connecting failed for every address. Contains the address that got furthest, and its error.
     #[error("cannot connect to {0}: {1}")]
     Tcp(SocketAddr, io::Error),
     /// The handshake failed.
@@ -127,7 +128,7 @@ pub enum ConnectError {
     /// The name of the proxy did not resolve.
     #[error("cannot resolve its host: {0}")]
     Unresolved(io::Error),
-    /// The proxy opened no tunnel.
+    /// The proxy did not open a tunnel to the receiver.
     #[error("{0}")]
     Tunnel(io::Error),
     /// The failure is the proxy's, not the receiver's.
@@ -148,7 +149,8 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// Parses the URL of a proxy, which may have a user and a password. It is used for `hosts`.
+    /// Parses the URL of a proxy, which may have a user and a password. `hosts` says which
+    /// receivers are reached through this proxy.
     ///
     /// # Errors
     /// When the text is not an http or https URL.
@@ -227,7 +229,7 @@ impl Connector {
     /// Opens a new connection to the receiver, or to the proxy.
     ///
     /// # Errors
-    /// When no address accepts, TLS fails, or the proxy does.
+    /// When no address accepts the connection, the TLS handshake fails, or the proxy fails.
     pub async fn connect(&self, route: &Route) -> Result<Connection, ConnectError> {
         if let Some(proxy) = self.proxy_for(route) {
             return self.connect_through_proxy(proxy, route).await;
@@ -289,8 +291,8 @@ impl Connector {
             .map_err(ConnectError::Tls)
     }
 
-    /// The head of a request on this route. For plain HTTP through a proxy, it has the form that
-    /// proxies expect (RFC 9112, section 3.2.2).
+    /// The request line and headers for a request on this route. For plain HTTP through a proxy,
+    /// the request line has the absolute URL, as proxies expect (RFC 9112, section 3.2.2).
     pub fn head(&self, request: &Request, route: &Route) -> Vec<u8> {
         let proxy = match self.proxy_for(route) {
             Some(proxy) if !route.tls => proxy,
@@ -342,8 +344,8 @@ fn bracket_ipv6(host: &str) -> String {
     }
 }
 
-/// Connects to the first address that accepts. Each attempt starts [`HEAD_START`] after the
-/// previous one, or as soon as an attempt fails.
+/// Connects to the first address that accepts. Tries the next address after [`NEXT_ADDRESS_DELAY`],
+/// or as soon as a connection fails, while the earlier addresses keep connecting.
 async fn open(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), ConnectError> {
     let mut attempts = FuturesUnordered::new();
     let mut untried = addresses.iter().copied();

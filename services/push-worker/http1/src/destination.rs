@@ -12,16 +12,16 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use url::{Host, Url};
 
-/// The addresses of `localhost` names. Many resolvers do not know these names, and ask a name
-/// server.
+/// The addresses of `localhost` and its subdomains. We don't look these names up, because many
+/// resolvers don't know them and would ask a name server.
 pub const LOOPBACK: [IpAddr; 2] = [
     IpAddr::V4(Ipv4Addr::LOCALHOST),
     IpAddr::V6(Ipv6Addr::LOCALHOST),
 ];
 
-/// The addresses at which clouds serve credentials or the configuration of a machine. They need
-/// their own list: Azure's looks public, and the others lie in ranges that operators allow for
-/// other reasons.
+/// The metadata services of clouds, which hand out a machine's credentials and configuration.
+/// Blocking ranges is not enough for them: Azure's address looks public, and the others lie in
+/// ranges that operators may allow for other reasons.
 const METADATA: [IpAddr; 13] = [
     // Most clouds, and the credentials of containers in Amazon ECS and EKS.
     IpAddr::V4(Ipv4Addr::new(169, 254, 169, 254)),
@@ -104,7 +104,7 @@ pub enum Blocked {
     Address {
         /// The address as given or resolved.
         address: IpAddr,
-        /// The range that contains it, or the IPv4 address embedded in it.
+        /// Why the address, or the IPv4 address embedded in it, is not public.
         kind: AddressKind,
     },
 }
@@ -112,7 +112,7 @@ pub enum Blocked {
 /// The kinds of addresses that are not public.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, derive_more::Display)]
 pub enum AddressKind {
-    /// The metadata service of a cloud. Only a range of this one address allows it.
+    /// The metadata service of a cloud. To allow it, the policy must list exactly this address.
     #[display("the metadata service of a cloud (only a /32 or /128 range allows it)")]
     Metadata,
     /// 127.0.0.0/8 and ::1.
@@ -294,12 +294,12 @@ impl Policy {
         }
     }
 
-    /// Resolves a URL and returns its allowed addresses. The list is empty if the name is left to
-    /// the proxy, because it does not resolve here.
+    /// Resolves a URL's host and returns its allowed addresses. The list is empty if the host is
+    /// reached through the proxy and doesn't resolve here, in which case the proxy resolves it.
     ///
     /// # Errors
-    /// When no address is allowed, or the name has none and is not left to the proxy. Behind the
-    /// proxy, all addresses must be allowed, because the proxy chooses among them.
+    /// When no address is allowed, or a host that isn't proxied doesn't resolve. For a proxied
+    /// host, all addresses must be allowed, because the proxy may choose any of them.
     pub async fn resolve(
         &self,
         url: &Url,
@@ -330,7 +330,7 @@ impl Policy {
         }
     }
 
-    /// The unchecked addresses of a name. Empty if it has none here and is left to the proxy.
+    /// The addresses of a name, not yet checked. Empty if a proxied name doesn't resolve here.
     async fn lookup(
         &self,
         name: &str,
@@ -406,8 +406,8 @@ fn classify_v6(address: Ipv6Addr) -> Option<AddressKind> {
         [0xfc00..=0xfdff, ..] => AddressKind::Private,
         [0xfe80..=0xfeff, ..] => AddressKind::LinkLocal,
         [0xff00..=0xffff, ..] => AddressKind::Multicast,
-        // Teredo addresses contain an obfuscated IPv4 address. Nobody needs them, so all are
-        // reserved.
+        // Teredo addresses contain an obfuscated IPv4 address. Nobody needs them, so we treat all
+        // of them as reserved instead of decoding them.
         [0x2001, 0, ..] => AddressKind::Reserved,
         _ => return None,
     })
@@ -415,7 +415,8 @@ fn classify_v6(address: Ipv6Addr) -> Option<AddressKind> {
 
 /// The scheme, host and port of a URL.
 ///
-/// Only administrators may see more, because Slack and Discord keep a secret in the path.
+/// Only administrators may see the rest of a URL, because Slack and Discord put a secret in the
+/// path.
 pub fn origin(url: &str) -> String {
     match foreign_url::parse(url).map(|url| url.origin()) {
         Ok(origin) if origin.is_tuple() => origin.ascii_serialization(),

@@ -1,6 +1,7 @@
-//! Shares one lookup per host name, and keeps its result for a few seconds (ADR 8).
+//! A DNS cache. Concurrent requests for a host name share one lookup, and its result is kept for a
+//! few seconds (ADR 8).
 //!
-//! The system's resolver has no cache, and blocks a thread for each lookup.
+//! We need it because the system's resolver has no cache, and blocks a thread for each lookup.
 
 use crate::destination::Resolver;
 use futures_util::FutureExt as _;
@@ -14,14 +15,15 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 /// How long addresses are used without a new lookup. The system's resolver does not return the TTL,
-/// so this is below the shortest usual one, the 5 s of CoreDNS.
+/// so we stay below the shortest common TTL, which is the 5 s of CoreDNS.
 const KEEP_ADDRESSES: Duration = Duration::from_secs(3);
-/// How long a failure is kept. Behind a proxy, every lookup of a name may fail.
+/// How long a failure is cached. Failures are worth caching because, behind a proxy, every lookup
+/// of a name may fail.
 const KEEP_FAILURE: Duration = Duration::from_secs(1);
-/// How long the last addresses replace a lookup that fails. It is short, because a deleted name
-/// looks the same.
+/// How long the last known addresses may be used while lookups fail. It is short, because we can't
+/// tell a DNS outage from a name that was deleted.
 const KEEP_FALLBACK: Duration = Duration::from_secs(60);
-/// How long a lookup may take before the last addresses replace it (RFC 8767, section 5).
+/// How long to wait for a lookup before using the last known addresses (RFC 8767, section 5).
 const FALLBACK_DELAY: Duration = Duration::from_millis(1800);
 
 /// A resolver with a cache. It stores unchecked addresses, so a changed policy applies at once.
@@ -125,8 +127,8 @@ impl Names {
 }
 
 impl Lookup {
-    /// Whether the name needs a new lookup. A running one never expires, so a silent name blocks
-    /// only one thread.
+    /// Whether the name needs a new lookup. A running lookup never expires, so a name whose server
+    /// doesn't answer blocks only one thread.
     fn has_expired(&self, now: Instant) -> bool {
         let Some(answer) = self.answer.peek() else {
             return false;
@@ -139,7 +141,7 @@ impl Lookup {
         now >= answer.received_at + lifetime
     }
 
-    /// The last successful answer, unless it is too old to replace a lookup.
+    /// The last successful answer, unless it is too old to serve as a fallback.
     fn last_success(&self, now: Instant) -> Option<Answer> {
         let answer = match self.answer.peek() {
             Some(answer) if answer.addresses.is_ok() => answer,

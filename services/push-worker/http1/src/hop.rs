@@ -1,4 +1,5 @@
-//! Separates the headers of a stored event from those of the connection it arrived on.
+//! Decides which stored headers can be forwarded. Hop-by-hop headers can't, because they only
+//! describe the connection on which the event arrived.
 
 use hooks_verify::Header;
 

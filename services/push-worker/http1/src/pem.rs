@@ -40,14 +40,14 @@ pub enum PemField {
     Key,
 }
 
-/// Why TLS settings are invalid. The message follows the name of [`Self::field`], and never quotes
-/// the input.
+/// Why TLS settings are invalid. The message is worded to follow the field's name
+/// ([`Self::field`]), as in "key is encrypted". It never quotes the input.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum PemError {
     /// The field has no certificate, or one that does not parse.
     #[error("is not a certificate in PEM format; it must begin with -----BEGIN CERTIFICATE-----")]
     InvalidCertificate(PemField),
-    /// The field has a format that [`other_format`] knows.
+    /// The field is in another known format, such as PKCS #12. The text is from [`other_format`].
     #[error("{1}")]
     OtherFormat(PemField, &'static str),
     /// A field that is not secret contains a private key.
@@ -73,7 +73,7 @@ pub enum PemError {
         "is unsupported; use RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384, or Ed25519"
     )]
     UnsupportedKey,
-    /// The first certificate has another public key.
+    /// The private key doesn't belong to the first certificate in `cert`.
     #[error("does not match the client certificate, which must come first in its chain")]
     MismatchedKey,
     /// The TLS library cannot be initialized.
@@ -117,8 +117,8 @@ impl Pem<'_> {
         self.identity().map(drop)
     }
 
-    /// Builds a TLS client for HTTP/1.1. Each one has its own session cache: a resumed session
-    /// keeps the identity and the verdict of its first handshake.
+    /// Builds a TLS client for HTTP/1.1. Each client has its own session cache, because a resumed
+    /// session would reuse another client's certificate and skip the verification of the server.
     ///
     /// # Errors
     /// The first problem of `ca`, `cert` and `key`.
@@ -209,7 +209,7 @@ fn identity(cert: &str, key: &str) -> Result<CertifiedKey, PemError> {
     let chain = certificates(cert, PemField::Cert)?;
     let public_key = public_key(&chain[0]).ok_or(PemError::InvalidCertificate(PemField::Cert))?;
 
-    // The labels of PKCS #8 and of OpenSSL's older format.
+    // These mark an encrypted key in PKCS #8 and in OpenSSL's older format.
     if key.contains("BEGIN ENCRYPTED PRIVATE KEY") || key.contains("Proc-Type: 4,ENCRYPTED") {
         return Err(PemError::EncryptedKey);
     }
@@ -230,8 +230,8 @@ fn identity(cert: &str, key: &str) -> Result<CertifiedKey, PemError> {
 
 /// The public key of a certificate, in DER.
 ///
-/// rustls can compare keys too, but it rejects the version 1 certificates of `openssl x509 -req`,
-/// which servers accept.
+/// We compare keys ourselves because rustls's own check rejects the version 1 certificates that
+/// `openssl x509 -req` creates, although servers accept them.
 fn public_key(certificate: &CertificateDer<'_>) -> Option<Vec<u8>> {
     x509_cert::Certificate::from_der(certificate)
         .ok()?

@@ -10,8 +10,7 @@ use std::time::{Duration, Instant};
 /// How long to keep an idle connection. Servers close theirs after 5 s or more by default. A
 /// shorter time avoids sending requests on connections that the server is closing.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
-/// The maximum number of idle connections to one receiver: as many as can be in use at the same
-/// time.
+/// The maximum number of idle connections to one receiver. It is the highest `max_in_flight`.
 const MAX_PER_RECEIVER: usize = 1_000;
 
 /// What requests must have in common to share a connection.
@@ -20,8 +19,8 @@ pub struct PoolKey {
     pub tls: bool,
     pub host: String,
     pub port: u16,
-    /// A connection keeps the identity and the trust of its handshake, so no other client may use
-    /// it.
+    /// A connection stays bound to the client certificate and the trusted CAs of its handshake, so
+    /// no other TLS client may use it.
     pub tls_client_id: Option<u64>,
 }
 
@@ -46,8 +45,8 @@ struct IdleConnection {
 }
 
 impl Pool {
-    /// Takes the connection that was used last. `is_valid_peer` checks its address, because the
-    /// policy or the addresses of the host may have changed.
+    /// Takes the most recently used connection that is still open. `is_valid_peer` checks its
+    /// address, because the allowed destinations or the host's addresses may have changed.
     pub async fn take(
         &self,
         key: &PoolKey,
@@ -61,7 +60,7 @@ impl Pool {
         }
     }
 
-    /// Removes the most recent usable connection, and closes the unusable ones before it.
+    /// Removes and returns the most recent usable connection. Closes any unusable ones on the way.
     fn pop_newest(
         &self,
         key: &PoolKey,
@@ -91,7 +90,7 @@ impl Pool {
             });
         }
 
-        // The previous sweeper ended when the pool became empty.
+        // The sweeping task ends when the pool becomes empty, so start a new one.
         if was_empty {
             tokio::spawn(self.clone().sweep());
         }

@@ -5,7 +5,7 @@ use ipnet::IpNet;
 use std::net::IpAddr;
 use url::Host;
 
-/// The hosts whose requests go through the proxy. The default has none.
+/// The hosts whose requests go through the proxy. By default, no host is proxied.
 #[derive(Debug, Clone, Default)]
 pub struct ProxiedHosts {
     has_proxy: bool,
@@ -13,8 +13,8 @@ pub struct ProxiedHosts {
     except_networks: Vec<IpNet>,
 }
 
-/// An invalid entry among the exceptions. The entry is not quoted, because it may be a URL with a
-/// password.
+/// An invalid entry in `no_proxy`. The error doesn't quote the entry, because it may be a URL with
+/// a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "no_proxy[{index}] is not valid: use one name such as corp.example.com, which includes its \
@@ -26,7 +26,8 @@ pub struct NoProxyError {
 }
 
 impl ProxiedHosts {
-    /// Reads the exceptions: names with their subdomains, addresses and address ranges.
+    /// Parses `no_proxy`, the hosts that bypass the proxy. Each entry is a domain (which includes
+    /// its subdomains), an address or an address range.
     ///
     /// # Errors
     /// If an entry is none of these.

@@ -1,6 +1,6 @@
-//! Notices when a TLS 1.2 server asks for a second handshake, as IIS and Apache do to get a client
-//! certificate for one path. rustls queues a refusal, but sends it only with the next write, so
-//! both sides would wait.
+//! Notices when a TLS 1.2 server asks for a second handshake (renegotiation), as IIS and Apache do
+//! to get a client certificate for one path. rustls refuses, but it only queues the refusal until
+//! the next write. We are reading the response by then, so both sides would wait for each other.
 
 use hooks_core::net::tls_error::{Renegotiation, rustls_error};
 use rustls::{AlertDescription, Error, ProtocolVersion};
@@ -10,8 +10,8 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::client::TlsStream;
 
-/// A TLS stream that sends the refusal at once. If the server then gives up, reading fails with
-/// [`Renegotiation`].
+/// A TLS stream that sends its refusal to renegotiate at once. If the server then ends the
+/// connection, reading fails with [`Renegotiation`].
 pub(crate) struct RenegotiationGuard<S> {
     stream: TlsStream<S>,
     has_refused: bool,
@@ -53,7 +53,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for RenegotiationGuard<S> {
 
         let has_given_up = match &read {
             Poll::Pending => {
-                // In TLS 1.2, the refusal is the only output of a read that does not fail.
+                // In TLS 1.2, if a read queues output without failing, that output is the refusal.
                 if !had_output && self.session().wants_write() {
                     self.has_refused = true;
                 }
@@ -64,7 +64,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for RenegotiationGuard<S> {
                 let is_closed = buffer.filled().len() == filled_before;
                 self.has_refused && is_closed
             }
-            // While a large body is being sent, the refusal goes out unnoticed.
+            // While a large body is being sent, the refusal goes out with it and `has_refused`
+            // stays false. The server's alert is then the only sign of a renegotiation.
             Poll::Ready(Err(error)) => {
                 let handshake_failure = Error::AlertReceived(AlertDescription::HandshakeFailure);
                 self.has_refused || rustls_error(error) == Some(&handshake_failure)

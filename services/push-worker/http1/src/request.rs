@@ -11,7 +11,7 @@ use url::Url;
 pub struct Request {
     /// The HTTP method, in the spelling to send.
     pub method: String,
-    /// Path and query for the request line. For a proxy, the whole URL.
+    /// Path and query for the request line, or the whole URL for plain HTTP through a proxy.
     pub target: String,
     /// The headers, which are sent in this order and spelling, duplicates included. They must not
     /// contain `Host` or `Content-Length`.
@@ -33,7 +33,8 @@ impl Request {
         self.add(name, value);
     }
 
-    /// Removes all headers of this name, and those that an application could mistake for it.
+    /// Removes all headers of this name, including spellings that an application could mistake for
+    /// it, such as `X_Tenant` for `X-Tenant`.
     pub fn remove(&mut self, name: &str) {
         self.headers
             .retain(|(existing, _)| !reads_as(existing, name.as_bytes()));
@@ -46,8 +47,9 @@ impl Request {
             .any(|(existing, _)| existing.eq_ignore_ascii_case(name.as_bytes()))
     }
 
-    /// Removes the headers named in `replaced`, sets `headers`, adds those of `defaults` that are
-    /// missing, and sets the `query` parameters. `url` is the destination.
+    /// Applies the changes that a new signature needs. Removes the headers named in `replaced`,
+    /// sets `headers`, adds the `defaults` that are missing, and sets the `query` parameters. `url`
+    /// is the destination, from which the target is rebuilt if the query changes.
     pub fn rewrite(
         &mut self,
         url: &Url,

@@ -1,5 +1,5 @@
-//! Sends a request and reads only what the caller needs of the response: the head, the beginning of
-//! the body, and whether the connection can be reused.
+//! Sends a request and reads only what the caller needs of the response: its *head* (the status
+//! line and headers), the beginning of the body, and whether the connection can be reused.
 
 use crate::stream::Io;
 use hooks_core::net::tls_error::ONLY_HTTP2;
@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// Bounds the memory for a response's head. Servers send far less.
 const MAX_HEAD_BYTES: usize = 64 << 10;
-/// A response with more headers keeps only its status. hyper's limit is 100.
+/// If a response has more headers, we keep only its status. For comparison, hyper allows 100.
 const MAX_HEADERS: usize = 128;
 /// Accepts folded header lines: servers must not send them, but clients must read them (RFC 9112,
 /// section 5.2).
@@ -93,7 +93,8 @@ pub struct Response<S> {
 /// Sends `head` and `body` and returns once the response's head has arrived. Skips interim
 /// responses (1xx). If the server responds before it has the whole request, the rest is not sent.
 ///
-/// Until then, dropping the future or ending the process withdraws the request.
+/// If the future is dropped or the process ends before the response's head arrives, the connection
+/// is reset, so that the kernel doesn't go on sending the request.
 ///
 /// # Errors
 /// When no complete head arrives.
@@ -139,10 +140,11 @@ pub async fn send<S: Io>(mut stream: S, head: &[u8], body: &[u8]) -> Result<Resp
 
 /// What the kernel does with unacknowledged bytes when a socket is closed.
 enum Closing {
-    /// It discards them, and resets the connection.
+    /// The kernel discards the bytes and resets the connection.
     Reset,
-    /// It keeps sending them for minutes. After a network outage, a request that we have given up
-    /// could then arrive after its own retry, and after newer events.
+    /// The kernel keeps trying to send the bytes for minutes. That is unsafe until the response has
+    /// arrived: after a network outage, a request that we have abandoned could reach the receiver
+    /// after its own retry, and after newer events.
     Graceful,
 }
 
@@ -193,8 +195,8 @@ async fn read_head(stream: &mut (impl AsyncRead + Unpin), buffer: &mut Vec<u8>) 
             return Err(invalid(ONLY_HTTP2));
         }
 
-        // Parse again only after a new line has arrived: a server that sends single bytes must not
-        // cost a parse for each.
+        // Parse again only after another line has arrived. Otherwise, a server that sends one byte
+        // at a time would cost a parse for every byte.
         let has_new_line = buffer[scanned..].contains(&b'\n');
         let should_parse = has_new_line || buffer.len() >= MAX_HEAD_BYTES;
         if should_parse && let Some(head) = take_head(buffer)? {
@@ -222,7 +224,7 @@ fn take_head(buffer: &mut Vec<u8>) -> Result<Option<Head>> {
         Err(_) => "the response is not HTTP/1.1",
     };
 
-    // The status is final, even if the headers are broken.
+    // If a final status was read, it counts even though the headers are broken.
     match response.code {
         Some(status) if !is_interim(status) => Ok(Some(Head::from_status(status))),
         _ => Err(invalid(problem)),
@@ -248,8 +250,8 @@ fn parse_head(response: &httparse::Response<'_, '_>) -> Head {
     let has_option = |name: &str| connection.iter().any(|option| option == name);
     let is_http_1_0 = response.version == Some(0);
     let server_closes = has_option("close") || (is_http_1_0 && !has_option("keep-alive"));
-    // After an exception, uvicorn closes the connection without saying so, and the next event on it
-    // would fail too.
+    // After an exception, uvicorn responds with 500 and closes the connection without saying so.
+    // Reusing that connection would make the next request fail too.
     let may_close_silently = head.status == 500;
 
     let body_end = BodyEnd::of(&head);
@@ -327,8 +329,8 @@ fn parse_digits(text: &str, radix: u32) -> Option<u64> {
 }
 
 impl<S: AsyncRead + Unpin> Response<S> {
-    /// Reads at most `limit` bytes of the body, and appends them to `excerpt` until it has
-    /// `max_excerpt_bytes`. `excerpt` has what was read so far even if the future is dropped.
+    /// Reads at most `limit` bytes of the body, and appends them to `excerpt` until that holds
+    /// `max_excerpt_bytes`. `excerpt` keeps what was read so far even if the future is dropped.
     /// Returns true if the body was read to its end.
     ///
     /// # Errors
@@ -352,7 +354,7 @@ impl<S: AsyncRead + Unpin> Response<S> {
             Framing::Length(length) => body.consume(length).await,
             Framing::Chunked => body.read_chunks().await,
             Framing::UntilClose => {
-                // Such a body ends with the connection, so an error is one more way to end.
+                // This body ends when the connection closes, so a read error just marks its end.
                 let _ = body.consume(u64::MAX).await;
                 Ok(false)
             }

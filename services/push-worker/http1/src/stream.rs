@@ -57,8 +57,8 @@ pub fn tls() -> Result<TlsConnector, rustls::Error> {
     Ok(connector(config))
 }
 
-/// Returns the system trust store. It is read once, because every client with its own certificate
-/// needs it again.
+/// Returns the system trust store. It is read once and cached, because every client with its own
+/// TLS settings may need it.
 pub(crate) fn machine_roots() -> Arc<RootCertStore> {
     static ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
         let mut roots = RootCertStore::empty();
@@ -97,8 +97,8 @@ pub async fn secure(
 }
 
 /// Returns an idle connection if it can still be used: the server has neither closed it nor sent
-/// unexpected data. Checking first avoids a second send on failure, so that no request goes out
-/// twice in one attempt.
+/// unexpected data. We check before sending instead of resending after a failure, so that no
+/// request goes out twice in one attempt.
 pub async fn still_open(mut stream: Stream) -> Option<Stream> {
     // Lets the runtime learn about a close that has already arrived.
     tokio::task::yield_now().await;

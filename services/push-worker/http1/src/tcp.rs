@@ -1,4 +1,5 @@
-//! Opens a TCP connection, so that a closed port of this machine fails at once on every platform.
+//! Opens TCP connections. Windows needs extra code so that connecting to a closed local port fails
+//! at once, as it does on Unix.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,8 +10,9 @@ pub(crate) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     TcpStream::connect(address).await
 }
 
-/// Windows retries a refused connection for two seconds. If a receiver listens on only one of the
-/// two addresses of `localhost`, the other would delay every connection.
+/// Windows retries a refused connection for two seconds, so we turn that off for loopback.
+/// Otherwise, if a receiver listens on only one of the two addresses of `localhost`, trying the
+/// other address would delay every connection.
 #[cfg(windows)]
 pub(crate) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     let socket = match address {
@@ -23,7 +25,7 @@ pub(crate) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     socket.connect(address).await
 }
 
-/// Sends the first packet of a connection only once. If that cannot be set, a refusal is only slow.
+/// Makes the socket send its SYN only once. Errors are ignored, because they only cost time.
 #[cfg(windows)]
 fn disable_retries(socket: &tokio::net::TcpSocket) {
     use std::os::windows::io::AsRawSocket as _;

@@ -17,7 +17,8 @@ use url::Url;
 /// The `User-Agent` of pushed requests whose event has none.
 pub const USER_AGENT: &str = concat!("hooks/", env!("CARGO_PKG_VERSION"));
 
-/// A request without the plan's headers and without signatures of the relay.
+/// A request under construction. It still lacks the plan's headers and the relay's signatures,
+/// which [`Draft::finish`] adds.
 #[derive(derive_more::Debug)]
 pub struct Draft {
     /// The destination, with the path and query to send. It has the origin of the plan's URL.
@@ -34,7 +35,7 @@ pub struct Draft {
 /// A script, and where it runs.
 #[derive(derive_more::Debug, Clone, Copy)]
 pub struct Script<'a> {
-    /// The child processes.
+    /// The pool of child processes that run scripts.
     pub runner: &'a Runner,
     /// The name of the script's queue. Scripts with the same key run one after another.
     pub key: &'a str,
@@ -45,20 +46,20 @@ pub struct Script<'a> {
     pub wait: Duration,
 }
 
-/// Why a draft cannot be sent. Contains the name of the invalid part, but not its value.
+/// Why a draft cannot be sent. The error names the invalid part, but never quotes a header's value.
 #[derive(Debug, thiserror::Error)]
 pub enum FinishError {
     /// The scheme cannot sign this body.
     #[error(transparent)]
     Sign(#[from] SignError),
-    /// The head has characters that HTTP does not allow.
+    /// The request line or a header has characters that HTTP does not allow.
     #[error(transparent)]
     Invalid(std::io::Error),
 }
 
 impl Draft {
-    /// Starts a request from the stored method, path, headers and body, as far as the plan keeps
-    /// them.
+    /// Starts a request from the stored event. The plan decides whether the event's method, path
+    /// and credentials are kept.
     ///
     /// # Errors
     /// When the event's path is preserved and could lead outside the plan's URL.
@@ -92,7 +93,7 @@ impl Draft {
         self
     }
 
-    /// Like [`Self::without_hidden_headers`], but keeps their names.
+    /// Like [`Self::without_hidden_headers`], but keeps those headers and masks their values.
     pub fn with_hidden_headers_masked(mut self, event: &OutgoingEvent<'_>) -> Self {
         let is_hidden = event
             .locations
@@ -106,7 +107,7 @@ impl Draft {
     }
 
     /// Runs a script, which sees none of the sender's credentials. Removes the provider's signature
-    /// if the script breaks it. After an error, nothing must be sent.
+    /// if the script breaks it. After an error, the caller must not send anything.
     pub async fn transform(
         self,
         event: &OutgoingEvent<'_>,
@@ -116,8 +117,8 @@ impl Draft {
         let locations = event.locations;
         let input = Input {
             request: &self.request,
-            // The runner hides the source's credentials in this query from the script, and adds
-            // them to a new URL.
+            // This URL's query may contain the source's credentials. The runner hides them from the
+            // script, and puts them back if the script returns a new URL.
             url: &self.url,
             base_url: &plan.url,
             event_type: event.event_type,
@@ -166,8 +167,8 @@ impl Draft {
         }
     }
 
-    /// Copies a renewed signature, which covers the stored event, to the request. `old` and `new`
-    /// are the event's headers before and after the renewal.
+    /// Copies a renewed provider signature from the stored event to the request. `old` and `new`
+    /// are the event's headers before and after the renewal, in the same order.
     pub fn copy_signature(&mut self, old: &[Header], new: &[Header]) {
         for (old_header, new_header) in old.iter().zip(new) {
             if old_header == new_header {
@@ -183,8 +184,8 @@ impl Draft {
     }
 
     /// Adds the plan's headers, the `bearer` token, the signatures and the relay's own headers, in
-    /// this order. Returns the destination and the request, whose target can have another query,
-    /// because some schemes sign there.
+    /// this order. Returns the destination and the request. The request's query can differ from the
+    /// destination's, because some schemes put their signature into the query.
     ///
     /// # Errors
     /// When the request cannot be signed, or is not valid HTTP.
@@ -298,8 +299,8 @@ fn set_relay_headers(request: &mut Request, event: &OutgoingEvent<'_>, reason: S
     }
 }
 
-/// Adds the event's type, and its original path if that has a sub-path or a query. Parameters with
-/// credentials are omitted.
+/// Adds headers with the event's type and, if the event has a sub-path or a query, its original
+/// path. Query parameters that contain credentials are omitted.
 fn describe_event(request: &mut Request, event: &OutgoingEvent<'_>) {
     if let Some(event_type) = event.event_type {
         request.set("X-Hooks-Event-Type", event_type);
@@ -318,7 +319,8 @@ fn describe_event(request: &mut Request, event: &OutgoingEvent<'_>) {
     }
 }
 
-/// Signs an event's request. If the event is already in the signer's format, it keeps its form.
+/// Signs a request in a provider's format. If the event may already be signed in that format, the
+/// signer also gets the request's headers, so that it can model the new signature on the old one.
 fn sign_event(
     signing: &Signing,
     request: &mut Request,
@@ -326,12 +328,12 @@ fn sign_event(
     event: &OutgoingEvent<'_>,
     now: OffsetDateTime,
 ) -> Result<(), SignError> {
-    let (id, keeps_form) = match signing {
+    let (id, may_have_same_format) = match signing {
         Signing::StandardWebhooks(_) => (event.id, false),
         Signing::Preset(signer) => (event.id, signer.fits(event.locations)),
         Signing::Source(_) => (event.provider_id, true),
     };
-    let headers = if keeps_form {
+    let headers = if may_have_same_format {
         with_verified_token(request, event)
     } else {
         Vec::new()
@@ -353,7 +355,8 @@ fn sign_event(
 
 /// The request's headers, with the event's `Authorization` if ingest has verified that header.
 ///
-/// Push removes it as a credential, but a new token needs the claims of the old one.
+/// That header is normally removed as a credential, but the signer needs the old token's claims to
+/// create a new token.
 fn with_verified_token(request: &Request, event: &OutgoingEvent<'_>) -> Vec<Header> {
     const NAME: &str = "authorization";
 

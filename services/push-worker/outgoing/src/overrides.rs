@@ -1,6 +1,7 @@
-//! The headers and query parameters with which a request tells a server to use another method or
-//! URL. Few providers sign them, so whoever has read an event can send it again with them. They
-//! would then arrive beside the receiver's own credentials.
+//! Recognises headers and query parameters that tell a server to use another method or URL, such as
+//! `X-HTTP-Method-Override`. Few providers sign them, so anyone who has seen an event can resend it
+//! with them added. We don't pass them on, because the receiver would get them in a request that we
+//! have authenticated with its own credentials.
 
 /// Headers that override the method in Rack, Express, Symfony, Laravel, ASP.NET, OData services,
 /// gateways and Google's APIs.
@@ -14,8 +15,8 @@ const METHOD_HEADERS: [&str; 6] = [
 ];
 
 /// Headers that override the URL in frameworks that expect them from IIS, Envoy, Traefik or another
-/// proxy. `X-Forwarded-Host` and its like are not among them, because `keep_proxy_headers` exists
-/// to send those.
+/// proxy. Ordinary proxy headers such as `X-Forwarded-Host` are not listed, because the setting
+/// `keep_proxy_headers` decides whether those are sent.
 const URL_HEADERS: [&str; 22] = [
     "x-original-url",
     "x-original-uri",
@@ -45,9 +46,9 @@ const URL_HEADERS: [&str; 22] = [
 /// The [`canonical`] forms of the parameters `_method`, `_HttpMethod` and `$httpMethod`.
 const METHOD_PARAMETERS: [&str; 2] = ["-method", "-httpmethod"];
 
-/// The one spelling of all names that some server treats alike. CGI, WSGI, Rack and PHP ignore
-/// case, and do not tell `-` from `_`. Some treat every character that is not a letter or a digit
-/// that way.
+/// Normalises a name, so that all spellings that a server might treat as equal compare equal. CGI,
+/// WSGI, Rack and PHP ignore case and don't distinguish `-` from `_`. Some servers treat every
+/// non-alphanumeric character like `-`.
 fn canonical(name: &[u8]) -> String {
     name.iter()
         .map(|byte| {
@@ -64,7 +65,8 @@ fn canonical(name: &[u8]) -> String {
 pub fn is_override_header(name: &[u8]) -> bool {
     let canonical = canonical(name);
 
-    // A spelling such as `X_Forwarded_Host` is forged: no proxy writes it, and none removes it.
+    // A spelling such as `X_Forwarded_Host` must be forged, because no proxy writes it. Proxies
+    // don't remove it either, so we have to.
     let imitates_proxy =
         canonical.starts_with("x-forwarded-") && !name.eq_ignore_ascii_case(canonical.as_bytes());
     imitates_proxy

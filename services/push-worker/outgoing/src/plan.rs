@@ -1,4 +1,5 @@
-//! What a request is built from.
+//! The inputs for building a request: the stored event, the settings for its receiver, and the
+//! reason for sending it.
 
 use crate::signing::Signing;
 use bytes::Bytes;
@@ -21,11 +22,11 @@ pub fn is_among(name: &[u8], names: &[&str]) -> bool {
 pub struct OutgoingEvent<'a> {
     /// The name of its source.
     pub source: &'a str,
-    /// Its position in the source.
+    /// Its number within the source.
     pub sequence: i64,
-    /// The relay's id.
+    /// The id that the relay gave the event.
     pub id: &'a str,
-    /// The provider's id, or the relay's if there is none.
+    /// The provider's id for the event, or the relay's id if the provider sent none.
     pub provider_id: &'a str,
     /// Its type, if it has one.
     pub event_type: Option<&'a str>,
@@ -42,14 +43,14 @@ pub struct OutgoingEvent<'a> {
     pub body: &'a Bytes,
     /// The stored SHA-256 of `body`. Leave it empty if there is none, or if `body` was changed.
     pub body_sha256: &'a [u8],
-    /// Where its source has or had credentials and signatures.
+    /// Where the source's requests carry credentials and signatures, now or under earlier settings.
     pub locations: &'a Locations,
 }
 
 impl OutgoingEvent<'_> {
-    /// The SHA-256 of the body that is sent for this event. Takes the stored digest if possible.
+    /// The SHA-256 of the body that is sent. Reuses the stored digest if the body is unchanged.
     pub(crate) fn digest_of(&self, sent_body: &Bytes) -> [u8; 32] {
-        // `Bytes` are immutable, so whatever changes a body also puts it at another address.
+        // Comparing pointers is enough: `Bytes` is immutable, so a changed body has a new address.
         let is_stored_body = std::ptr::eq::<[u8]>(&sent_body[..], &self.body[..]);
         if is_stored_body && let Ok(stored_digest) = self.body_sha256.try_into() {
             return stored_digest;
@@ -59,8 +60,8 @@ impl OutgoingEvent<'_> {
     }
 }
 
-/// How events become requests. It has no defaults, so that every caller must decide about a new
-/// field.
+/// The settings for turning events into requests to one receiver. It has no `Default` on purpose,
+/// so that adding a field forces every caller to choose a value.
 #[derive(derive_more::Debug)]
 pub struct RequestPlan {
     /// The receiver's URL.
@@ -76,7 +77,7 @@ pub struct RequestPlan {
     pub keep_proxy_headers: bool,
     /// Headers to set after the script has run. They replace headers of the same name.
     pub headers: Vec<(String, Secret)>,
-    /// A new signature in a provider's format. None leaves the stored one.
+    /// How to sign the request anew in a provider's format. `None` keeps the stored signature.
     pub signing: Option<Signing>,
     /// The secrets for `X-Hooks-Signature`, newest first. Without any, the request has no such
     /// header.
@@ -86,7 +87,7 @@ pub struct RequestPlan {
 /// Why a request is sent. This decides some of the relay's own headers.
 #[derive(Debug, Clone, Copy)]
 pub enum SendReason<'a> {
-    /// An attempt of a subscription.
+    /// An attempt to deliver an event to a subscription.
     Attempt {
         /// The id of the delivery.
         delivery: &'a str,
@@ -97,9 +98,9 @@ pub enum SendReason<'a> {
         /// Whether an operator has requested the event again.
         replay: bool,
     },
-    /// A test of a subscription. Its event has no sequence.
+    /// A test request for a subscription. The test event has no sequence.
     Test,
-    /// A developer passes the event on to their own handler.
+    /// `hooksctl forward` sends the event to a developer's own handler.
     Forward {
         /// Whether the event is sent again.
         replay: bool,

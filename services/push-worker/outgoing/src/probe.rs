@@ -1,4 +1,5 @@
-//! The request that asks whether a receiver is up, for push and `forward` alike.
+//! The probe: a request that checks whether an unreachable receiver is back. The push-worker and
+//! `hooksctl forward` both use it.
 
 use crate::USER_AGENT;
 use bytes::Bytes;

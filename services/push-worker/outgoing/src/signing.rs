@@ -10,8 +10,8 @@ use sha2::Sha256;
 use time::OffsetDateTime;
 use url::Url;
 
-/// The provider's headers that a new Standard Webhooks signature replaces. Svix's libraries prefer
-/// the last three.
+/// The provider's headers that a new Standard Webhooks signature replaces. The `svix-*` headers
+/// must go too, because Svix's libraries would read them instead of the new `webhook-*` headers.
 const STANDARD_WEBHOOKS_HEADERS: [&str; 6] = [
     "webhook-id",
     "webhook-timestamp",
@@ -21,15 +21,15 @@ const STANDARD_WEBHOOKS_HEADERS: [&str; 6] = [
     "svix-signature",
 ];
 
-/// A signature in a provider's format.
+/// How to sign a request in a provider's format.
 #[derive(Debug)]
 pub enum Signing {
-    /// New `webhook-id`, `webhook-timestamp` and `webhook-signature` headers, with the relay's id
-    /// of the event.
+    /// Sets new `webhook-id`, `webhook-timestamp` and `webhook-signature` headers. The event is
+    /// identified by the relay's id.
     StandardWebhooks(Signer),
-    /// Another preset, with the relay's id of the event.
+    /// Signs in the format of any other preset. The event is identified by the relay's id.
     Preset(Signer),
-    /// The source's own scheme and secret. The event keeps the provider's id.
+    /// Signs with the source's own scheme and secret. The event keeps the provider's id.
     Source(Signer),
 }
 
@@ -78,7 +78,8 @@ impl Signing {
     pub(crate) fn changes(&self, message: Message<'_>) -> Result<SigningChanges, SignError> {
         match self {
             Self::StandardWebhooks(signer) => {
-                // The specification has no header for the type. The preset would add GitLab's.
+                // Standard Webhooks defines no header for the event type. Given a type, the preset
+                // would put it into GitLab's header.
                 let mut changes = signer.sign(&Message {
                     event_type: None,
                     ..message
@@ -112,8 +113,8 @@ pub fn apply_signature(request: &mut Request, url: &Url, signed: SigningChanges)
 /// The value of `X-Hooks-Signature`: the time and, for each secret, the HMAC of
 /// `<t>.<event id>.<hex SHA-256 of the body>`.
 ///
-/// It covers the event id, because receivers use that to detect duplicates. Signing the digest
-/// saves a pass over the body for every subscription and attempt.
+/// The signature covers the event id, because receivers use that id to detect duplicates. It covers
+/// the body's digest instead of the body, which saves hashing the body for every attempt.
 pub fn hooks_signature(
     secrets: &[Secret],
     timestamp: i64,

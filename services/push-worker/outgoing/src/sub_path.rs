@@ -14,27 +14,29 @@ pub struct SubPath {
     pub query: String,
 }
 
-/// Why a path could lead outside the receiver's URL. Most providers do not sign the path, so anyone
-/// who has seen a request can send it again with another one.
+/// Why an event's path could lead outside the receiver's URL. The path can't be trusted: most
+/// providers don't sign it, so anyone who has seen a request can resend it with another path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum UnsafePath {
     /// Some servers read a backslash as a slash.
     #[error("the path contains a backslash")]
     Backslash,
-    /// Some servers decode twice.
+    /// Some servers decode a path twice, so they would read `%252e%252e` as `..`.
     #[error("the path still contains `%` after decoding")]
     Percent,
-    /// Includes `..;`, which Java servers read as `..`.
+    /// A segment starts with `..`. That also catches `..;`, which Java servers read as `..`.
     #[error("the path has a segment that starts with `..`")]
     Parent,
-    /// URL parsers drop tabs and line breaks, which can join two dots.
+    /// URL parsers drop tabs and line breaks, so two dots with a tab between them would become
+    /// `..`.
     #[error("the path contains a control character")]
     Control,
 }
 
 impl SubPath {
-    /// Splits a target such as `/ingest/shop/eu?x=1`. Omits parameters whose value is `***`, so a
-    /// masked target yields no credentials. The target of a published event yields nothing.
+    /// Extracts the sub-path and query from a target such as `/ingest/shop/eu?x=1`. Parameters
+    /// whose value is `***` (masked credentials) are omitted. For a published event, both parts are
+    /// empty.
     pub fn of(target: &str) -> Self {
         let (target, _fragment) = target.split_once('#').unwrap_or((target, ""));
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
@@ -58,9 +60,9 @@ impl SubPath {
         }
     }
 
-    /// Returns `url` with this path and query appended. The parameters of `url` win, and those that
-    /// override the method are omitted. Nothing is decoded, and only characters that a URL cannot
-    /// contain are encoded.
+    /// Returns `url` with this path and query appended. Omits parameters that would override a
+    /// parameter of `url` or the HTTP method. Nothing is decoded, and only characters that a URL
+    /// cannot contain are encoded.
     ///
     /// # Errors
     /// When the path could lead outside the path of `url`.
@@ -74,8 +76,8 @@ impl SubPath {
             joined.set_path(&format!("{base_path}/{rest}"));
         }
 
-        // The URL parser would drop these characters, which could change a name after it was
-        // compared.
+        // Encode tabs and line breaks. Otherwise the URL parser would drop them, which could change
+        // a parameter's name after `may_append` has checked it.
         let query = self
             .query
             .replace('\t', "%09")
@@ -94,7 +96,8 @@ impl SubPath {
     }
 }
 
-/// Whether a parameter overrides neither one of `base_query` nor the method.
+/// Whether a parameter is safe to append: it must not override the HTTP method or a parameter of
+/// `base_query`.
 fn may_append(pair: &str, base_query: &str) -> bool {
     if pairs(base_query).any(|base_pair| overrides(&name(pair), &name(base_pair))) {
         return false;
@@ -124,7 +127,7 @@ fn check(path: &str) -> Result<(), UnsafePath> {
     }
 }
 
-/// Whether the value of a parameter is the mask.
+/// Whether a parameter's value is masked, as in `key=***`.
 pub fn is_masked(pair: &str) -> bool {
     pair.strip_suffix(MASK)
         .is_some_and(|rest| rest.ends_with('='))

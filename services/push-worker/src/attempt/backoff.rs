@@ -10,8 +10,9 @@ pub const MAX_RETRY_AFTER: Duration = Duration::from_secs(24 * 3600);
 /// together.
 const JITTER: f64 = 0.1;
 
-/// Returns the wait after a delivery has used this much of its retry budget, or None if nothing is
-/// left. `Retry-After` can make it longer, but not shorter.
+/// Returns how long to wait before the next retry, or None if the delivery has no retries left.
+/// `budget_used` is how often it has failed in its current retry cycle. `Retry-After` can lengthen
+/// the wait, but not shorten it.
 pub fn wait(
     schedule: &RetrySchedule,
     budget_used: u32,

@@ -5,7 +5,8 @@ use hooks_outgoing::Draft;
 use hooks_push_api::alerts::AlertFormat;
 use serde_json::{Value, json};
 
-/// Discord accepts 2,000 characters, and the other services more.
+/// The maximum length of a message. Discord has the lowest limit of the chat services, at 2,000
+/// characters.
 const MAX_TEXT_BYTES: usize = 2000;
 
 /// Replaces the event in `draft` with a message, if `format` names a chat service.
@@ -40,8 +41,9 @@ pub fn apply(format: AlertFormat, draft: &mut Draft) {
     draft.request.body = message.to_string().into();
 }
 
-/// Breaks `@channel` and Markdown links, because errors can quote other people's servers.
-/// `system_event_text()` has replaced angle brackets.
+/// Defuses mentions such as `@channel`, and Markdown links, because an alert can quote an error
+/// from somebody else's server. The SQL function `system_event_text()` has already replaced angle
+/// brackets.
 fn without_markup(text: &str) -> String {
     text.replace('@', "@\u{200b}").replace("](", "] (")
 }
@@ -56,7 +58,7 @@ fn shorten(text: String, max_bytes: usize) -> String {
     format!("{}…", &text[..end])
 }
 
-/// Builds a message for Teams, whose workflows post the cards in `attachments` and nothing else.
+/// Builds a message for Microsoft Teams, whose workflows post only the cards in `attachments`.
 fn adaptive_card(text: &str, link: &str) -> Value {
     let mut actions = Vec::new();
     if !link.is_empty() {

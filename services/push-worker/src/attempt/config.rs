@@ -11,20 +11,21 @@ use tokio::sync::watch;
 /// Lets tests put their own sender around the real one.
 pub type WrapSender = dyn Fn(Arc<dyn Sender>) -> Arc<dyn Sender> + Send + Sync;
 
-/// One version of the configuration. A claim and its attempts use the same version to their end, so
-/// that the lease covers the timeout and the policy matches the proxy.
+/// One version of the configuration. A claim and its attempts keep using the same version even
+/// after a reload, so that the lease always covers the timeout, and the policy matches the proxy.
 #[derive(derive_more::Debug)]
 pub struct WorkerConfig {
-    /// The section `push`. `concurrency` and `max_connections` keep the values from the start.
+    /// The section `push`. A reload doesn't change its `concurrency` and `max_connections`.
     pub push: PushSettings,
     /// The destinations that requests may go to.
     pub policy: Policy,
-    /// The sender has its own idle connections, so none outlives a change of the proxy.
+    /// Each version has its own sender and connection pool, so no connection through an old proxy
+    /// is reused.
     #[debug(skip)]
     pub sender: Arc<dyn Sender>,
     /// The base of the links in system events.
     pub public_url: Option<String>,
-    /// The paused sources of the file. Claims read those of managed sources from the table
+    /// The sources that `hooks.yaml` pauses. For managed sources, claims read that from the table
     /// `sources`.
     pub paused_sources: Vec<String>,
 }
@@ -55,7 +56,7 @@ impl WorkerConfig {
 pub struct LiveConfig(pub watch::Receiver<Arc<WorkerConfig>>);
 
 impl LiveConfig {
-    /// Returns the newest configuration. Attempts use their subscription's configuration instead.
+    /// Returns the newest configuration. Attempts use `PreparedSubscription::config` instead.
     pub fn current(&self) -> Arc<WorkerConfig> {
         self.0.borrow().clone()
     }

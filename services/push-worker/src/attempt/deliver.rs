@@ -2,15 +2,17 @@
 //!
 //! # Invariant: send only under a valid claim
 //!
-//! The lease is longer than a whole attempt plus the margin for recording. The attempt's time limit
-//! covers everything: name resolution, connection, TLS, request and response. A response that
-//! arrived within the limit counts, even if the worker was frozen and reads it later. A worker does
-//! not start with a configuration that breaks this invariant.
+//! The lease must be longer than a whole attempt plus `push.margin`, the time reserved for
+//! recording the result. A worker refuses to start with a configuration that breaks this rule. The
+//! attempt's time limit covers everything: name resolution, connection, TLS, request and response.
+//! A response that arrived within the limit counts, even if the worker was frozen and reads it
+//! later.
 //!
-//! A worker claims no more than it can start now. Before it sends, it checks that the lease still
-//! has time for the attempt and the margin (on a monotonic clock started before the claim) and that
-//! the subscription is active; otherwise it releases the claim. The worker generates the tokens, so
-//! it can find and release a claim whose commit was interrupted.
+//! A worker claims no more deliveries than it can start now. Before it sends a request, it checks
+//! that the subscription is active, and that the lease still has time for the attempt and the
+//! margin (on a monotonic clock started before the claim). If either check fails, it releases the
+//! claim. The worker generates the claim tokens itself, so it can find and release a claim even if
+//! it never learnt whether the commit succeeded.
 //!
 //! # Invariant: no locks during requests
 //!
@@ -39,7 +41,9 @@ use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-/// How long a delivery keeps its claim before it looks for the provider's secret again.
+/// How long to wait before releasing a delivery that needs a provider's secret which ingest has not
+/// stored yet. A released delivery is due at once, so without this wait it would be claimed in a
+/// tight loop.
 const SECRETS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// What all attempts share.
@@ -47,7 +51,7 @@ const SECRETS_INTERVAL: Duration = Duration::from_millis(500);
 pub struct Deliverer {
     pub network: Network,
     pub scripts: Scripts,
-    /// Loads large bodies, and checks attempts that start late.
+    /// Used to load large bodies, and for the rechecks of attempts that start late (`recheck.rs`).
     pub pool: Pool,
     pub large_bodies: BodyMemory,
     pub spans: Spans,
@@ -94,10 +98,11 @@ fn finish(
         span::export(&deliverer.spans, &job, &result, now, duration);
     }
 
-    // Only tests store the details for administrators.
+    // `admin_error` is stored only for an operator's test requests, and not for deliveries.
     result.admin_error = None;
 
-    // A try without a request says nothing about the receiver, so it leaves the window's round.
+    // An unsent failure says nothing about the receiver, so it must not affect the window. Dropping
+    // the pending sample tells the window not to expect a result.
     let pending_sample = if result.sent {
         job.pending_sample
     } else {
@@ -124,8 +129,8 @@ fn finish(
     }
 }
 
-/// Prepares the request and sends it. Until it is sent, a shutdown releases the claim (invariant
-/// "stopping loses nothing").
+/// Prepares the request and sends it. If the worker shuts down before sending begins, the claim is
+/// released (invariant "stopping loses nothing").
 async fn attempt(
     deliverer: &Deliverer,
     job: &Job,
@@ -150,7 +155,8 @@ async fn attempt(
     })
 }
 
-/// Builds the request of a job. Also returns what has happened to the provider's signature.
+/// Builds the request of a job. If the provider's signature was stale, also returns whether it was
+/// renewed.
 async fn prepare<'a>(
     deliverer: &Deliverer,
     job: &'a Job,
@@ -162,8 +168,8 @@ async fn prepare<'a>(
 
     let mut event = whole_event(&deliverer.pool, &deliverer.large_bodies, job).await?;
 
-    // The script runs before the attempt's time begins, so that waiting for a free child process
-    // cannot cause a timeout.
+    // The script runs before the attempt's time limit starts, so that waiting for a free child
+    // process cannot cause a timeout.
     let max_wait = spare_lease(job)
         .unwrap_or_default()
         .min(subscription.config.push.limits.attempt_timeout);
@@ -173,7 +179,8 @@ async fn prepare<'a>(
     confirm_claim(job).await?;
     let destination = request::resolve(network, subscription).await?;
 
-    // This comes late, because some signatures are valid for only a few seconds.
+    // Renew the signature only after the slow steps above, because some signatures are valid for
+    // only a few seconds.
     let signature =
         renew_signature(&network.clock, job, &mut event, script_output.as_mut()).await?;
 
@@ -194,9 +201,9 @@ async fn prepare<'a>(
     Ok((request, signature))
 }
 
-/// Renews the provider's signature of the stored event. A script's output is never signed: it gets
-/// a copy of that signature, and only if the script has changed nothing that it covers (invariant
-/// "script output or nothing").
+/// Renews the provider's signature on the stored event, if it is stale. The provider's secret never
+/// signs a script's output. The output only gets a copy of the renewed signature, and only if the
+/// script has changed nothing that the signature covers (invariant "script output or nothing").
 async fn renew_signature(
     clock: &Clock,
     job: &Job,
@@ -227,7 +234,8 @@ async fn renew_signature(
     }
 }
 
-/// Returns the event with its body. Loads large bodies only now, when there is enough memory.
+/// Returns the event with its body. Claims don't load large bodies, so this waits until there is
+/// enough memory for such a body, and then loads it.
 async fn whole_event(
     pool: &Pool,
     large_bodies: &BodyMemory,
@@ -273,8 +281,8 @@ async fn whole_event(
     Ok(event)
 }
 
-/// Returns how much of the lease is left beyond a whole attempt and its margin, or None if it
-/// does not cover these.
+/// Returns how much of the lease would be left after a whole attempt and the margin for recording
+/// it. None if the rest of the lease is too short for both.
 fn spare_lease(job: &Job) -> Option<Duration> {
     let subscription = &job.subscription;
     let needed = subscription.timeout + subscription.config.push.limits.margin;
@@ -299,6 +307,6 @@ async fn confirm_claim(job: &Job) -> Result<(), SkipReason> {
         return Err(SkipReason::Release);
     }
 
-    // That check may have waited for the database.
+    // Check the lease again, because `is_active` may have waited for the database.
     check_lease(job)
 }

@@ -1,4 +1,5 @@
-//! Extracts and masks handlers' errors on other threads than those that deliver.
+//! Extracts the error message from a receiver's error response, and masks secrets in it. That can
+//! take a lot of CPU time, so it runs on blocking threads, where it doesn't delay deliveries.
 
 use crate::attempt::recording::ErrorRecording;
 use crate::attempt::sender::Response;
@@ -8,13 +9,15 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
-/// How many errors a worker reads at once, so that one receiver's pages can't take all its cores.
+/// How many error responses a worker parses at once, so that one receiver's error pages can't
+/// occupy all of the worker's cores.
 const MAX_ERROR_READERS: usize = 2;
 
 /// What is stored of a handler's error.
 #[derive(Debug)]
 pub struct RecordedError {
     pub response: Vec<u8>,
+    /// Equal for responses with the same error, so that failures can be grouped.
     pub key: Option<i64>,
 }
 
@@ -23,12 +26,12 @@ pub struct RecordedError {
 pub struct ResponseSecrets {
     /// The request's credentials, which nobody may see.
     pub credentials: Secrets,
-    /// The parts of the URL's path. Administrators may see them in the response, but members see
-    /// the error's key.
+    /// The parts of the URL's path, which only administrators may see. They stay in the stored
+    /// response, but must not affect the error's grouping key, which other users see too.
     pub path: Secrets,
 }
 
-/// The turns to read an error, which all attempts of a worker share. Cheap to clone.
+/// The permits to parse an error response, which all attempts of a worker share. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct ErrorReaders(Arc<Semaphore>);
 
@@ -39,8 +42,8 @@ impl Default for ErrorReaders {
 }
 
 impl ErrorReaders {
-    /// Finds the error in a response. Returns None if no reader is free before the attempt's
-    /// `deadline`, because the result must be recorded while its lease lasts.
+    /// Extracts the error from a response. Gives up and returns None if no permit is free before
+    /// the attempt's `deadline`, because the result must be recorded before the lease ends.
     pub async fn read(
         &self,
         recording: &ErrorRecording,
@@ -48,8 +51,8 @@ impl ErrorReaders {
         secrets: ResponseSecrets,
         deadline: Instant,
     ) -> Option<RecordedError> {
-        let turn = timeout_at(deadline, self.0.clone().acquire_owned());
-        let permit = turn.await.ok()?.ok()?;
+        let acquiring = timeout_at(deadline, self.0.clone().acquire_owned());
+        let permit = acquiring.await.ok()?.ok()?;
 
         let max_stored_bytes = recording.max_stored_bytes;
         let reading = tokio::task::spawn_blocking(move || {

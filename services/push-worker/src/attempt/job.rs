@@ -18,7 +18,7 @@ use time::OffsetDateTime;
 pub struct Job {
     pub claim: ClaimedDelivery,
     pub subscription: Arc<PreparedSubscription>,
-    /// Whether there were no recent failures at the time of the claim.
+    /// Whether the subscription had no recent failures at the time of the claim.
     pub was_healthy: bool,
     pub fetched: FetchedEvent,
     /// The time of the claim, by the database's clock.
@@ -26,19 +26,20 @@ pub struct Job {
     /// The earliest possible end of the lease.
     pub lease_until: Instant,
     pub recheck: Arc<Recheck>,
-    /// The request's place in the window. An ordered subscription has none.
+    /// Reports the request's result to the subscription's window. None for an ordered subscription,
+    /// which has no window.
     pub pending_sample: Option<PendingSample>,
-    /// The delivery's place in the queue of scripts, if the subscription has a script.
+    /// The delivery's reservation in the script queue, if the subscription has a script.
     pub reservation: Option<Reservation>,
     pub slot: Slot,
 }
 
-/// How a job has ended. Its slot becomes free after the recorder has stored this.
+/// How a job has ended. The job's slot is freed once the recorder has stored this report.
 #[derive(Debug)]
 pub enum JobReport {
     /// The job has a result.
     Finished(Box<FinishedAttempt>),
-    /// The job has sent nothing, and uses up nothing of the retry schedule.
+    /// The job has sent nothing, and doesn't count against the delivery's retries.
     Skipped(SkipReason, ClaimedDelivery, Slot),
 }
 
@@ -56,8 +57,8 @@ pub enum SkipReason {
 }
 
 impl JobReport {
-    /// Whether recording this can make a delivery claimable: the same one, or the next of its key
-    /// (invariant "one request per key").
+    /// Whether recording this report can make a delivery claimable: either the same delivery, or
+    /// the next one with its ordering key (invariant "one request per key").
     pub fn may_leave_work(&self) -> bool {
         match self {
             Self::Finished(finished) => finished.subscription.settings.has_keys(),
@@ -73,10 +74,10 @@ impl JobReport {
     }
 }
 
-/// Why a job ended before its request.
+/// Why a job ended before it sent its request.
 #[derive(Debug)]
 pub enum Halt {
-    /// The job has no result, and uses up nothing of the retry schedule.
+    /// The job has no result, and doesn't count against the delivery's retries.
     Skip(SkipReason),
     /// The request cannot be built, or the destination cannot be used.
     Fail(Box<AttemptResult>),
@@ -101,9 +102,10 @@ pub struct FinishedAttempt {
     pub ended_at: Instant,
     pub claim: ClaimedDelivery,
     pub subscription: Arc<PreparedSubscription>,
-    /// Whether there were no recent failures at the time of the claim.
+    /// Whether the subscription had no recent failures at the time of the claim.
     pub was_healthy: bool,
-    /// The request's place in the window. None if no request was sent.
+    /// Reports the result to the subscription's window. None if no request was sent, or if the
+    /// subscription is ordered.
     pub pending_sample: Option<PendingSample>,
     pub slot: Slot,
 }
@@ -115,7 +117,7 @@ impl FinishedAttempt {
             return;
         };
 
-        // One of `success_statuses` must open the window as 2xx does.
+        // The window counts only 2xx as a success, so report any of `success_statuses` as 200.
         let result = &self.record.result;
         let status = if result.is_success() {
             Some(200)

@@ -3,10 +3,10 @@
 //! # Invariant: failures are isolated
 //!
 //! A delivery that cannot be sent (invalid URL, header that cannot be encoded, blocked address,
-//! failing script, panic) fails alone and affects no other delivery. It counts as an attempt only
-//! if a request may have been sent, as with a panic. Failed name resolution and refused connections
-//! are attempts, because the relay tried the receiver. If the database rejects a result's error
-//! message, response or URL, the result is stored without them.
+//! failing script, panic) affects no other delivery. Its failure counts as an attempt only if a
+//! request may have been sent, which is the case after a panic. Failed name resolution and refused
+//! connections also count as attempts, because the relay tried to reach the receiver. If the
+//! database rejects a result's error message, response or URL, the result is stored without them.
 
 use crate::attempt::backoff;
 use crate::work::verdict::Verdict;
@@ -14,7 +14,8 @@ use hooks_core::event::delivery::FailureReason;
 use hooks_push_api::{Outcome, RetrySchedule};
 use std::time::Duration;
 
-/// Decides the next step. `budget_used` is the used retry budget, including this outcome.
+/// Decides whether the delivery is complete, will be retried or is given up. `budget_used` counts
+/// the attempts and unsent failures of its current retry cycle, including this one.
 pub fn judge(
     outcome: Outcome,
     schedule: &RetrySchedule,

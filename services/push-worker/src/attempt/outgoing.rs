@@ -20,7 +20,8 @@ const MAX_STORED_URL_CHARS: usize = 2000;
 #[derive(Debug)]
 pub struct RequestTemplate {
     pub plan: RequestPlan,
-    /// Where the source has or had its credentials.
+    /// The headers and query parameters in which the source's webhooks carry credentials, now or
+    /// under an earlier configuration.
     locations: Locations,
     pub credentials: Credentials,
     success_statuses: Vec<u16>,
@@ -50,7 +51,7 @@ impl RequestTemplate {
             basic_auth: _,
             oauth2: _,
             tls: _,
-            // Read by other steps, or by the statements that claim.
+            // Read by other steps of a delivery, or by the SQL statements that claim deliveries.
             name: _,
             r#where: _,
             renew_signatures: _,
@@ -114,15 +115,15 @@ impl RequestTemplate {
         }
     }
 
-    /// Begins the request for an event. Fails if the event's path could lead outside the
-    /// subscription's URL.
+    /// Creates a draft of the request for an event, without credentials or signatures. Fails if
+    /// `preserve_path` is set and the event's path could lead outside the subscription's URL.
     pub fn draft(&self, event: &Event) -> Result<Draft, FieldError> {
         Draft::new(&self.event(event), &self.plan)
             .map_err(|error| format!("preserve_path cannot be applied: {error}").into())
     }
 
-    /// Adds credentials and signatures. Errors contain the name of the invalid part, but not its
-    /// value.
+    /// Completes a draft with credentials and signatures. An error names the invalid part of the
+    /// request, but never quotes its value.
     pub fn finish(
         &self,
         draft: Draft,
@@ -156,9 +157,9 @@ impl RequestTemplate {
         }
     }
 
-    /// Returns the secrets in a request besides those of [`Credentials`]: the provider's, and the
-    /// signing secret, which some schemes send as it is. Members see responses, which may repeat
-    /// them.
+    /// Returns the secrets in a request that [`Credentials`] doesn't cover: the provider's
+    /// credentials, and the signing secret, which some schemes send in plain text. They must be
+    /// masked if the response repeats them, because non-administrators can read responses.
     pub fn other_secrets(&self, request: &Request) -> Secrets {
         let may_forward_secrets = self.plan.forward_credentials || self.plan.keep_proxy_headers;
         let mut secrets = if may_forward_secrets {
@@ -184,7 +185,8 @@ impl RequestTemplate {
     }
 }
 
-/// Prepares the signer of a scheme. With `hooks`, a request has only `X-Hooks-Signature`.
+/// Prepares the signer for a scheme. Returns None for the scheme `hooks`, which adds nothing
+/// besides `X-Hooks-Signature`.
 fn compile_signing(
     scheme: &SigningScheme,
     secrets: &[Secret],
@@ -203,7 +205,8 @@ fn compile_signing(
     }
 }
 
-/// Returns the URL for the history: without query, fragment, user and password, and not too long.
+/// Returns the URL to store with an attempt: truncated, and without query, fragment, user name and
+/// password.
 pub fn without_query(url: &str) -> String {
     let bare_url = match Url::parse(url) {
         Ok(mut url) => {

@@ -1,10 +1,11 @@
-//! Probes receivers that are down, so that a repair is noticed before the next retry.
+//! Probes receivers that are down, to notice their recovery before the next retry is due.
 //!
 //! # Invariant: probes are not attempts
 //!
 //! A probe asks whether a receiver is up again. It contains no event, doesn't count as an attempt,
-//! and changes neither health nor window. One worker sends it, under a lease in `probe_at`. It
-//! makes the oldest pending delivery due only if it succeeds and the previous probe failed.
+//! and changes neither the subscription's health nor its window. Only one worker sends it, because
+//! the column `probe_at` serves as a lease. If a probe succeeds and the previous probe failed, the
+//! oldest pending delivery becomes due.
 
 use crate::attempt::config::LiveConfig;
 use crate::attempt::network::Network;
@@ -20,8 +21,8 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// How many probes a worker sends at the same time. Others wait, and the one that has been due
-/// longest is next.
+/// How many probes a worker sends at the same time. If more are due, the longest overdue probe goes
+/// first.
 const CONCURRENCY: usize = 64;
 /// How often to look for due probes.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -84,7 +85,8 @@ async fn send(prober: Arc<Prober>, probe: Probe) {
     }
 }
 
-/// Sends a probe and stores its result. Returns true if that has made a delivery due earlier.
+/// Sends a probe and stores its result. Returns true if the receiver has recovered, and a delivery
+/// was made due early as a result.
 async fn try_send(prober: &Prober, probe: &Probe) -> Result<bool, StoreError> {
     let Prober {
         network,

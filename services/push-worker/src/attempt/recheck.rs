@@ -1,18 +1,19 @@
-//! Checks again, for a request that starts late, that its subscription is active (invariant
-//! "send only under a valid claim") and its event is not erased. A slow claim, a script, name
-//! resolution, a token request and the connection can each make it late.
+//! Checks again, just before a request, that its subscription is still active (invariant "send only
+//! under a valid claim") and that its event has not been erased. The claim has checked both, so
+//! this queries the database only if the request starts late. A slow claim, a script, name
+//! resolution, a token request or connecting can each cause such a delay.
 //!
-//! The deliveries of a claim are often late together, so they share their reads. A read for each
-//! would occupy the whole pool just when the database is slow.
+//! Deliveries that were claimed together are often late together, so they share one read of the
+//! database. A read for each delivery would occupy the whole pool just when the database is slow.
 //!
 //! # Invariant: erased events stay erased
 //!
 //! An erased event gets no delivery, counts in no backlog, and never disables a subscription. The
-//! erasure cancels its unfinished and failed deliveries; a worker cancels one that is created
-//! later. A worker sends a request only if it has checked in the last four seconds that the event
-//! is not erased. A request that is under way during the erasure is recorded as a late attempt,
-//! without its response or error. A script's error message can quote the event, so it is stored
-//! only with its delivery, never in a log, an alert or the subscription's health.
+//! erasure cancels the event's unfinished and failed deliveries, and a worker cancels any delivery
+//! that is created later. A worker sends a request only if it has checked in the last four seconds
+//! that the event is not erased. A request that is under way during the erasure is recorded as a
+//! late attempt, without its response or error. A script's error message can quote the event, so it
+//! is stored only with its delivery, never in a log, an alert or the subscription's health.
 
 use crate::store::{self, ClaimedDelivery, EventKey};
 use hooks_core::db::Pool;
@@ -23,15 +24,16 @@ use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-/// How long a read of the subscription allows beginning a request.
+/// How long to trust a read that found the subscription active.
 const MAX_SUBSCRIPTION_AGE: Duration = Duration::from_millis(500);
 /// How soon a failed read is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
-/// How long a read of the event allows sending it. An erasure must take effect within five seconds.
-/// Most requests start much sooner, and need no query.
+/// How long to trust a read that found the event not erased. It is below five seconds, because an
+/// erasure must take effect within that time. Most requests start much sooner after their claim, so
+/// they need no query.
 const MAX_EVENT_AGE: Duration = Duration::from_secs(4);
 
-/// The checks of all deliveries of one claim.
+/// Rechecks the subscriptions and events of all deliveries that were claimed together.
 #[derive(Debug)]
 pub struct Recheck {
     pool: Pool,
@@ -60,7 +62,7 @@ impl SharedRead {
     }
 }
 
-/// The active subscriptions and the erased events of a claim.
+/// Which of a claim's subscriptions are active, and which of its events are erased.
 #[derive(Debug)]
 struct Snapshot {
     active: HashMap<SubscriptionId, i64>,
@@ -68,7 +70,7 @@ struct Snapshot {
 }
 
 impl Recheck {
-    /// Creates the checks. `confirmed_at` is a time before the claim has read these subscriptions
+    /// `confirmed_at` must be no later than the moment at which the claim read these subscriptions
     /// and events.
     pub fn new(
         pool: Pool,
@@ -85,7 +87,8 @@ impl Recheck {
         }
     }
 
-    /// Whether one of the subscriptions is still active. False if the database does not respond.
+    /// Whether `subscription`, which must belong to the claim, is still active. False if the
+    /// database does not respond.
     pub async fn is_active(&self, subscription: &SubscriptionId) -> bool {
         self.check(MAX_SUBSCRIPTION_AGE, |snapshot| {
             snapshot.active.contains_key(subscription)
@@ -93,8 +96,9 @@ impl Recheck {
         .await
     }
 
-    /// Applies `passes` to a read that began less than `max_age` before this call. False if that
-    /// read failed or took too long.
+    /// Applies `passes` to a snapshot that is at most `max_age` old, and reads a new snapshot if
+    /// necessary. Returns false if that read fails or takes too long, and true without any read if
+    /// the claim itself is younger than `max_age`.
     async fn check(&self, max_age: Duration, passes: impl FnOnce(&Snapshot) -> bool) -> bool {
         let called_at = Instant::now();
         if called_at < self.confirmed_at + max_age {
@@ -105,13 +109,13 @@ impl Recheck {
         let read = match &mut *last_read {
             Some(read) if called_at < read.expires_at(max_age) => read,
             last_read => {
-                // Stored first, so that the other deliveries do not each repeat a read that is
-                // cancelled.
+                // Store the read as failed before it starts. If this future is then cancelled, the
+                // other deliveries see a failed read instead of each repeating it.
                 let read = last_read.insert(SharedRead {
                     began: Instant::now(),
                     snapshot: None,
                 });
-                // Boxed, so that attempts stay small.
+                // Boxed, so that this large future doesn't enlarge the future of every attempt.
                 read.snapshot = Box::pin(timeout(MAX_EVENT_AGE, self.read()))
                     .await
                     .ok()
@@ -144,7 +148,7 @@ impl Recheck {
     }
 }
 
-/// The last check before a request is written.
+/// Checks that an event has not been erased, just before its request is written to the connection.
 #[derive(Debug, Clone)]
 pub struct ErasureCheck {
     recheck: Arc<Recheck>,
@@ -152,7 +156,8 @@ pub struct ErasureCheck {
 }
 
 impl ErasureCheck {
-    /// Creates the check of one delivery. `recheck` must belong to its claim.
+    /// Creates the check for one delivery. `recheck` must be the one that was created for its
+    /// claim.
     pub fn new(recheck: Arc<Recheck>, claim: &ClaimedDelivery) -> Self {
         Self {
             recheck,

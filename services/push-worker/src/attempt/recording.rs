@@ -2,10 +2,10 @@
 
 use hooks_outgoing::handler_error::is_error;
 
-/// The most that is stored of a response. The schema has the same limit.
+/// The most bytes of a response that are stored. The database schema has the same limit.
 pub const MAX_STORED_RESPONSE_BYTES: usize = 1024;
 
-/// How a request records its handler's error.
+/// Which responses to a request are recorded as handler errors, and how much of them is stored.
 #[derive(Debug, Clone)]
 pub struct ErrorRecording {
     pub max_stored_bytes: usize,
@@ -13,7 +13,7 @@ pub struct ErrorRecording {
 }
 
 impl ErrorRecording {
-    /// Returns None if nothing may be stored, which means that recording is off.
+    /// Returns None if `max_stored_bytes` is 0, which means that recording is off.
     pub fn new(max_stored_bytes: usize, success_statuses: &[u16]) -> Option<Self> {
         if max_stored_bytes == 0 {
             return None;

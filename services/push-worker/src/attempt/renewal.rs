@@ -1,4 +1,8 @@
-//! Renews the provider's signature of late deliveries (shared/docs/concepts/stale-signatures.md).
+//! Renews a provider's signature when it has become too old for the receiver to accept
+//! (shared/docs/concepts/stale-signatures.md).
+//!
+//! Renewal needs the provider's secrets. Ingest *hands them over* by storing them, encrypted, in
+//! the database, so a worker's copy can briefly be out of date.
 
 use crate::store::StoredSubscription;
 use hooks_core::event::Event;
@@ -10,30 +14,32 @@ use serde_json::Value;
 use std::sync::OnceLock;
 use time::{Duration, OffsetDateTime};
 
-/// How long ingest may take to hand over secrets after a subscription or its own configuration has
-/// changed.
+/// How long ingest may take to hand over secrets after a change to a subscription or to ingest's
+/// configuration.
 const HAND_OVER: Duration = Duration::MINUTE;
 
 /// The delivery must wait, because ingest is probably about to hand over the provider's secrets.
 #[derive(Debug)]
 pub struct WaitForSecrets;
 
-/// The signatures that a subscription renews, and the secrets for that.
+/// Decides which signatures of a subscription's events need renewal, and has the secrets to renew
+/// them.
 #[derive(Debug)]
 pub struct Renewal {
     source: String,
     /// For each scheme, the age in seconds after which a signature needs renewal.
     renew_after: Value,
-    /// The age after which a signature would expire before the attempt's deadline. None if even a
-    /// new one would, or if its lifetime is unknown.
+    /// The age beyond which a signature could expire during the attempt: its lifetime minus the
+    /// attempt's timeout. None if the lifetime is unknown, or is no longer than the timeout.
     expires_in_attempt_after: Option<std::time::Duration>,
     keyring: Keyring,
     sealed_secrets: Option<Vec<u8>>,
-    /// The signer with these secrets, which are decrypted only when they are needed.
+    /// The signer that uses `sealed_secrets`, which are decrypted on first use.
     renewer: OnceLock<Result<Renewer, SignatureRenewal>>,
-    /// When ingest read the secrets. This and the following times are by the database's clock.
+    /// When ingest read the secrets from its configuration. This time, `updated_at` and
+    /// `revoked_at` are by the database's clock.
     configured_at: Option<OffsetDateTime>,
-    /// When the subscription last changed, or the secrets were revoked.
+    /// When the subscription last changed or the secrets were revoked, whichever is later.
     updated_at: OffsetDateTime,
     revoked_at: Option<OffsetDateTime>,
     /// Whether the source's secret has not been rotated since the revocation.
@@ -85,7 +91,7 @@ impl Renewal {
         })
     }
 
-    /// Returns the signer with the provider's secrets, or the reason why there is none.
+    /// Returns the signer that uses the provider's secrets, or the reason why they are unavailable.
     pub fn renewer(&self) -> Result<&Renewer, SignatureRenewal> {
         let renewer = self.renewer.get_or_init(|| self.decrypt_secrets());
         renewer.as_ref().map_err(|reason| *reason)
@@ -103,15 +109,18 @@ impl Renewal {
         }
     }
 
-    /// Whether the subscription or a revocation is so new that ingest may not have noticed it.
+    /// Whether the subscription was changed, or the secrets were revoked, so recently that ingest
+    /// may not have noticed yet.
     pub fn is_new(&self, database_now: OffsetDateTime) -> bool {
         database_now - self.updated_at < HAND_OVER
     }
 
-    /// Whether a revoked secret may have verified an event that no remaining secret verifies.
+    /// Whether an event that matches none of the current secrets may have been signed with a
+    /// revoked secret, and so may be forged.
     ///
-    /// The harmless explanation is a later rotation. It applies only if there was one, and only to
-    /// events that arrived after ingest had noticed the revocation.
+    /// Such an event is harmless if its secret was merely rotated out later. That is certain only
+    /// if there has been a rotation since the revocation, and the event arrived after ingest had
+    /// noticed the revocation.
     fn may_be_forged(&self, event: &Event) -> bool {
         let Some(revoked_at) = self.revoked_at else {
             return false;
@@ -136,8 +145,9 @@ impl Renewal {
         age.as_seconds_f64() > max_age_seconds || expires_in_attempt
     }
 
-    /// Renews the signature in the headers of an event that has passed `scheme`, if it is old
-    /// enough. Returns None if it needs no renewal or must not get one.
+    /// Renews the signature in the event's headers if it is stale. `scheme` identifies the
+    /// signature scheme with which ingest verified the event. Returns None if the signature needs
+    /// no renewal, or must not be renewed.
     pub fn renew(
         &self,
         event: &mut Event,
@@ -151,8 +161,8 @@ impl Renewal {
         if !self.is_stale(event, scheme, now) {
             return Ok(None);
         }
-        // An operator can replay the events of any source to a subscription. These secrets vouch
-        // for only one.
+        // An operator can replay the events of any source to a subscription, but these secrets may
+        // only sign events of the subscription's own source.
         if event.source != self.source {
             return Ok(None);
         }

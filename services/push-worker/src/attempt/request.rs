@@ -1,7 +1,7 @@
-//! The steps that deliveries, tests and probes share: resolve the address, compose the request, and
-//! send it.
+//! The steps that deliveries, test requests and probes share: resolve the address, compose the
+//! request, and send it.
 //!
-//! A step that fails returns the [`AttemptResult`] to record as its error.
+//! If a step fails, its error is the [`AttemptResult`] that the caller should record.
 
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::credentials::{Token, TokenError};
@@ -25,7 +25,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::time::{Instant, timeout_at};
 
-/// The checked addresses of a URL, and the end of the attempt's time.
+/// The addresses of a URL that the destination policy allows, and the attempt's deadline.
 #[derive(Debug)]
 pub struct Destination {
     addresses: Vec<SocketAddr>,
@@ -50,7 +50,8 @@ struct StoredBytes {
     of_failure: usize,
 }
 
-/// Checks the URL of a subscription and finds its addresses. The attempt's time begins here.
+/// Checks a subscription's URL against the destination policy, and resolves its addresses. The
+/// attempt's time limit starts here.
 pub async fn resolve(
     network: &Network,
     subscription: &PreparedSubscription,
@@ -85,7 +86,8 @@ fn resolve_failure(error: ResolveError) -> AttemptResult {
 }
 
 /// Builds the request in this order: stored headers, `preserve_path`, `transform`, `headers`,
-/// authorization, signatures. If there is a `script_output`, it covers the first three.
+/// authorization, signatures. If there is a `script_output`, the first three steps are already
+/// done.
 pub async fn compose<'a>(
     network: &Network,
     subscription: &'a PreparedSubscription,
@@ -116,7 +118,7 @@ pub async fn compose<'a>(
         .await
         .map_err(token_failure)?;
 
-    // A test always records, because its response is shown.
+    // A test request always stores its response, because the operator wants to see it.
     let stored_bytes = if matches!(label, SendReason::Test) {
         StoredBytes {
             of_success: MAX_STORED_RESPONSE_BYTES,
@@ -257,7 +259,7 @@ impl ReadyRequest<'_> {
     }
 }
 
-/// Returns the result of a request without a response. A withheld request has none.
+/// Converts a send error into a result. Returns None if the erasure check has stopped the request.
 fn send_failure(error: SendError) -> Option<AttemptResult> {
     match error {
         SendError::Timeout(error) => Some(AttemptResult::without_response(Outcome::Timeout, error)),
@@ -267,7 +269,8 @@ fn send_failure(error: SendError) -> Option<AttemptResult> {
     }
 }
 
-/// Turns the head of a response into a result. The `secrets` are masked in its headers.
+/// Turns the status and headers of a response into a result, and masks `secrets` in a redirect's
+/// location.
 fn interpret_response(
     clock: &Clock,
     response: &Response,

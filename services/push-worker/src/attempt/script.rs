@@ -3,9 +3,9 @@
 //! # Invariant: script output or nothing
 //!
 //! A subscription with a script sends the script's output or nothing. Every attempt runs the
-//! current script on the stored event. Only the owner can record that a script cancelled a
-//! delivery. The source's secret signs only the stored event: if a script changes what the provider
-//! has signed, that signature is removed and not renewed.
+//! current script on the stored event. Only the worker that owns the claim can record that a script
+//! cancelled a delivery. The source's secret signs only the stored event: if a script changes what
+//! the provider has signed, that signature is removed and not renewed.
 
 use crate::attempt::job::{Halt, SkipReason};
 use crate::attempt::subscription::PreparedSubscription;
@@ -20,15 +20,15 @@ use hooks_verify::mask::Secrets;
 use std::time::Duration;
 use url::Url;
 
-/// Runs scripts and measures them. Cheap to clone.
+/// Runs scripts and records metrics about them. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Scripts {
     pub runner: Runner,
     pub metrics: Metrics,
 }
 
-/// Runs the subscription's script, and returns its request. Returns None if there is no script.
-/// If no child process is free within `wait`, halts with [`SkipReason::Release`].
+/// Runs the subscription's script, and returns the request that it has built, or None if there is
+/// no script. Fails with [`SkipReason::Release`] if no child process is free within `wait`.
 pub async fn run(
     scripts: &Scripts,
     subscription: &PreparedSubscription,
@@ -40,7 +40,7 @@ pub async fn run(
         return Ok(None);
     };
 
-    // Boxed, so that attempts without a script stay small.
+    // Boxed, so that this large future doesn't enlarge the futures of attempts without a script.
     let draft = Box::pin(transform(
         scripts,
         subscription,
@@ -75,7 +75,7 @@ async fn transform(
     finish_run(&scripts.metrics, run, reservation, &template.plan.url)
 }
 
-/// Measures a run and returns its request.
+/// Records the metrics of a script run, and returns the request that the script has built.
 fn finish_run(
     metrics: &Metrics,
     run: Run<Draft>,
@@ -108,8 +108,8 @@ fn unsendable(error: impl ToString) -> Halt {
     Halt::from(AttemptResult::unsendable(error.to_string()))
 }
 
-/// Masks the path and query of the subscription's URL, which can be a credential. Members can read
-/// the message.
+/// Masks the path and query of the subscription's URL in a message, because they can contain a
+/// credential, and non-administrators can read the message.
 fn without_url(message: &str, url: &Url) -> String {
     let mut secrets = Secrets::default();
     secrets.add_target(&request_target(url));

@@ -1,4 +1,4 @@
-//! Sends a request to a checked address and reads the response.
+//! Sends a request to an address that the destination policy has allowed, and reads the response.
 
 use crate::attempt::recheck::ErasureCheck;
 use crate::attempt::recording::ErrorRecording;
@@ -18,14 +18,14 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 use url::Url;
 
-/// How much to read of a response body, unless it is an error that is recorded. If it is longer,
-/// the connection is not reused.
+/// How much of a response body to read. Error responses that are recorded have their own limit. If
+/// a body is longer, its connection is not reused.
 const MAX_BODY_BYTES: usize = 16 << 10;
 /// How long to read the body after the status line has arrived.
 const BODY_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long to look for a response after the deadline. When a worker wakes up from a stall, the
-/// timers can fire before it has seen the data that arrived in the meantime. The runtime reads its
-/// sockets before the next timer fires, so any short time is enough.
+/// How long to keep waiting for a response after the deadline. When a worker wakes up from a stall,
+/// the deadline can fire before the worker has seen a response that arrived in time. Tokio reads
+/// its sockets before it fires the next timer, so any short time is enough.
 const LAST_LOOK: Duration = Duration::from_millis(5);
 
 /// What to do about a receiver's untrusted certificate.
@@ -48,7 +48,7 @@ pub enum SendError {
     /// The request could not be built.
     #[error("{}", .0.message)]
     Unsendable(FieldError),
-    /// The request was not written, because its erasure check did not pass.
+    /// The request was not sent, because its [`ErasureCheck`] did not pass.
     #[error("the event may have been erased")]
     Withheld,
 }
@@ -66,22 +66,23 @@ impl SendError {
 /// A request ready to be sent.
 #[derive(Clone, derive_more::Debug)]
 pub struct OutgoingRequest {
-    /// The destination. The target of the request can have another query, because some schemes sign
-    /// there.
+    /// The URL to connect to. The query in `request` can differ from this URL's, because some
+    /// signing schemes put their signature into the query.
     #[debug(skip)]
     pub url: Url,
     #[debug(skip)]
     pub request: Request,
     /// None uses the system trust store and no client certificate.
     pub tls: Option<TlsClient>,
-    /// The check that the sender runs once it has a connection. None if the request contains no
-    /// stored event.
+    /// Checks that the event has not been erased. The sender runs it after connecting, just before
+    /// it writes the request. None if the request contains no stored event.
     #[debug(skip)]
     pub erasure_check: Option<ErasureCheck>,
     /// How many bytes of the response body the caller needs, if the status is not enough. The
     /// sender waits for them until the deadline.
     pub needed_body: Option<usize>,
-    /// If set, the sender reads more of an error's body, but waits no longer for it.
+    /// If set, the sender reads more of the body of an error response, so that the error can be
+    /// recorded. It doesn't wait longer for that body than for any other.
     pub error_recording: Option<ErrorRecording>,
 }
 
@@ -94,16 +95,17 @@ pub struct Response {
     /// The `Location` of a redirect. It can contain secrets.
     pub location: Option<String>,
     pub body: Bytes,
-    /// Whether a limit or a failure has ended the reading before the end of the body.
+    /// Whether `body` is incomplete, because of a size limit, a time limit or a read error.
     pub is_cut_off: bool,
-    /// The time from sending the request to the status, without connecting.
+    /// The time from sending the request until the status arrived. It excludes connecting.
     pub response_time: Duration,
 }
 
-/// Sends requests. Tests replace it.
+/// Sends HTTP requests. This is a trait so that tests can replace the real sender.
 pub trait Sender: Send + Sync {
-    /// Sends a request to one of the checked `addresses`. Ends at the `deadline` or the `cut_off`.
-    /// If the status has arrived by then, returns the response without the rest of its body.
+    /// Sends a request to one of `addresses`, which the destination policy has allowed. Stops at
+    /// the `deadline`, or when `cut_off` is cancelled. If the status has arrived by then, returns
+    /// the response without the rest of its body.
     fn send<'a>(
         &'a self,
         outgoing: OutgoingRequest,
@@ -223,7 +225,7 @@ fn with_advice(error: &ConnectError, advice: &str) -> String {
 
 fn failed_connection(error: ConnectError) -> SendError {
     let kind = match &error {
-        // An error of the proxy gets no kind, because every kind would blame the receiver.
+        // A proxy error gets no `ErrorKind`, because every kind would blame the receiver.
         ConnectError::Proxy(cause) => {
             return SendError::network(format!(
                 "push.proxy: {}",
@@ -252,7 +254,8 @@ fn failed_exchange(error: &io::Error, is_reused: bool) -> SendError {
         };
     }
 
-    // A receiver can also close an idle connection just when it is reused.
+    // The message says whether the connection was reused, because the receiver may simply have
+    // closed it as idle at that moment.
     let connection = if is_reused {
         "the reused connection"
     } else {
@@ -277,7 +280,7 @@ async fn interruption(deadline: Instant, cut_off: &CancellationToken) -> SendErr
     }
 }
 
-/// A response whose status has arrived, and where it came from.
+/// A response whose status and headers have arrived, but whose body has not been read yet.
 struct OpenResponse {
     response: hooks_http1::Response<hooks_http1::Stream>,
     peer: SocketAddr,
@@ -297,7 +300,8 @@ impl OpenResponse {
         self.needed_body.unwrap_or(MAX_BODY_BYTES)
     }
 
-    /// Reads the body. The status is final, whatever the body does.
+    /// Reads the body, and returns the connection to the pool if it can be reused. This can't fail,
+    /// because the status counts even if the body is broken or never arrives.
     async fn finish(
         mut self,
         connector: &Connector,
@@ -312,7 +316,7 @@ impl OpenResponse {
             deadline.min(Instant::now() + BODY_TIMEOUT)
         };
         let reached_end = tokio::select! {
-            // Read first, to keep what has arrived before the cut.
+            // Read first, to keep the data that arrived before `cut_off` was cancelled.
             biased;
             read = timeout_at(end, self.response.read_body(limit, &mut body, limit)) => {
                 read.ok().and_then(Result::ok)
@@ -322,7 +326,8 @@ impl OpenResponse {
         let is_complete = reached_end == Some(true);
         let is_cut_off = match reached_end {
             Some(true) => false,
-            // Below the limit, this is a body that ends with its connection.
+            // `read_body` also returns false for a body without a length, which ends when the
+            // connection closes. Such a body is complete unless it has reached the limit.
             Some(false) => body.len() >= limit,
             None => true,
         };

@@ -22,16 +22,16 @@ pub struct PreparedSubscription {
     pub id: SubscriptionId,
     /// All settings. The encrypted ones may be missing if `template` is an error.
     pub settings: SubscriptionSettings,
-    /// The URL for the history, without query and user.
+    /// The URL that is stored with each attempt. It has no query, user name or password.
     pub shown_url: String,
-    /// How to build its requests. An error means that nothing can be sent, for example because a
-    /// secret cannot be decrypted.
+    /// How to build the subscription's requests. An error means that nothing can be sent, for
+    /// example because a secret cannot be decrypted.
     pub template: Result<RequestTemplate, FieldError>,
     pub schedule: RetrySchedule,
     /// The time limit of an attempt, which fits into the lease.
     pub timeout: Duration,
     pub renewal: Option<Renewal>,
-    /// The configuration under which its deliveries were claimed.
+    /// The version of the worker's configuration under which the deliveries were claimed.
     pub config: Arc<WorkerConfig>,
 }
 
@@ -111,7 +111,8 @@ fn request_template(
     RequestTemplate::new(settings, signing_secrets(stored, keyring)?, locations)
 }
 
-/// Decrypts the signing secret, followed by the previous one during a rotation.
+/// Decrypts the signing secrets: the current secret first, then the previous one if a rotation is
+/// under way.
 fn signing_secrets(
     stored: &StoredSubscription,
     keyring: &Keyring,

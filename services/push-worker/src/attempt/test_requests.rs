@@ -1,5 +1,6 @@
-//! Sends the tests that operators request. A test is a single request. It changes nothing but its
-//! own row.
+//! Sends the test requests with which operators check a subscription. Each *test* is a row in
+//! `subscription_tests` and a single request. Its result is stored in that row, and affects nothing
+//! else.
 
 use crate::attempt::config::LiveConfig;
 use crate::attempt::job::{Halt, SkipReason};
@@ -23,18 +24,20 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// The body is fixed, so that nobody can have the provider's secret sign something else. Chat
-/// services show `text`.
+/// The body of every test. It is fixed, so that nobody can use a test to sign other content with
+/// the provider's secret. It has the field `text` so that chat services have something to show.
 const BODY: &[u8] = br#"{"type":"hooks.test","text":"This is a test from hooks."}"#;
 const EVENT_TYPE: &str = "hooks.test";
 /// How many tests a worker sends at the same time.
 const CONCURRENCY: usize = 16;
-/// How long a test of a new subscription waits for the provider's secret. Ingest looks every two
-/// seconds.
+/// How long the test of a new subscription waits for ingest to store the provider's secret. Ingest
+/// checks for new subscriptions every two seconds.
 const WAIT_FOR_SECRETS: Duration = Duration::from_secs(5);
-/// How long a test's script waits for a free child process. An operator is waiting for the result.
+/// How long a test's script waits for a free child process. It is short because an operator is
+/// waiting for the result.
 const WAIT_FOR_CHILD: Duration = Duration::from_secs(5);
-/// The shortest time between polls. Usually a notification announces a test.
+/// The shortest time between polls. Polling is only a fallback, because a notification usually
+/// announces a new test.
 const MIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What all tests share.
@@ -122,7 +125,7 @@ async fn try_send(tester: &Tester, test: &Test) -> Result<(), StoreError> {
         is_signed = sign(&mut event, renewer, network.clock.now());
     }
 
-    // A test has no claim, and so no place in the queue of claimed deliveries.
+    // Only claimed deliveries have a reservation in the script queue, and a test has no claim.
     let reservation = None;
     let script_result =
         script::run(scripts, &subscription, &event, WAIT_FOR_CHILD, reservation).await;
@@ -189,14 +192,15 @@ fn test_event(test: &Test) -> Event {
         source: test.subscription.source.clone(),
         sequence: 0,
         received_at: test.requested_at,
-        // Some schemes sign the id, so it must not be the id of the test's row, which the inspector
-        // writes (ADR 20).
+        // Some schemes sign the event id, so the worker generates it. The id of the test's row
+        // would let the inspector, which writes that row, choose what is signed (ADR 20).
         event_id: ids::test_id(OffsetDateTime::now_utc()),
         provider_id: None,
         event_type: Some(EVENT_TYPE.to_owned()),
         provider_timestamp: None,
         method: "POST".to_owned(),
-        // The provider's secret can be decrypted only for this name.
+        // The source's name is safe to sign, because the provider's secret can be decrypted only
+        // with the right name.
         target: format!("/ingest/{}", test.subscription.source).into_bytes(),
         headers: vec![(b"Content-Type".to_vec(), b"application/json".to_vec())],
         has_raw_headers: true,
@@ -222,7 +226,7 @@ fn sign(event: &mut Event, renewer: &Renewer, now: OffsetDateTime) -> bool {
     let Ok(signed) = renewer.sign(&message) else {
         return false;
     };
-    // Such a scheme signs inside the body, but a test's body is fixed.
+    // This scheme puts its signature into the body, but a test's body must not change.
     if signed.body.is_some() {
         return false;
     }

@@ -1,17 +1,19 @@
-//! Claims deliveries, in one transaction with four steps and two round trips: it locks the cursors
-//! of subscriptions, measures them, plans how much each may start, and takes that.
+//! Claims a batch of deliveries in one transaction, which takes two round trips. The first round
+//! trip locks the cursors of subscriptions and *measures* them, which means reading facts such as
+//! their requests in flight. The worker then plans how many deliveries each subscription may start,
+//! and the second round trip takes those deliveries and commits.
 //!
-//! A worker claims no more than it can start at once (invariant "send only under a valid claim"),
-//! and divides that evenly between subscriptions.
+//! A worker claims only as many deliveries as it can start at once (invariant
+//! "send only under a valid claim"), and divides its free slots evenly between the subscriptions.
 //!
 //! # Invariant: lost claims are bounded
 //!
-//! Claims that were lost once are taken over together with due retries, under the same limits. A
-//! delivery that loses its claim again is taken over alone: a worker holds only one such delivery
-//! at a time. `lost_claims` counts consecutive losses; a recorded attempt or a released claim
-//! resets it to zero. Once the delivery has lost `max_lost_claims` of these single claims, it is
-//! given up. An event that kills workers therefore neither loops forever nor takes other deliveries
-//! with it.
+//! A claim is *lost* if its lease ends without a result, usually because the worker has died. After
+//! one loss, the delivery is taken over together with due retries, under the same limits. After a
+//! second loss it is claimed *alone*, which means that a worker holds only one such delivery at a
+//! time. Once it has lost `max_lost_claims` of these lone claims, it is given up. An event that
+//! kills workers therefore neither loops forever nor causes other deliveries to be given up.
+//! `lost_claims` counts consecutive losses, so a recorded attempt or a released claim resets it.
 
 use crate::claim::isolation::group_by_position;
 use crate::claim::plan::{self, MAX_PER_SUBSCRIPTION, Quota, Revisit, SEARCH_LIMITS, Taken};
@@ -31,16 +33,16 @@ use uuid::Uuid;
 
 /// The maximum number of subscriptions in one claim.
 pub const MAX_SUBSCRIPTIONS: usize = 128;
-/// A worker is under load if a claim has this many deliveries beyond one per subscription. It then
-/// pauses between claims. With a smaller number, the events that arrive during one pause would
-/// always cause the next.
+/// A worker is under load if a claim takes one delivery for each subscription plus at least this
+/// many more. The worker then pauses between claims. With a lower threshold, the events that arrive
+/// during one pause would always be enough to cause the next pause.
 const LOAD_THRESHOLD: usize = 32;
-/// How many lost claims do not count towards `max_lost_claims`, because other deliveries of the
-/// same worker may have caused them. Later claims are made alone (invariant
-/// "lost claims are bounded").
+/// The first losses of a delivery do not count towards `max_lost_claims`, because any other
+/// delivery in the same worker may have caused them. After this many losses, the delivery is
+/// claimed alone (invariant "lost claims are bounded").
 const SHARED_LOSSES: u32 = 2;
 
-/// When to look again at a subscription whose cursor row was locked.
+/// When to look again at a subscription whose cursor row another transaction had locked.
 const LOCK_RETRY_DELAY: Duration = Duration::from_millis(3);
 
 /// What a worker wants to claim.
@@ -52,13 +54,13 @@ pub struct ClaimRequest {
     pub subscriptions: Vec<SubscriptionId>,
     /// The subscriptions to leave out (invariant "subscriptions are isolated").
     pub excluded: Vec<SubscriptionId>,
-    /// Whether to wait only briefly for locks. That takes more round trips.
+    /// Whether to wait only briefly for locks. Setting that timeout costs extra round trips.
     pub has_short_lock_timeout: bool,
     pub paused_sources: Vec<String>,
     pub capacity: Capacity,
     pub windows: Windows,
     pub script_queue: ScriptQueue,
-    /// How many claims that were made alone a delivery may lose before it fails (invariant
+    /// How many lone claims a delivery may lose before it is given up (invariant
     /// "lost claims are bounded").
     pub max_lost_claims: u32,
     /// The size of the largest body to load with the claim.
@@ -68,21 +70,22 @@ pub struct ClaimRequest {
 /// The result of a committed claim.
 #[derive(Debug)]
 pub struct Batch {
-    /// A time before the claim. No lease ends before this time plus its length.
+    /// A time just before the claim began. Counting a lease from here never overestimates how long
+    /// it lasts.
     pub started_at: Instant,
     pub claims: Vec<ClaimedDelivery>,
-    /// The subscriptions as they were measured, and what the claim has then taken of each.
+    /// Each locked subscription as it was measured, and how much the claim then took from it.
     pub subscriptions: HashMap<SubscriptionId, (LockedSubscription, Taken)>,
-    /// The subscriptions whose current settings the worker did not have.
+    /// The settings of the subscriptions that were missing from the worker's cache, or outdated.
     pub loaded_subscriptions: Vec<StoredSubscription>,
-    /// The events of the claims. One is missing only if it no longer exists.
+    /// The events of the claimed deliveries. An event is missing only if it no longer exists.
     pub events: HashMap<EventKey, FetchedEvent>,
     /// The subscriptions that were still active after `confirmed_at`, with their cursors.
     pub active: HashMap<SubscriptionId, i64>,
     pub confirmed_at: Instant,
     /// The subscriptions that may have more to send.
     pub unfinished: Vec<(SubscriptionId, Revisit)>,
-    /// A delivery that failed because it lost too many claims.
+    /// A delivery that this claim has given up, because it had lost too many claims.
     pub failed: Option<ClaimedDelivery>,
     /// The deliveries that newer events replaced during this claim, counted by subscription.
     pub replacements: Vec<Replacements>,
@@ -94,11 +97,12 @@ pub struct ClaimError {
     pub error: tokio_postgres::Error,
     /// The subscriptions that the claim had locked, grouped by their position in the log.
     pub suspects: Vec<Vec<SubscriptionId>>,
-    /// The claims that may exist all the same, because the commit may have been sent.
+    /// Set if the commit may have been sent. Deliveries may then be claimed despite the error, and
+    /// the worker must release them.
     pub interrupted_commit: Option<InterruptedCommit>,
 }
 
-/// Where to find the claims of an interrupted commit.
+/// Identifies the claims of a commit whose outcome is unknown, so that they can be released.
 #[derive(Debug, Clone)]
 pub struct InterruptedCommit {
     pub subscriptions: Vec<SubscriptionId>,
@@ -118,8 +122,8 @@ impl From<tokio_postgres::Error> for ClaimError {
 /// Claims deliveries. `is_cached` says whether the worker has the current settings of a
 /// subscription.
 ///
-/// # Errors
-/// If a statement fails. The session is then broken, or no longer in a transaction.
+/// If a statement fails. No transaction stays open: either it has ended, or the connection is
+/// broken.
 pub async fn claim(
     connection: &Connection,
     request: &ClaimRequest,
@@ -144,7 +148,8 @@ pub async fn claim(
     let transaction = transaction?;
     let Selection { locked, skipped } = selection?;
 
-    // Below the limit, a subscription was skipped only because somebody else has locked it.
+    // If the limit was reached, the skipped subscriptions may simply not have fitted, so the next
+    // claim can take them at once. Otherwise other transactions hold their locks.
     let delay = if locked.len() == limit {
         Duration::ZERO
     } else {
@@ -161,7 +166,7 @@ pub async fn claim(
         db::shorten_lock_timeout(connection).await?;
     }
 
-    // The second one takes what the plans allow, and commits.
+    // The second round trip takes what the plans allow, and commits.
     let mut open_claim = OpenClaim {
         connection,
         request,
@@ -181,7 +186,7 @@ struct OpenClaim<'a> {
     connection: &'a Connection,
     request: &'a ClaimRequest,
     locked: Vec<LockedSubscription>,
-    /// One for each of `locked`.
+    /// The quota of each subscription, in the same order as `locked`.
     quotas: Vec<Quota>,
     /// Every token that may have reached the database.
     used_tokens: Vec<Uuid>,
@@ -212,11 +217,11 @@ impl OpenClaim<'_> {
             self.take_and_commit(transaction, is_cached).await
         };
 
-        // Both share a round trip. `biased` sends the turns first, so the claim sees them
-        // (invariant "one request per key"). If passing them fails, so does the rest of the
-        // transaction.
-        let (passed, claimed) = tokio::join!(biased; advance_keys, claim);
-        self.batch.replacements = passed?;
+        // Both futures share a round trip. `biased` sends the statements that advance the keys
+        // first, so the claim sees the deliveries that they make due (invariant
+        // "one request per key"). If those statements fail, so does the rest of the transaction.
+        let (replacements, claimed) = tokio::join!(biased; advance_keys, claim);
+        self.batch.replacements = replacements?;
         claimed?;
 
         self.fetch_missing_events().await
@@ -253,7 +258,7 @@ impl OpenClaim<'_> {
                 self.measure_again(index).await?;
             }
             Some(ReclaimOutcome::Failed(delivery)) => {
-                // The failure may have disabled the subscription.
+                // Giving up the delivery may have disabled the subscription, so claim no more.
                 let index = self.index_of(&delivery);
                 self.quotas[index].slots = 0;
                 self.batch.failed = Some(delivery);
@@ -270,7 +275,8 @@ impl OpenClaim<'_> {
             .expect("statements take only deliveries of locked subscriptions")
     }
 
-    /// Moves the newest event to the front where the oldest ones may crash the receiver's handler.
+    /// Moves the newest untried event to the front of the queue, for each subscription whose oldest
+    /// events may be crashing the receiver's handler (see [`plan::should_try_newest`]).
     async fn put_newest_first(&mut self) -> Result<(), tokio_postgres::Error> {
         for index in 0..self.locked.len() {
             let subscription = &self.locked[index];
@@ -284,12 +290,13 @@ impl OpenClaim<'_> {
         Ok(())
     }
 
-    /// Replaces the facts of a subscription whose deliveries this claim has changed.
+    /// Measures a subscription again, after this claim has changed its deliveries.
     async fn measure_again(&mut self, index: usize) -> Result<(), tokio_postgres::Error> {
         let subscription = &mut self.locked[index];
         let measured = store::measure(self.connection, &subscription.id, SEARCH_LIMITS).await?;
 
-        // A statement takes one `measured_at` for the rate limits of all its subscriptions.
+        // Keep the original `measured_at`, because the statements use a single time for the rate
+        // limits of all subscriptions.
         *subscription = LockedSubscription {
             measured_at: subscription.measured_at,
             ..measured
@@ -352,13 +359,15 @@ impl OpenClaim<'_> {
         Ok(())
     }
 
-    /// Notes what was taken of each subscription, and when to look at it again.
+    /// Completes the batch with how much was taken from each subscription, and when to look at the
+    /// subscription again.
     fn into_batch(self) -> Batch {
         let mut batch = self.batch;
 
-        // A long backlog of a key is replaced over several claims.
+        // With `debounce`, one claim replaces only part of a key's long backlog, so look again at
+        // once.
         let replaced = batch.replacements.iter();
-        let replaced_ids = replaced.map(|one| one.subscription_id.clone()).collect();
+        let replaced_ids = replaced.map(|row| row.subscription_id.clone()).collect();
         batch.revisit_after(Duration::ZERO, replaced_ids);
 
         let taken_by_id = count_taken(&batch.claims);
@@ -381,7 +390,8 @@ impl OpenClaim<'_> {
 
     fn into_error(self, error: tokio_postgres::Error) -> ClaimError {
         let suspects = group_by_position(self.locked.iter().map(|subscription| {
-            // The events of due deliveries can be from any day.
+            // Group by the day of the next new event. Subscriptions with due deliveries get
+            // separate groups, because the events of those deliveries can be from any day.
             let position = (!plan::may_have_due(subscription), subscription.day);
             (position, subscription.id.clone())
         }));
@@ -398,8 +408,8 @@ impl OpenClaim<'_> {
     }
 }
 
-/// Counts the claims of each subscription. One that was made alone is left out, because its
-/// subscription was measured again after it.
+/// Counts the claimed deliveries of each subscription. A delivery that was claimed alone is left
+/// out, because its subscription was measured again afterwards and already counts it as in flight.
 fn count_taken(claims: &[ClaimedDelivery]) -> HashMap<&SubscriptionId, Taken> {
     let mut by_id: HashMap<&SubscriptionId, Taken> = HashMap::new();
     for claim in claims.iter().filter(|claim| !claim.is_alone()) {
@@ -465,7 +475,8 @@ fn local_window(windows: &Windows, subscription: &LockedSubscription) -> usize {
 }
 
 impl Batch {
-    /// Whether this claim has taken many new events, and has left none waiting.
+    /// Whether the worker is under load but keeps up: this claim has taken many deliveries, and has
+    /// left no work behind.
     pub fn keeps_up_with_load(&self) -> bool {
         let is_under_load = self.claims.len() >= self.subscriptions.len() + LOAD_THRESHOLD;
         is_under_load && self.unfinished.is_empty()

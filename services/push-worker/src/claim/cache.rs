@@ -1,5 +1,5 @@
-//! Keeps the subscriptions that this worker has claimed for, so that a claim loads only new and
-//! changed ones.
+//! Caches the decrypted settings of subscriptions, so that a claim has to load only the
+//! subscriptions that are new to this worker or have changed.
 
 use crate::attempt::config::{LiveConfig, WorkerConfig};
 use crate::attempt::subscription::PreparedSubscription;
@@ -16,14 +16,14 @@ use std::time::{Duration, Instant};
 
 /// How long the worker keeps the settings, secrets and window of a subscription that sends nothing.
 const MAX_IDLE: Duration = Duration::from_secs(3600);
-/// How often to look for such subscriptions: a tenth of that time.
+/// How often to look for idle subscriptions: a tenth of [`MAX_IDLE`].
 const PURGE_INTERVAL: Duration = Duration::from_secs(360);
 
-/// The subscriptions, all prepared under one version of the configuration.
+/// The cached subscriptions, which were all prepared with the same version of the configuration.
 #[derive(Debug)]
 pub struct SubscriptionCache {
     live_config: LiveConfig,
-    /// The version that the entries were prepared under. It changes only between claims.
+    /// The configuration with which the entries were prepared. It changes only between claims.
     config: Arc<WorkerConfig>,
     keyring: Keyring,
     sources: LiveSources,
@@ -60,7 +60,7 @@ impl SubscriptionCache {
         self.entries.get(id).map(|entry| &entry.subscription)
     }
 
-    /// Whether the cache has the version that the claim has read.
+    /// Whether the cache has the subscription in the version that the claim has just read.
     pub fn is_current(&self, subscription: &LockedSubscription) -> bool {
         self.entries
             .get(&subscription.id)
@@ -71,8 +71,8 @@ impl SubscriptionCache {
         self.entries.clear();
     }
 
-    /// Switches to a reloaded configuration. Open attempts keep their subscriptions, and with them
-    /// the previous one.
+    /// Empties the cache if the configuration was reloaded. Running attempts keep their prepared
+    /// subscriptions, so they finish with the previous configuration.
     pub fn adopt_config(&mut self) {
         let config = self.live_config.current();
         if !Arc::ptr_eq(&config, &self.config) {
@@ -81,12 +81,12 @@ impl SubscriptionCache {
         }
     }
 
-    /// Updates the snapshot before subscriptions are prepared, because a source's verifier says
-    /// which headers are credentials. Creating or changing a source changes the version of its
-    /// subscriptions.
+    /// Reloads the sources if the batch has subscriptions to prepare, because a source's verifier
+    /// says which headers are credentials. Reloading only then is enough: creating or changing a
+    /// source changes the version of its subscriptions, so they are loaded and prepared again.
     ///
     /// # Errors
-    /// If the query fails. The cache is then empty, so that the claims of the batch are returned.
+    /// If the query fails. The cache is then emptied, so that the claims of the batch are released.
     pub async fn reload_sources(
         &mut self,
         connection: &Connection,
@@ -105,7 +105,8 @@ impl SubscriptionCache {
     }
 
     /// Prepares the subscriptions that a claim has loaded, and disables those whose settings cannot
-    /// be read. Forgets unused subscriptions, also in the limits.
+    /// be read. From time to time, also removes idle subscriptions from the cache and from
+    /// `limits`.
     pub async fn update(&mut self, connection: &Connection, batch: &mut Batch, limits: &Limits) {
         let now = Instant::now();
 

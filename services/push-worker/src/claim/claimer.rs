@@ -1,5 +1,5 @@
-//! The claiming loop. While the worker has capacity, it claims what is on the work list and starts
-//! it.
+//! The claiming loop. While the worker has free slots, the loop claims deliveries for the
+//! subscriptions on the work list, and starts their attempts.
 
 use crate::claim::batch::{
     Batch, ClaimError, ClaimRequest, InterruptedCommit, MAX_SUBSCRIPTIONS, claim,
@@ -19,13 +19,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-/// The readiness condition that claims succeed. Waiting for a lock does not affect it.
+/// The readiness condition that claims succeed. A claim that fails because of a lock does not
+/// affect it.
 pub const CLAIMS: &str = "claims";
 
-/// The shortest time between claims under load, because a claim of many events costs little more
-/// than one of a few. It applies neither to light traffic nor while any subscription has a backlog.
+/// The shortest time between claims under load. Collecting events for this long saves work, because
+/// a large claim costs little more than a small one. The worker does not pause if traffic is light,
+/// or while any subscription has a backlog.
 const LOAD_INTERVAL: Duration = Duration::from_millis(20);
-/// An idle worker claims this often, to know whether it is ready.
+/// An idle worker runs an empty claim this often, so that its readiness stays up to date.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a stopping worker tries to release the claims of an interrupted commit.
 const LAST_RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -48,7 +50,7 @@ pub struct Claimer {
 pub struct ClaimerState {
     backoff: ReconnectBackoff,
     last_success: Option<Instant>,
-    /// A commit whose claims must be released before the next claim.
+    /// A commit whose outcome is unknown. Its claims must be released before the next claim.
     interrupted_commit: Option<InterruptedCommit>,
     isolation: Isolation,
 }
@@ -78,8 +80,8 @@ impl Claimer {
         let _ = tokio::time::timeout(LAST_RELEASE_TIMEOUT, self.release_interrupted()).await;
     }
 
-    /// Makes a regular claim, and then one for an isolated batch that is due. Returns false if the regular
-    /// claim had nothing to do.
+    /// Makes a regular claim, and then a claim for an isolated batch if one is due
+    /// (`isolation.rs`). Returns false if the regular claim had nothing to do.
     async fn round(&mut self) -> Result<bool, StoreError> {
         let has_claimed = self.try_claim(None).await?;
 
@@ -127,7 +129,8 @@ impl Claimer {
         self.state.backoff.reset();
         self.state.last_success = Some(began);
 
-        // An empty claim also succeeds if all subscriptions with work are quarantined.
+        // While subscriptions are isolated because of errors, an empty claim proves nothing: it may
+        // have succeeded only because it left them out.
         if has_deliveries || !self.state.isolation.has_errors() {
             self.readiness.pass(CLAIMS);
         }
@@ -138,8 +141,8 @@ impl Claimer {
         Ok(true)
     }
 
-    /// Leaves the subscriptions of a failed claim out of the next ones. Returns the error if none
-    /// of them can have caused it.
+    /// Leaves the subscriptions of a failed claim out of the next regular claims. Returns the error
+    /// instead if no single subscription can have caused it, as in a database outage.
     fn isolate(
         &mut self,
         failure: ClaimError,
@@ -158,10 +161,12 @@ impl Claimer {
 
         let kind = db::failure_kind(&error);
         if kind != FailureKind::Contended {
-            // A prepared statement may be the cause, such as one for a partition that was dropped.
+            // Reconnect, because the cause may be an outdated prepared statement, such as a
+            // statement for a partition that was dropped.
             self.database.close();
 
-            // A known failure does not count again, because other claims may have succeeded since.
+            // If an isolated batch fails in the same way as before, leave readiness as it is,
+            // because other claims may have succeeded in the meantime.
             if isolated.is_none_or(|isolated| isolated.last_failure != kind) {
                 let reason = format!("claiming failed: {}", db::describe(&error));
                 self.readiness.fail(CLAIMS, reason);
@@ -199,8 +204,8 @@ impl Claimer {
         reload_result
     }
 
-    /// Takes the next part of the work list, unless there is an isolated batch. Returns None if no claim is
-    /// possible or needed now.
+    /// Builds the request for the next claim: for the isolated batch if there is one, and otherwise
+    /// for the next part of the work list. Returns None if no claim is possible or needed now.
     fn next_request(&self, isolated: Option<&IsolatedBatch>) -> Option<ClaimRequest> {
         if !self.limits.slots.has_capacity() {
             return None;
@@ -244,7 +249,7 @@ impl Claimer {
         })
     }
 
-    /// Releases the claims of an interrupted commit, if there was one and it took effect.
+    /// If the outcome of the last commit is unknown, releases any claims that it has made.
     async fn release_interrupted(&mut self) -> Result<(), StoreError> {
         let Some(commit) = self.state.interrupted_commit.clone() else {
             return Ok(());
@@ -268,7 +273,7 @@ impl Claimer {
 
         // The failed claim has removed entries from the work list. A scan finds that work again.
         self.work.scan_now();
-        // After a failover, the server may have other versions of the subscriptions.
+        // After a failover, the new server may have other versions of the subscriptions.
         self.subscriptions.clear();
         self.state.last_success = None;
         self.state.isolation.readmit_all();

@@ -1,17 +1,19 @@
 //! Keeps a subscription whose statements fail from stopping the others.
 //!
-//! The subscriptions of a failed batch are left out of the regular batches. Between those, an *isolated batch*
-//! runs a group of them. A group that succeeds is readmitted, and one that fails is split. A
-//! subscription that fails its isolated batch alone is *quarantined*: it is reported, and its isolated batches back off.
+//! The claiming loop and the filter task serve many subscriptions in one batch, so a single
+//! subscription can make the whole batch fail. The subscriptions of a failed batch are therefore
+//! left out of the regular batches, and run in smaller *isolated batches* in between. If an
+//! isolated batch succeeds, its subscriptions return to the regular batches. If it fails, it is
+//! split again, until the subscription that causes the failure is alone.
 //!
 //! # Invariant: subscriptions are isolated
 //!
 //! If a statement fails for a batch of subscriptions, the claim and the filter task leave them out
 //! of the regular batches, and try them separately in ever smaller groups. A subscription that
-//! fails alone is **quarantined**: it is listed as a problem, spends no attempt, and is tried again
-//! with backoff. A database outage resets all this, so that no backoff delays the recovery. A
-//! failed claim also fails `/readyz`, unless a lock caused it. The worker is ready again once it
-//! claims a delivery or those failures have ended.
+//! fails alone is **quarantined**: it is listed as a problem and retried with backoff, and its
+//! deliveries use up no attempts. A database outage ends all isolation, so that no backoff delays
+//! the recovery. A failed claim also fails `/readyz`, unless a lock caused the failure. The worker
+//! is ready again once it claims a delivery or those failures have ended.
 
 use crate::store;
 use hooks_core::db::{self, Connection, FailureKind};
@@ -21,17 +23,19 @@ use std::time::{Duration, Instant};
 
 type Error = tokio_postgres::Error;
 
-/// The first wait of a subscription that is quarantined. It doubles with each failure.
+/// The first wait before a quarantined subscription is retried. It doubles with each failure.
 const FIRST_BACKOFF: Duration = Duration::from_millis(250);
 /// The longest wait after a quick failure. It is short, because a lock on a table that all
 /// subscriptions need quarantines all of them.
 const MAX_BACKOFF: Duration = Duration::from_secs(2);
-/// After a slow failure, such as a statement timeout, the wait is this many times as long as that.
+/// After a slow failure, such as a statement timeout, the wait lasts at least this many times as
+/// long as the failed batch took.
 const SLOW_FAILURE_FACTOR: u32 = 4;
-/// After a failed isolated batch, regular batches get as much time as it took, up to this limit.
+/// After an isolated batch has failed, the next isolated batch waits as long as the failed one
+/// took, up to this limit. That leaves time for the regular batches.
 const MAX_BATCH_GAP: Duration = Duration::from_secs(1);
-/// How long after a failure all batches use a short lock timeout. More subscriptions may be about
-/// to reach the same lock.
+/// For how long after a failure all batches use a short lock timeout, because more subscriptions
+/// may be about to run into the same lock.
 const CAUTION_PERIOD: Duration = Duration::from_secs(60);
 /// How often to tell the database which subscriptions are quarantined.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -44,8 +48,9 @@ pub fn can_isolate(error: &Error) -> bool {
     )
 }
 
-/// Groups subscriptions by their position in the log, because those at one position tend to fail
-/// together. The latest position comes first: it is the least likely to be locked.
+/// Groups subscriptions by their position in the log, because subscriptions that read the same
+/// events tend to fail together. The latest position comes first, because its events are the least
+/// likely to be locked.
 pub fn group_by_position<Position: Ord>(
     subscriptions: impl Iterator<Item = (Position, SubscriptionId)>,
 ) -> Vec<Vec<SubscriptionId>> {
@@ -60,12 +65,12 @@ pub fn group_by_position<Position: Ord>(
 #[derive(Debug)]
 pub struct IsolatedBatch {
     pub subscriptions: Vec<SubscriptionId>,
-    /// How many isolated batches in a row they have failed.
+    /// How many isolated batches with these subscriptions have failed in a row.
     failures: u32,
-    /// How the last batch or isolated batch with them has failed.
+    /// The kind of error with which their last batch failed, whether regular or isolated.
     pub last_failure: FailureKind,
     due_at: Instant,
-    /// The error of a subscription that is quarantined.
+    /// The error message. Set only if the batch consists of a single, quarantined subscription.
     error: Option<String>,
 }
 
@@ -73,10 +78,11 @@ pub struct IsolatedBatch {
 #[derive(Debug, Default)]
 pub struct Isolation {
     batches: Vec<IsolatedBatch>,
+    /// The earliest time for the next isolated batch (see [`MAX_BATCH_GAP`]).
     no_batch_before: Option<Instant>,
     failed_at: Option<Instant>,
     reported_at: Option<Instant>,
-    /// The subscriptions that are no longer quarantined, until that is reported.
+    /// The subscriptions that have left quarantine since the last report to the database.
     recovered: Vec<SubscriptionId>,
 }
 
@@ -88,14 +94,14 @@ impl Isolation {
             .flat_map(|isolated| &isolated.subscriptions)
     }
 
-    /// Whether a subscription waits for an isolated batch for any other reason than a lock.
+    /// Whether any subscription is isolated because of an error other than a lock conflict.
     pub fn has_errors(&self) -> bool {
         self.batches
             .iter()
             .any(|isolated| isolated.last_failure != FailureKind::Contended)
     }
 
-    /// Whether a batch has failed recently, so that none should wait long for a lock.
+    /// Whether batches should wait only briefly for locks, because a batch has failed recently.
     pub fn needs_short_lock_timeout(&self) -> bool {
         self.failed_at
             .is_some_and(|at| at.elapsed() < CAUTION_PERIOD)
@@ -110,8 +116,8 @@ impl Isolation {
         tokio::time::sleep_until(start.into()).await;
     }
 
-    /// Removes the due isolated batch that has failed least often. Its subscriptions are no longer excluded,
-    /// unless they fail again.
+    /// Removes and returns the next isolated batch to run: of the batches that are due, the one
+    /// with the fewest failures. Its subscriptions are no longer excluded, unless they fail again.
     pub fn take_batch(&mut self) -> Option<IsolatedBatch> {
         let now = Instant::now();
         if self.no_batch_before.is_some_and(|at| now < at) {
@@ -134,14 +140,16 @@ impl Isolation {
         }
     }
 
-    /// Ends all isolated batches, so that none delays the recovery from an outage.
+    /// Returns all subscriptions to the regular batches, so that no backoff delays the recovery
+    /// from an outage.
     pub fn readmit_all(&mut self) {
         for isolated in std::mem::take(&mut self.batches) {
             self.readmit(isolated);
         }
     }
 
-    /// Notes that a regular batch or an isolated batch has failed after `duration`. `groups` has its
+    /// Notes that a batch has failed after `duration`, and splits it or quarantines its only
+    /// subscription. `isolated` is None for a regular batch. `groups` has the batch's
     /// subscriptions, from [`group_by_position`].
     pub fn note_failure(
         &mut self,
@@ -182,7 +190,7 @@ impl Isolation {
         });
     }
 
-    /// Schedules an isolated batch for each group, or for each half of the only one.
+    /// Schedules an isolated batch for each group. If there is only one group, halves it first.
     fn split(
         &mut self,
         mut groups: Vec<Vec<SubscriptionId>>,
@@ -208,8 +216,8 @@ impl Isolation {
         }
     }
 
-    /// Stores which subscriptions are quarantined, for the list of problems. Sends nothing if there
-    /// is nothing to report.
+    /// Stores which subscriptions are quarantined, so that the inspector can list them as problems.
+    /// Runs no statement if there is nothing to report.
     pub async fn report(&mut self, connection: &Connection) {
         if self
             .reported_at

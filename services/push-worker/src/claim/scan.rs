@@ -1,5 +1,6 @@
-//! Finds the subscriptions with work in the database. This is how retries become due, and it finds
-//! whatever a hint has missed (invariant "notifications are hints").
+//! Regularly scans the database for subscriptions that have work, and puts them on the work list.
+//! This is how a worker notices that a retry has become due, and how it finds work whose
+//! notification was lost (invariant "notifications are hints").
 
 use crate::attempt::config::LiveConfig;
 use crate::store;
@@ -10,8 +11,8 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-/// The pause after a slow scan is this many times as long, so that scans take about 5 % of the
-/// time.
+/// The pause after a scan lasts at least this many times as long as the scan, so that slow scans
+/// take only about 5 % of the time.
 const PAUSE_FACTOR: u32 = 20;
 /// The longest pause between scans, which bounds how late a retry starts.
 const MAX_PAUSE: Duration = Duration::from_secs(5);
@@ -35,7 +36,8 @@ pub async fn run(
             .max(scan_duration * PAUSE_FACTOR)
             .min(MAX_PAUSE);
         let scan_request = async {
-            // Even constant requests must not keep the database scanning all the time.
+            // Rest first, so that constant scan requests cannot keep the database busy all the
+            // time.
             sleep(scan_duration).await;
             work.scan_requested().await;
         };

@@ -27,8 +27,8 @@ pub struct Starter {
 }
 
 impl Starter {
-    /// Starts the attempts of a batch. A claim that cannot be started goes straight to the
-    /// recorder.
+    /// Starts the attempts of a batch. If a delivery cannot be started, its report goes straight to
+    /// the recorder.
     pub async fn start(&self, batch: Batch, subscriptions: &SubscriptionCache, limits: &Limits) {
         let metrics = &self.metrics;
         if let Some(failed) = &batch.failed {
@@ -74,8 +74,9 @@ impl Starter {
     }
 }
 
-/// Takes a claim's place in each limit, and collects what its attempt needs. Fails with the report
-/// of a claim that cannot be started.
+/// Collects what the attempt of a claimed delivery needs, and registers the delivery with the
+/// worker's slots, the window and the script queue. If the delivery cannot be started, the error is
+/// its report for the recorder.
 fn build_job(
     claim: ClaimedDelivery,
     batch: &Batch,
@@ -84,35 +85,35 @@ fn build_job(
     limits: &Limits,
 ) -> Result<Job, Box<JobReport>> {
     let id = &claim.subscription;
-    let state = batch.subscriptions.get(id);
+    let measured = batch.subscriptions.get(id);
 
-    // A claim that is not sent needs a slot too, until its report is recorded.
+    // Even a delivery that is skipped holds a slot, until its report is recorded.
     let kind = SlotKind {
-        is_proven: state.is_some_and(|(state, _)| state.last_attempt_succeeded),
+        is_proven: measured.is_some_and(|(locked, _)| locked.last_attempt_succeeded),
         is_alone: claim.is_alone(),
     };
     let slot = limits.slots.take(id, kind);
     let skip = |reason, claim, slot| Box::new(JobReport::Skipped(reason, claim, slot));
 
-    let Some((state, taken)) = state else {
+    let Some((locked, taken)) = measured else {
         return Err(skip(SkipReason::Release, claim, slot));
     };
     let subscription = match subscriptions.get(id) {
         Some(subscription) if batch.active.contains_key(id) => subscription,
-        // Its settings are unusable, or it is no longer active.
+        // The subscription's settings are unusable, or it is no longer active.
         _ => return Err(skip(SkipReason::Release, claim, slot)),
     };
     let Some(fetched) = batch.events.get(&claim.event_key()) else {
         return Err(skip(SkipReason::Expired, claim, slot));
     };
 
-    let pending_sample = if state.ordered {
+    let pending_sample = if locked.ordered {
         None
     } else {
-        let in_flight = state.in_flight as usize + taken.deliveries;
+        let in_flight = locked.in_flight as usize + taken.deliveries;
         limits.windows.start(id, in_flight, subscription.timeout)
     };
-    let reservation = if state.has_script {
+    let reservation = if locked.has_script {
         Some(limits.script_queue.enter(id))
     } else {
         None
@@ -120,9 +121,9 @@ fn build_job(
 
     Ok(Job {
         subscription: subscription.clone(),
-        was_healthy: state.is_healthy(),
+        was_healthy: locked.is_healthy(),
         fetched: fetched.clone(),
-        claimed_at: state.read_at,
+        claimed_at: locked.read_at,
         lease_until: batch.started_at + subscriptions.config().push.limits.lease,
         recheck,
         pending_sample,

@@ -1,6 +1,6 @@
-//! Updates the readiness condition `protocol` (invariant "outdated workers do nothing") and the
-//! metrics about lag and maintenance. A metric that cannot be measured disappears, because its old
-//! value would look healthy.
+//! Regularly updates the readiness condition `protocol` (invariant "outdated workers do nothing")
+//! and the metrics about lag, failing subscriptions and maintenance. A metric that cannot be
+//! measured is removed, because its old value would look healthy.
 
 use crate::metrics::{LaggingLabels, Metrics, SubscriptionLabel};
 use crate::store::{self, FailingSubscription, Lag, LastMaintenance};
@@ -86,7 +86,7 @@ fn warn(error: &tokio_postgres::Error) {
     log::warn!("cannot measure some metrics: {}", db::describe(error));
 }
 
-/// Replaces the metrics about lag. None removes them.
+/// Replaces the metrics about lag, or removes them if `worst_lags` is None.
 fn set_lag(metrics: &Metrics, worst_lags: Option<&[Lag]>) {
     // Every row has the sums over all subscriptions.
     let all_events = worst_lags.map(|lags| lags.first().map_or(0, |lag| lag.all_events));

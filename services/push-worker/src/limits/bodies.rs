@@ -2,14 +2,15 @@
 
 use hooks_core::event::body_memory::BodyMemory;
 
-/// The maximum size of the bodies in memory: once for those that claims load, and once for larger
-/// ones.
+/// The maximum total size of the bodies in memory. It applies separately to the small bodies that
+/// are loaded with their claim, and to the large bodies that attempts load later.
 const MAX_BODIES_BYTES: usize = 128 << 20;
-/// The memory is divided by at least this number, so that a claim loads no body above 256 KiB.
+/// `inline_limit` divides the memory into at least this many shares, so that a claim loads no body
+/// above 256 KiB even if the worker has few slots.
 const MIN_SHARES: usize = 512;
 
-/// Returns the size of the largest body that a claim loads, in bytes. Even if all `slots` have such
-/// a body, they stay within the limit.
+/// Returns the size of the largest body that a claim loads, in bytes. Even if all `slots` hold such
+/// a body, the total stays within `MAX_BODIES_BYTES`.
 pub fn inline_limit(slots: usize) -> usize {
     MAX_BODIES_BYTES / slots.max(MIN_SHARES)
 }

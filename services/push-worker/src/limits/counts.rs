@@ -1,4 +1,4 @@
-//! Counts deliveries by subscription. A subscription without any has no entry.
+//! Counts deliveries by subscription. An entry is removed when its count reaches zero.
 
 use hooks_core::event::delivery::SubscriptionId;
 use std::collections::HashMap;

@@ -10,7 +10,8 @@ use script_queue::ScriptQueue;
 use slots::Slots;
 use window::Windows;
 
-/// All limits of a worker. A claim stays within them, and each of its jobs takes a place in them.
+/// All limits of a worker. A claim stays within them, and each job that it starts counts against
+/// them.
 #[derive(Debug)]
 pub struct Limits {
     pub slots: Slots,

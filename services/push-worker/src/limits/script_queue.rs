@@ -1,12 +1,12 @@
-//! Limits how many claimed deliveries wait for their script.
-//! The others stay in the database, where they take neither a lease nor a slot.
+//! Limits how many claimed deliveries wait to run their script. Further deliveries stay unclaimed
+//! in the database, where they use neither a lease nor a slot.
 //!
 //! # Invariant: bounded wait for scripts
 //!
-//! A worker claims no more deliveries for a script than can start soon. A delivery waits for its
-//! turn only while its lease still covers a whole attempt (invariant "send only under a valid
-//! claim"). If its turn doesn't come in time, the claim is released and no attempt is spent.
-//! Subscriptions without a script never wait for scripts.
+//! A worker claims no more deliveries for a script than can start soon. A delivery waits for a
+//! child process only while its lease still covers a whole attempt (invariant "send only under a
+//! valid claim"). If no process is free in time, the claim is released, which doesn't count as an
+//! attempt. Subscriptions without a script never wait for scripts.
 
 use super::counts;
 use crate::work::list::WorkList;
@@ -22,8 +22,8 @@ const LOOKAHEAD: Duration = Duration::from_millis(250);
 /// How many deliveries of one subscription may wait. That is enough to keep a child process busy
 /// during a claim.
 const MAX_PER_SUBSCRIPTION: usize = 64;
-/// How many deliveries may wait in all. With bodies of 1 MiB, they leave a quarter of
-/// `MAX_BODIES_BYTES` to other subscriptions.
+/// How many deliveries may wait in all. Even if each has a body of 1 MiB, a quarter of
+/// `MAX_BODIES_BYTES` is left for subscriptions without a script.
 const MAX_LENGTH: usize = 96;
 
 /// The deliveries that wait for a script or are running it. Cheap to clone.
@@ -47,7 +47,7 @@ struct QueueState {
     deferred: VecDeque<SubscriptionId>,
 }
 
-/// A delivery's place in the queue. It becomes free when it is dropped.
+/// Counts one delivery as being in the queue, until the reservation is dropped.
 #[derive(Debug)]
 pub struct Reservation {
     queue: ScriptQueue,
@@ -55,8 +55,8 @@ pub struct Reservation {
 }
 
 impl QueueState {
-    /// Returns how many deliveries of a subscription may wait. That is one until its script has
-    /// been measured.
+    /// Returns how many deliveries of a subscription may wait. Until the duration of its script is
+    /// known, only one delivery may.
     fn allowance(&self, subscription: &SubscriptionId) -> usize {
         let Some(duration) = self.durations.get(subscription) else {
             return 1;
@@ -70,8 +70,8 @@ impl QueueState {
         self.waiting.get(subscription).copied().unwrap_or_default()
     }
 
-    /// Removes the first deferred subscription that uses at most half of its allowance. Waking it
-    /// sooner would make claims small.
+    /// Removes and returns the first deferred subscription that uses at most half of its allowance.
+    /// Waking a subscription sooner would lead to many small claims.
     fn next_to_wake(&mut self) -> Option<SubscriptionId> {
         let index = self
             .deferred
@@ -92,10 +92,11 @@ impl ScriptQueue {
         }
     }
 
-    /// Returns how many deliveries a subscription may claim, up to `demand`. If that is fewer, the
-    /// subscription returns to the work list when there is room.
+    /// Returns how many deliveries a subscription may claim, up to `demand`. If it gets fewer than
+    /// `demand`, it is deferred, and put back on the work list once the queue has room.
     ///
-    /// `promised` counts the places that the same claim has given to other subscriptions.
+    /// `promised` is how many deliveries the same claim has already been allowed for other
+    /// subscriptions.
     pub fn admit(&self, subscription: &SubscriptionId, demand: usize, promised: usize) -> usize {
         let mut state = self.state.lock();
         let room_in_allowance = state
@@ -110,7 +111,8 @@ impl ScriptQueue {
         room.min(demand)
     }
 
-    /// Takes a place. The caller has claimed no more than [`Self::admit`] allowed.
+    /// Adds a delivery to the queue. The caller must have claimed no more than [`Self::admit`]
+    /// allowed.
     pub fn enter(&self, subscription: &SubscriptionId) -> Reservation {
         let mut state = self.state.lock();
         state.total += 1;
@@ -135,7 +137,7 @@ impl ScriptQueue {
 }
 
 impl Reservation {
-    /// Leaves the queue after the script has run for `duration`.
+    /// Leaves the queue, and adds `duration` to the script's moving average.
     pub fn finish(self, duration: Duration) {
         let mut state = self.queue.state.lock();
         let average = state

@@ -1,5 +1,9 @@
 //! Limits how many deliveries a worker has claimed at the same time (README.md, "Reserved
-//! capacity"). Subscriptions whose last attempt did not succeed are called unproven.
+//! capacity").
+//!
+//! A subscription is *proven* if its last attempt succeeded, and *unproven* otherwise. A delivery
+//! is *claimed alone* if it has lost its claim repeatedly. Its event may be what crashes workers,
+//! so a worker holds only one such delivery at a time (invariant "lost claims are bounded").
 
 use super::counts;
 use hooks_core::event::delivery::SubscriptionId;
@@ -43,7 +47,7 @@ pub struct Slot {
     kind: SlotKind,
 }
 
-/// What one claim may take.
+/// How many deliveries the next claim may take, based on the slots that are free.
 #[derive(Debug, Clone)]
 pub struct Capacity {
     /// How many deliveries the claim may take in all.
@@ -54,7 +58,8 @@ pub struct Capacity {
     pub free: usize,
     /// How many slots each subscription uses already.
     pub slots_in_use: HashMap<SubscriptionId, usize>,
-    /// How many slots the unproven subscriptions may take together, beyond the first one of each.
+    /// How many more slots the unproven subscriptions may take between them. The first slot of each
+    /// subscription doesn't count.
     pub more_for_unproven: usize,
     /// Whether a delivery may be claimed alone (invariant "lost claims are bounded").
     pub may_reclaim: bool,
@@ -66,8 +71,8 @@ impl Capacity {
     pub fn share(&self, subscription: &SubscriptionId, count: usize) -> usize {
         let even_share = self.budget / count;
 
-        // Slow receivers must never fill a worker. So even if all subscriptions take `share`, a
-        // third of this one's slots stays free. That is
+        // Slow receivers must never fill a worker. So even if every subscription in the claim takes
+        // `share`, one slot must stay free for every three that this subscription uses. That is
         // `free - count * share >= (in_use + share) / 3`, solved for `share` and rounded up.
         let in_use = self.in_use_by(subscription);
         let safe_share = (3 * self.free)
@@ -78,8 +83,8 @@ impl Capacity {
         even_share.min(safe_share.max(first_slot))
     }
 
-    /// Returns the share of an unproven subscription, if `unproven_count` of the claim's
-    /// subscriptions are unproven.
+    /// Returns how many deliveries an unproven subscription may take, in a claim for `count`
+    /// subscriptions of which `unproven_count` are unproven.
     pub fn unproven_share(
         &self,
         subscription: &SubscriptionId,
@@ -118,8 +123,9 @@ impl Slots {
     /// Returns what the next claim may take.
     ///
     /// A quarter of all slots is reserved for proven subscriptions, so that hanging receivers
-    /// cannot fill a worker. Each unproven one may take one slot and, together, they may take a
-    /// quarter beyond that. They therefore leave room for first attempts.
+    /// cannot fill a worker. Each unproven subscription may take one slot, and beyond that they
+    /// share another quarter of all slots. That leaves room for other subscriptions to make their
+    /// first attempt.
     pub fn capacity(&self) -> Capacity {
         let usage = self.lock();
         let quarter = self.total / 4;
@@ -142,7 +148,8 @@ impl Slots {
         }
     }
 
-    /// Takes a slot. The caller has claimed no more than the capacity, and nobody else takes slots.
+    /// Takes a slot. This needs no check, because the only caller is the claimer, which has claimed
+    /// no more than [`Self::capacity`] allowed.
     pub fn take(&self, subscription: &SubscriptionId, kind: SlotKind) -> Slot {
         let mut usage = self.lock();
         usage.total += 1;

@@ -1,4 +1,5 @@
-//! Finds the events that push still needs, and expires them after the backlog limit.
+//! Finds the events that subscriptions have yet to receive, and gives them up once they are older
+//! than `push.backlog_limit`.
 
 use super::error::Error;
 use super::partition::Partition;
@@ -27,7 +28,7 @@ impl Loss {
     }
 }
 
-/// Whether push still needs events of this source in this partition.
+/// Whether a subscription has yet to receive any of this source's events in this partition.
 pub async fn is_needed(
     connection: &Connection,
     source: &str,
@@ -43,9 +44,9 @@ pub async fn is_needed(
     Ok(row.is_some_and(|row| row.get("needed")))
 }
 
-/// Expires the pending deliveries of a source's events in `[from, before)`, and announces each
-/// subscription that lost events on `hooks.system`. Returns how many events were lost, counted per
-/// subscription.
+/// Gives up the undelivered events that a source received in `[from, before)`, and reports on
+/// `hooks.system` each subscription that has lost events. Returns the sum of all subscriptions'
+/// losses.
 pub async fn expire(
     connection: &Connection,
     settings: &MaintenanceSettings,
@@ -88,7 +89,8 @@ pub async fn expire(
     Ok(total)
 }
 
-/// Counts a loss in the transaction that causes it. If [`announce`] fails, a worker reports it.
+/// Records a loss for its alert, in the transaction that causes the loss. If [`announce`] then
+/// fails, a worker can still raise the alert later.
 async fn count_for_alert(
     connection: &Connection,
     source: &str,
@@ -106,7 +108,7 @@ async fn count_for_alert(
     Ok(())
 }
 
-/// Reports a counted loss in the log and on `hooks.system`.
+/// Reports a loss in the log and on `hooks.system`, after [`count_for_alert`] has recorded it.
 async fn announce(
     connection: &Connection,
     settings: &MaintenanceSettings,

@@ -1,8 +1,9 @@
-//! Gives the space of a past day back to the disk, once most of its events are deleted (ADR 44).
+//! Reclaims the disk space of a past day's partition, once most of its events are deleted (ADR 44).
 //!
-//! One source with a long retention keeps a day's partition, and no new event ever reuses the space
-//! in it. `vacuum full` copies what is left. It blocks everybody who reads that day, so it gets
-//! only days that ingest and push do not read, and little time.
+//! A single source with a long retention keeps a whole partition from being dropped, and new events
+//! never reuse the free space in it. `vacuum full` frees that space by copying the remaining
+//! events. It blocks all queries on the partition, so it runs only on days that ingest and
+//! push-workers are not reading, and with a short time limit.
 
 use super::error::Error;
 use super::progress::MaintenanceRun;
@@ -20,7 +21,8 @@ const MIN_UNUSED_BYTES: i64 = MIB;
 /// The most that `vacuum full` may copy: about what a slow disk manages within the time limit. The
 /// copy also goes to the WAL, and so to every standby.
 const MAX_COPY_BYTES: i64 = 64 * MIB;
-/// The transactions of the services end within this time.
+/// How long to wait for an older transaction to end. The services' own transactions end within this
+/// time.
 const SHORT_TRANSACTION: Duration = Duration::from_millis(200);
 
 /// A row of `past_partitions.sql`.
@@ -28,8 +30,8 @@ const SHORT_TRANSACTION: Duration = Duration::from_millis(200);
 struct PastPartition {
     day: Date,
     total_bytes: i64,
-    /// The space that its events need. None if that was not measured since events were last
-    /// deleted.
+    /// The space that the remaining events need. None if it has not been measured since events were
+    /// last deleted.
     live_bytes: Option<i64>,
     timed_out_recently: bool,
 }
@@ -42,13 +44,14 @@ enum CompactionOutcome {
     Compacted,
     /// The day is in use. A later run can succeed.
     Postponed,
-    /// It would block readers for too long, so an operator has to choose the time.
+    /// Compaction would block queries for too long, so an operator has to run it at a quiet time.
     TooLarge {
         unused_bytes: i64,
     },
 }
 
-/// Compacts every partition that needs it, oldest first. One that fails does not stop the others.
+/// Compacts every partition that needs it, oldest first. A failure on one partition does not stop
+/// the others.
 pub async fn compact(run: &mut MaintenanceRun<'_>) -> Result<(), Error> {
     let partitions: Vec<PastPartition> = run
         .connection
@@ -192,8 +195,8 @@ async fn is_being_delivered(connection: &Connection, day: Day) -> Result<bool, E
 async fn vacuum_full(run: &MaintenanceRun<'_>, day: Day) -> Result<(), Error> {
     let connection = run.connection;
 
-    // Commit locally: no time limit ends the wait for a synchronous standby, and the partition
-    // would stay locked during it.
+    // Don't wait for a synchronous standby at commit. The statement timeout doesn't cover that
+    // wait, and the partition would stay locked during it.
     let row = connection.query_one("show synchronous_commit", &[]).await?;
     let commit_level: &str = row.get(0);
     set_commit_level(connection, "local").await?;
@@ -206,8 +209,8 @@ async fn vacuum_full(run: &MaintenanceRun<'_>, day: Day) -> Result<(), Error> {
     run.limit_statements(run.settings.statement_limit()).await?;
     set_commit_level(connection, commit_level).await?;
 
-    // This pause lets standbys catch up, and keeps a reader of many days from waiting at each of
-    // them.
+    // Pause for as long as the vacuum took. That lets standbys catch up, and keeps a query that
+    // spans many days from being blocked at one partition after another.
     tokio::time::sleep(began.elapsed()).await;
     Ok(result?)
 }

@@ -10,7 +10,7 @@ use hooks_core::timing::day::Day;
 use std::time::Duration;
 use time::Date;
 
-/// How many rows one statement deletes. The statements contain the same number.
+/// How many rows one statement deletes. It must match the `limit` in the SQL.
 const BATCH_ROWS: u64 = 5_000;
 
 /// The range of one source's sequences on one day. It is a row of `event_days`.
@@ -30,7 +30,8 @@ impl SourceDay {
     }
 }
 
-/// Deletes finished deliveries by age, then deleted subscriptions without deliveries.
+/// Deletes the finished deliveries that are older than `retention`. Then removes the rows of
+/// deleted subscriptions that have no deliveries left.
 pub async fn purge(run: &mut MaintenanceRun<'_>, retention: Duration) -> Result<(), Error> {
     let retention_seconds = retention.as_secs_f64();
     loop {
@@ -80,8 +81,8 @@ pub async fn purge_deleted(
             break;
         }
 
-        // A source's newest day must be finished now: once its events are gone, no later run looks
-        // at it.
+        // Ignore the time limit for a source's newest day, because no later run looks at that day
+        // once its events are gone.
         if source_day.is_closed() {
             run.check_time()?;
         }
@@ -98,8 +99,8 @@ pub async fn purge_deleted(
     Ok(())
 }
 
-/// Deletes all that refers to a day whose events are gone. Its row goes last, so the next run finds
-/// unfinished work.
+/// Deletes everything that refers to a day whose events are gone. The day's row in `event_days` is
+/// deleted last, so that the next run finds the day again if this is interrupted.
 pub async fn forget(run: &mut MaintenanceRun<'_>, source_day: &SourceDay) -> Result<(), Error> {
     let last_sequence = source_day.last_sequence.unwrap_or(i64::MAX);
     purge_deleted(run, source_day, source_day.first_sequence, last_sequence).await?;

@@ -1,5 +1,5 @@
-//! Runs maintenance instead of the worker. Such a process opens no port, sends no request and needs
-//! no encryption key.
+//! Runs maintenance as a separate process, such as `hooks-push-worker --maintain`. Such a process
+//! opens no port, sends no request and needs no encryption key.
 
 use super::run::RunResult;
 use super::task::{RETRY_INTERVAL, Schedule, log_report};
@@ -30,8 +30,8 @@ pub const JOBS: &[Task] = &[
     },
 ];
 
-/// Runs until SIGTERM or SIGINT, which may interrupt a run: the next one finishes its work. SIGHUP
-/// starts a run.
+/// Runs maintenance periodically until SIGTERM or SIGINT. A signal may interrupt a run, which is
+/// safe because the next run finishes the work. SIGHUP starts a run at once.
 async fn maintain(file: PathBuf) -> TaskResult {
     let shutdown = cancel_on_signals()?;
     let mut hangups = signal(SignalKind::hangup())?;
@@ -49,8 +49,8 @@ async fn maintain(file: PathBuf) -> TaskResult {
     Ok(None)
 }
 
-/// Runs maintenance once, and returns the pause before the next round. Every round reads the file
-/// again, so that a forgotten reload cannot delete events whose retention has been extended.
+/// Runs maintenance once, and returns the pause before the next run. It reads hooks.yaml again each
+/// time, so that a forgotten reload cannot delete events whose retention has been extended.
 async fn round(file: &Path) -> Duration {
     let schedule = match read_schedule(file) {
         Ok(schedule) => schedule,
@@ -91,8 +91,8 @@ fn read_schedule(file: &Path) -> Result<Schedule, StartError> {
     Schedule::new(&config)
 }
 
-/// Reads an environment variable. The maintenance URL stands in for the worker's database URL, so
-/// that the job needs only one.
+/// Reads an environment variable. If `HOOKS_MAINTENANCE_DATABASE_URL` is set, it also stands in for
+/// the worker's database URL, so that the job needs only one URL.
 fn read_variable(name: &str) -> Option<String> {
     if Service::PushWorker.database_variable() == Some(name)
         && let Ok(url) = std::env::var("HOOKS_MAINTENANCE_DATABASE_URL")

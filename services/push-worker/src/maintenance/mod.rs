@@ -1,14 +1,15 @@
 //! Database maintenance: creates partitions in advance, applies retention, and deletes old rows. In
-//! production it is a job of its own (`job.rs`), because its role can delete everything. A
-//! push-worker that has that role also runs it (`task.rs`). An advisory lock allows only one run at
-//! a time.
+//! production it runs as a separate process (`job.rs`), because it needs a database role that can
+//! delete everything. A push-worker that has this role also runs maintenance in the background
+//! (`task.rs`). An advisory lock allows only one run at a time.
 //!
-//! Retention keeps events that a subscription's cursor or an open delivery still needs, up to the
-//! backlog limit. Then the deliveries fail as expired, the cursor moves past the events, and an
-//! event on `hooks.system` reports it.
+//! Retention keeps events that a subscription's cursor or an open delivery still needs, but only up
+//! to `push.backlog_limit`. After that, the deliveries fail as expired, the cursor moves past the
+//! events, and an event on `hooks.system` reports the loss.
 //!
-//! The database's clock decides, if the process's own agrees. Maintenance never changes
-//! `source_heads`, so event numbers continue even after all events were deleted.
+//! Expiry is judged by the database's clock, and nothing is deleted if this process's clock
+//! disagrees with it. Maintenance never changes `source_heads`, so a source's sequences continue
+//! even after all its events were deleted.
 
 mod backlog;
 mod compaction;

@@ -14,15 +14,16 @@ use hooks_core::timing::day::Day;
 use std::time::Duration;
 use time::{Date, OffsetDateTime};
 
-/// How often to try for a lock before leaving the work to the next run.
+/// How many times to try for a lock before leaving the work to the next run.
 const MAX_TRIES: u32 = 5;
-/// The random pause between tries is below this time, doubled for each failure.
+/// The pause before the next try for a lock is random. Its upper bound is this time, doubled for
+/// each failure so far.
 const BASE_PAUSE_MS: u64 = 100;
-/// The limit of that pause.
+/// The longest pause before the next try for a lock.
 const MAX_PAUSE_MS: u64 = 1000;
 
-/// The table of one day. Its name consists of a fixed prefix and a date, so it is safe in the text
-/// of a statement.
+/// The table with one day's events. Its name consists of a fixed prefix and a date, so it is safe
+/// to insert into SQL text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, FromRow)]
 pub struct Partition {
     pub day: Date,
@@ -52,7 +53,7 @@ impl Partition {
 #[derive(Debug, PartialEq, Eq)]
 pub enum StepOutcome<T = ()> {
     Done(T),
-    /// Another session had the lock at every try.
+    /// Another session held the lock each time that maintenance tried.
     Locked,
 }
 
@@ -139,9 +140,9 @@ async fn is_pending(
 #[derive(Debug, PartialEq, Eq)]
 pub enum DropOutcome {
     Dropped,
-    /// A replay needs it, so it stays part of the log.
+    /// A replay needs one of its events, so the partition stays part of the event log.
     NeededAgain,
-    /// Another session had the lock at every try.
+    /// Another session held the lock each time that maintenance tried.
     Locked,
 }
 
@@ -219,7 +220,8 @@ struct LockRetries {
 }
 
 impl LockRetries {
-    /// Returns the result of a try, or None (after a pause) if the caller should try again.
+    /// Returns the outcome of the step if it has succeeded, or has failed to get its lock too
+    /// often. Otherwise pauses and returns None, which tells the caller to try again.
     async fn finish_or_back_off<T>(
         &mut self,
         result: Result<T, tokio_postgres::Error>,

@@ -1,4 +1,5 @@
-//! The state of a run, which goes on after a step has failed or taken too long.
+//! The state of a maintenance run. A run continues with its next step even if a step fails or takes
+//! too long.
 
 use super::error::Error;
 use super::report::MaintenanceReport;
@@ -7,8 +8,8 @@ use hooks_core::db::{Connection, FailureKind, failure_kind};
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
-/// How much the two clocks may differ. It is a little less than an hour, so that a clock that is
-/// wrong by one time zone always counts.
+/// How much the clocks of this process and the database may differ. It is a little less than an
+/// hour, so that a clock that is off by one time zone is always noticed.
 const MAX_CLOCK_DIFFERENCE: time::Duration = time::Duration::minutes(55);
 
 /// A run of maintenance that is under way.
@@ -31,8 +32,8 @@ impl<'a> MaintenanceRun<'a> {
         }
     }
 
-    /// Begins a step that deletes, and returns the database's time. Fails if the clocks disagree:
-    /// to a clock that is ahead, everything looks expired.
+    /// Begins a step that deletes data, and returns the database's time. Fails if the two clocks
+    /// disagree, because a database clock that is far ahead would make everything look expired.
     pub async fn begin_step(&mut self) -> Result<OffsetDateTime, Error> {
         self.step_began = Instant::now();
 
@@ -67,8 +68,8 @@ impl<'a> MaintenanceRun<'a> {
         }
     }
 
-    /// Remembers a failure for the end of the run, and returns the default value instead. Fails
-    /// only if the connection is lost.
+    /// Lets the run continue after a failed step: notes the error for the end of the run, and
+    /// returns the default value instead. Fails only if the connection is lost.
     pub fn tolerate<T: Default>(
         &mut self,
         step: &str,

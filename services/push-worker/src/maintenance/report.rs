@@ -15,12 +15,12 @@ pub struct MaintenanceReport {
     pub partitions_postponed: Vec<Date>,
     /// Days whose unused space was reclaimed.
     pub partitions_compacted: Vec<Date>,
-    /// Days that are mostly deleted, but still in use. The next run tries again.
+    /// Days that need compaction but are still in use. The next run tries again.
     pub compactions_postponed: Vec<Date>,
 
-    /// Events deleted one by one.
+    /// Events that were deleted as rows, and not by dropping their partition.
     pub events: u64,
-    /// Deliveries and events that expired before push had delivered them.
+    /// Deliveries and events that reached the backlog limit before they were delivered.
     pub expired_backlog: u64,
     /// Finished deliveries that were deleted.
     pub deliveries: u64,
@@ -42,7 +42,7 @@ pub struct MaintenanceReport {
     /// Steps that were left for the next run, because another session held a lock. The run is then
     /// not complete.
     pub blocked: u64,
-    /// Whether the file and the services disagree about a retention.
+    /// Whether hooks.yaml disagrees with a retention that the services have recorded.
     pub has_conflicts: bool,
     /// What an operator has to do.
     pub warnings: Vec<String>,

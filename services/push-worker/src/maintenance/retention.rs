@@ -2,8 +2,9 @@
 //! dropped, which is cheap. If only some sources have expired, their events are deleted in small
 //! batches.
 //!
-//! `event_days` says which sources have expired on which day. All other sources of a day cost
-//! nothing (ADR 32).
+//! The table `event_days` has a row for each source and day, which shows where expired events are.
+//! Sources without expired events therefore cause no work for a partition (ADR 32). To *forget* a
+//! day is to delete that row, and everything else that refers to the day's events.
 
 use super::error::Error;
 use super::history::{self, SourceDay};
@@ -19,7 +20,8 @@ use std::time::Duration;
 use time::{Date, OffsetDateTime, Time};
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// How long an empty partition stays after its day. By then `days_ahead.sql` no longer creates it.
+/// How long an empty partition is kept after its day has ended. If it were dropped sooner,
+/// `days_ahead.sql` could have it created again.
 const EMPTY_PARTITION_LIFETIME: Duration = Duration::from_secs(2 * 86_400);
 
 /// A source that has events in a partition.
@@ -27,12 +29,12 @@ const EMPTY_PARTITION_LIFETIME: Duration = Duration::from_secs(2 * 86_400);
 pub struct StoredSource {
     pub source: String,
     pub retention: Retention,
-    /// Whether push still needs some of these events.
+    /// Whether a subscription has yet to receive some of these events.
     pub needed: bool,
 }
 
 impl StoredSource {
-    /// Whether all its events of the day that ends at `day_end` may be deleted.
+    /// Whether all of the source's events on the day that ends at `day_end` may be deleted.
     fn has_expired(
         &self,
         day_end: OffsetDateTime,
@@ -50,7 +52,8 @@ impl StoredSource {
 /// What to do with a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PartitionPlan {
-    /// Everything has expired. First expire the pending deliveries of these sources.
+    /// Drop the partition, because all its events have expired. Before that, expire the undelivered
+    /// events of the sources in `expire_backlog`.
     Drop { expire_backlog: Vec<String> },
     /// Keep the partition, but delete the events of each listed source before the given time.
     Keep(Vec<(String, OffsetDateTime)>),
@@ -58,10 +61,10 @@ pub enum PartitionPlan {
 
 /// Decides what to do with the partition `[day_start, day_end)`.
 ///
-/// For a retention of a day or longer, events are deleted in whole days, because the partition is
-/// usually dropped soon anyway. Such events may outlive their retention by up to a day. For a
-/// shorter retention, events are deleted to the exact time. Events that push needs are kept up to
-/// the backlog limit.
+/// With a retention of a day or longer, events are deleted in whole days, because the partition is
+/// usually dropped soon anyway. Such events may outlive their retention by up to a day. With a
+/// shorter retention, the cutoff is exact. Events that a subscription has yet to receive are kept
+/// up to the backlog limit.
 pub fn plan_for(
     day_start: OffsetDateTime,
     day_end: OffsetDateTime,
@@ -124,8 +127,8 @@ pub async fn apply(
         run.tolerate(&partition.name(), result)?;
     }
 
-    // The remaining days have no partition any more. The latest day of a source is not closed yet,
-    // and stays.
+    // The remaining days no longer have a partition, so forget them. Only the row of a source's
+    // newest day stays, because appending events needs it.
     let closed_days = expired
         .values()
         .flatten()
@@ -172,7 +175,8 @@ async fn apply_to(
     now: OffsetDateTime,
 ) -> Result<(), Error> {
     if partition.pending || !partition.attached {
-        // Only maintenance detaches partitions, and only expired ones.
+        // An earlier run was interrupted while it removed this partition: nothing else detaches
+        // partitions, and maintenance detaches only expired ones.
         return remove(run, partition, expired).await;
     }
 
@@ -205,7 +209,7 @@ async fn apply_to(
     forget_emptied_days(run, &partition, expired).await
 }
 
-/// Forgets the days of those sources that have no events left in the partition.
+/// Forgets this day for each source that has no events left in the partition.
 async fn forget_emptied_days(
     run: &mut MaintenanceRun<'_>,
     partition: &Partition,
@@ -232,8 +236,8 @@ struct SourceWithEvents {
     is_listed: bool,
 }
 
-/// Returns those of `sources` that have events in the partition. If other sources have events there
-/// too, one of them is added, which is enough to show that the partition must stay.
+/// Returns the `sources` that have events in the partition. If unlisted sources have events there
+/// too, the result includes one of them, which is enough to show that the partition must stay.
 async fn sources_with_events(
     connection: &Connection,
     partition: &Partition,
@@ -268,7 +272,8 @@ async fn stored_sources(
                 source,
             }
         } else {
-            // This one stands for all sources that have not expired, so it must keep the partition.
+            // This source represents all sources whose events have not expired. `Forever` makes
+            // `plan_for` keep the partition.
             StoredSource {
                 source,
                 retention: Retention::Forever,
@@ -316,7 +321,8 @@ async fn remove(
     Ok(())
 }
 
-/// Deletes all that refers to these days. One that fails does not stop the others.
+/// Deletes everything that refers to the events of these days. A failure on one day does not stop
+/// the others.
 async fn forget(run: &mut MaintenanceRun<'_>, days: Vec<&SourceDay>) -> Result<(), Error> {
     for day in days {
         let result = history::forget(run, day).await;
@@ -339,8 +345,8 @@ struct ExpiredBatch {
     deletable_sequences: Vec<i64>,
 }
 
-/// Deletes a source's events before a time, except those that push needs and that are within the
-/// backlog limit.
+/// Deletes a source's events that arrived before `cutoff`. Events that a subscription has yet to
+/// receive are kept up to the backlog limit.
 async fn delete_expired(
     run: &mut MaintenanceRun<'_>,
     retentions: &Retentions,
@@ -414,7 +420,7 @@ async fn delete_batch(
     source: &str,
     batch: &ExpiredBatch,
 ) -> Result<u64, Error> {
-    // Compaction must measure the partition again.
+    // Discard the measured size of the partition, so that compaction measures it again.
     connection
         .run(query!(statements::FORGET_USAGE { day: partition.day }))
         .await?;

@@ -14,14 +14,15 @@ use std::time::Duration;
 /// The key of the advisory lock: `hooks_mt` in ASCII. No other lock may use it.
 const ADVISORY_LOCK_KEY: i64 = 0x686f_6f6b_735f_6d74;
 
-/// How long to wait for a lock on the log. All later requests for the lock queue up behind ours and
-/// wait as long.
+/// How long to wait for a lock on the event log. It is short because other sessions that need the
+/// lock queue up behind maintenance, and have to wait just as long.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Maintenance is late after this many intervals without a complete run, so one blocked run is no
-/// alarm.
+/// Maintenance counts as late after this many intervals without a complete run, so that a single
+/// blocked run raises no alarm.
 const LATE_AFTER_INTERVALS: u32 = 3;
-/// With a short interval, this leaves time for a long run, an upgrade or a failover.
+/// Maintenance never counts as late sooner than this, which leaves time for a long run, an upgrade
+/// or a failover even if the interval is short.
 const MIN_LATE_AFTER: Duration = Duration::from_secs(600);
 
 /// The result of a run.
@@ -99,8 +100,8 @@ async fn run_locked(
 ) -> Result<MaintenanceReport, Error> {
     let mut run = MaintenanceRun::new(connection, settings);
     run.limit_statements(settings.statement_limit()).await?;
-    // Statistics mislead here: one dead receiver can own most deliveries, and expired rows have
-    // just been deleted.
+    // Make the planner use indexes, because its statistics are misleading here: one dead receiver
+    // can own most deliveries, and many rows have only just been deleted.
     connection.batch_execute("set enable_seqscan = off").await?;
 
     // This comes first, because ingest cannot store events without partitions.
@@ -137,7 +138,8 @@ async fn run_locked(
     Ok(report)
 }
 
-/// Reads the retentions that apply, and warns if the file and the services disagree.
+/// Reads the retentions that apply, and warns if this process's hooks.yaml disagrees with the
+/// values that the services have recorded.
 async fn read_retentions(run: &mut MaintenanceRun<'_>) -> Result<Retentions, Error> {
     let config = &run.settings.config;
     let retentions = Retentions::read(

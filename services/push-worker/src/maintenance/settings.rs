@@ -5,18 +5,19 @@ use hooks_push_api::retention::OnConflict;
 use std::time::Duration;
 use time::OffsetDateTime;
 
-/// The time for one step: a sixth of the default interval, so that a run with several slow steps
-/// ends before the next is due.
+/// The time limit for one step. It is a sixth of the default interval, so that even a run with
+/// several slow steps ends before the next run is due.
 const STEP_LIMIT: Duration = Duration::from_secs(600);
 
-/// The time for one `vacuum full`. The services wait two seconds for a lock, so a reader is delayed
-/// but does not fail.
+/// The time limit for one `vacuum full`. It is below the two seconds that the services wait for a
+/// lock, so a query on the partition is delayed but does not fail.
 const VACUUM_LIMIT: Duration = Duration::from_millis(1500);
 
 /// The settings of a run.
 #[derive(Debug, Clone)]
 pub struct MaintenanceSettings {
-    /// The file, whose retentions each run compares with those of the services.
+    /// The content of hooks.yaml. Each run compares its retentions with those that the services
+    /// have recorded.
     pub config: PushConfig,
     pub on_conflict: OnConflict,
     /// The base of the links in system events.

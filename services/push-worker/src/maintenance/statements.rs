@@ -1,9 +1,11 @@
-//! All SQL statements of maintenance. A test prepares each on the migrated database.
+//! The SQL statements of maintenance. A test prepares each of them on the migrated database.
 
 hooks_core::statements! {
-    /// Disables those of the subscriptions that must not skip events.
+    /// Disables each listed subscription that keeps an order and has `on_failure: stop`, because it
+    /// must not continue after losing events.
     pub KEEP_ORDER = "select hooks_relay.stop_ordered_subscription(id) from unnest($subscription_ids::text[]) id";
-    /// Records that a run has done all its work, and when the next one is late.
+    /// Records that a run has done all its work, and the time after which the next run counts as
+    /// late.
     pub RECORD_COMPLETE_RUN =
         "insert into hooks_relay.last_maintenance (completed_at, late_at, warnings)
          values (now(), now() + $late_after_seconds::float8 * interval '1 second', $warnings)
@@ -13,8 +15,8 @@ hooks_core::statements! {
 
     pub PAST_PARTITIONS = include_str!("store/past_partitions.sql");
     pub MEASURE_USAGE = include_str!("store/measure_usage.sql");
-    /// Forgets the measured size of a day, so that it is measured again. It deletes the row,
-    /// because that also works on a full disk.
+    /// Forgets the measured size of a day, so that it is measured again. It deletes the row instead
+    /// of updating it, because a delete also works on a full disk.
     pub FORGET_USAGE = "delete from hooks_relay.partition_usage where day = $day";
     pub RECORD_VACUUM_TIMEOUT =
         "update hooks_relay.partition_usage set timed_out_at = now() where day = $day";
@@ -23,8 +25,8 @@ hooks_core::statements! {
 
     pub ACCESS = include_str!("store/access.sql");
     pub DAYS_AHEAD = include_str!("store/days_ahead.sql");
-    /// Creates and attaches the partition of one UTC day; false if it existed. Locks the parent
-    /// table briefly.
+    /// Creates and attaches the partition of one UTC day. Returns false if it already existed.
+    /// Locks the parent table briefly.
     pub CREATE_PARTITION = "select hooks_relay.create_events_partition($day::date) as created";
     pub PARTITIONS = include_str!("store/partitions.sql");
 
@@ -72,8 +74,9 @@ hooks_core::statements! {
              select id from hooks_relay.deliveries
              where created_at < now() - $retention_seconds::float8 * interval '1 second'
                  and completed_at < now() - $retention_seconds::float8 * interval '1 second' limit 5000))";
-    /// Deletes subscriptions that operators deleted before the retention period, once they have no
-    /// deliveries left. Also deletes the records of backlogs that were cancelled before it.
+    /// Removes subscriptions that operators deleted longer ago than the retention period, once they
+    /// have no deliveries left. Also removes the records of backlogs that were cancelled that long
+    /// ago.
     pub PURGE_SUBSCRIPTIONS =
         "with expired_backlogs as (
              delete from hooks_relay.cancelled_backlogs
@@ -88,18 +91,19 @@ hooks_core::statements! {
     pub PURGE_TOKENS =
         "delete from hooks_relay.tokens
          where least(expires_at, revoked_at) < now() - interval '30 days'";
-    /// Deletes old replay requests, which connected listeners read within seconds. `replay_head`
-    /// stays, because it numbers them.
+    /// Deletes replay requests after an hour, since connected listeners read them within seconds.
+    /// `replay_head` stays, because it numbers new requests.
     pub PURGE_REPLAYS =
         "delete from hooks_relay.replay_requests where requested_at < now() - interval '1 hour'";
-    /// Deletes what `forward` has reported more than a day ago.
+    /// Deletes forward results after a day.
     pub PURGE_FORWARD_RESULTS =
         "delete from hooks_relay.forward_results where reported_at < now() - interval '1 day'";
     /// Deletes the rows that ended processes have left behind. A running process updates its row
     /// every ten seconds.
     ///
-    /// The last row of a service stays, because nothing else shows that it should run. Ingest
-    /// always should, and deleting its row records that it has vanished.
+    /// The newest row of each service stays, because it is the only record that the service is
+    /// meant to run. Ingest is the exception: it is always meant to run, and deleting its row fires
+    /// a trigger that records the process as vanished.
     pub PURGE_INSTANCES =
         "delete from hooks_relay.service_instances ended
          where seen_at < now() - interval '5 minutes' and (service = 'ingest' or exists (
@@ -115,22 +119,25 @@ hooks_core::statements! {
         "delete from hooks_relay.handshakes
          where id in (
              select id
-             from (select id, row_number() over (partition by source order by id desc) as place
+             from (select id, row_number() over (partition by source order by id desc) as recency
                  from hooks_relay.handshakes) ranked_handshake
-             where place > 20)";
+             where recency > 20)";
     /// Deletes the audit rows from before the retention period.
     pub PURGE_AUDIT =
         "delete from hooks_relay.audit where at < now() - $retention_seconds::float8 * interval '1 second'";
-    /// Clears the duplicate keys of erased events, once no `dedupe_window` reaches them.
+    /// Clears the deduplication keys of erased events, once the events are outside every
+    /// `dedupe_window`.
     pub CLEAR_ERASED_KEYS = "select hooks_relay.clear_erased_keys()";
-    /// Deletes rate limits of `hooks.system` events that have not been used for a day.
+    /// Deletes the rows that rate-limit `hooks.system` events, once they have been unused for a
+    /// day.
     pub PURGE_NOTICES =
         "delete from hooks_relay.system_notices
          where suppressed = 0 and announced_at < now() - interval '1 day'";
-    /// Deletes tests after an hour, because they contain responses.
+    /// Deletes operators' test requests after an hour, because they contain receivers' responses.
     pub PURGE_TESTS =
         "delete from hooks_relay.subscription_tests where requested_at < now() - interval '1 hour'";
-    /// Deletes incidents a day after their end. The lag reads the recent ones.
+    /// Deletes incidents a day after they have closed. They stay that long because `lag.sql` reads
+    /// recently closed incidents.
     pub PURGE_INCIDENTS =
         "delete from hooks_relay.incidents where closed_at < now() - interval '1 day'";
 }

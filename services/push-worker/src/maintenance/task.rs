@@ -1,5 +1,6 @@
-//! Runs maintenance in the background of a push-worker: at start, after a reload, and every
-//! `push.maintenance_every`. A worker without the role leaves it to the job.
+//! Runs maintenance in the background of a push-worker: at startup, after a reload, and every
+//! `push.maintenance_every`. A worker whose database role doesn't own the tables leaves maintenance
+//! to the separate process (`job.rs`).
 
 use super::error::Error;
 use super::report::MaintenanceReport;
@@ -18,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 /// The name of the condition in `/readyz`.
 pub const CONDITION: &str = "maintenance";
 
-/// The pause after a failure, and until the database is migrated.
+/// The pause after a failed run, for example while the database has not been migrated yet.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Where, how and how often maintenance runs. A reload replaces it.
@@ -50,8 +51,8 @@ impl Schedule {
         run_once(&connection, &self.settings).await
     }
 
-    /// Returns the pause after a run. It is short after a conflict, which usually means that the
-    /// services are just being reloaded.
+    /// Returns the pause after a run. It is short if hooks.yaml and the services disagreed about a
+    /// retention, because that usually means that the services are being reloaded.
     pub(super) fn pause_after(&self, report: &MaintenanceReport) -> Duration {
         if report.has_conflicts {
             self.retry_interval()

@@ -1,7 +1,10 @@
-//! Tracks the health of receivers and reports failures on `hooks.system`. This happens after
-//! attempts are recorded, in separate transactions, so nothing here may be needed to keep a
-//! promise: the schema counts a failure for its alert, and disables a subscription, together with
-//! the failure (`after_failure`).
+//! Tracks the health of receivers, and reports failed deliveries and disabled subscriptions as
+//! events on `hooks.system`.
+//!
+//! This runs in separate transactions after the attempts are recorded, so a crash can lose an
+//! update. Whatever must not be lost is done by the trigger `after_failure` instead, in the
+//! transaction that gives up a delivery: it counts the failure for the alert, and disables the
+//! subscription if the receiver is gone or order must be kept.
 
 use crate::attempt::config::LiveConfig;
 use crate::attempt::job::FinishedAttempt;
@@ -24,7 +27,7 @@ pub const DELIVERY_FAILED: &str = "delivery.failed";
 /// The type of the event about a subscription that the worker disabled.
 pub const SUBSCRIPTION_DISABLED: &str = "subscription.disabled";
 
-/// The shortest time between updates. Each locks cursor rows, for which claims then wait.
+/// The pause between updates, because each update locks cursor rows that claims need too.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(50);
 /// How often to check for failures that were counted but not reported yet.
 const REPORT_INTERVAL: Duration = Duration::from_secs(20);
@@ -54,14 +57,16 @@ impl HealthUpdate {
             return None;
         }
 
-        // An erasure reaches neither logs nor alerts, so only the delivery stores a script's
-        // message (invariant "erased events stay erased").
+        // A script's error message can quote the event, and an erasure cannot remove it from logs
+        // or alerts. So only the delivery stores that message (invariant
+        // "erased events stay erased").
         let error = if result.is_script_error {
             Some(format!("the script failed on delivery {}", claim.id))
         } else {
             result.error.clone()
         };
-        // A 410 may concern only its event, and has its own rule (`after_failure`).
+        // A 410 may concern only its event, so it does not count against the receiver's health. The
+        // trigger `after_failure` handles a series of them.
         let outcome = if result.outcome == Outcome::Gone || is_caused_by_event(attempt) {
             None
         } else {
@@ -87,7 +92,8 @@ impl HealthUpdate {
         })
     }
 
-    /// Creates the update for a delivery that failed without a request.
+    /// Creates the update for a delivery that was given up without a request, because its event had
+    /// expired or it had lost too many claims.
     pub fn unsent_failure(claim: &ClaimedDelivery, reason: FailureReason) -> Self {
         let details = json!({
             "delivery_id": claim.id,
@@ -125,17 +131,18 @@ fn failure_details(attempt: &FinishedAttempt, error: Option<&str>) -> Option<Val
     }))
 }
 
-/// Whether a delivery fails again after the receiver's recovery, although the receiver accepts
-/// others.
+/// Whether the event, and not the receiver, is to blame for this failure: the delivery got a new
+/// retry budget when the receiver recovered, and fails again although the receiver is healthy.
 ///
-/// If that counted as a new outage, each good event would cause another alert and give the delivery
-/// another cycle, without end.
+/// Such a failure must not count as a new outage. Otherwise the next successful event would end
+/// that outage, cause another alert and give the delivery yet another budget, without end.
 fn is_caused_by_event(attempt: &FinishedAttempt) -> bool {
     let claim = &attempt.claim;
     let result = &attempt.record.result;
 
     let was_restarted_by_recovery = claim.attempts > claim.retry_budget_used && !claim.replayed;
-    // With a known kind of network error, the event has not reached the handler.
+    // Most kinds of network error, such as a refused connection, mean that the handler never saw
+    // the event.
     let has_reached_handler = result.error_kind.is_none_or(ErrorKind::follows_request);
     let has_failed_in_handler = result.sent && !result.is_success() && has_reached_handler;
 
@@ -193,7 +200,7 @@ async fn apply(tracker: &HealthTracker, batch: Vec<HealthUpdate>) -> Result<(), 
     }
     drop(connection);
 
-    // Any failure may have disabled its subscription.
+    // Any failure may have disabled its subscription, which should be reported at once.
     let has_failure = batch
         .iter()
         .any(|update| update.outcome != Some(Outcome::Succeeded));
@@ -203,7 +210,8 @@ async fn apply(tracker: &HealthTracker, batch: Vec<HealthUpdate>) -> Result<(), 
     Ok(())
 }
 
-/// Stores the health of receivers, and sends the backlog of those whose outage has ended.
+/// Stores the health of receivers. If an outage has ended, makes the deliveries that it held up
+/// due.
 async fn update_health(
     tracker: &HealthTracker,
     connection: &Connection,
@@ -232,8 +240,8 @@ async fn update_health(
     Ok(())
 }
 
-/// Summarises the results for each subscription. Their order matters, because a success resets the
-/// failures.
+/// Summarises the updates of each subscription. The order of the updates matters, because a success
+/// resets the count of failures.
 fn health_by_subscription(batch: &[HealthUpdate]) -> Vec<(SubscriptionId, Health)> {
     let mut by_subscription: BTreeMap<&SubscriptionId, Health> = BTreeMap::new();
     for update in batch {
@@ -309,7 +317,7 @@ async fn report_failures(
         "deliveries failed"
     );
 
-    // A report about a failed alert would cause the next failure.
+    // Never raise an alert about a failed alert, because its delivery could fail too, and so on.
     if source == SYSTEM_SOURCE {
         return Ok(false);
     }
@@ -327,7 +335,8 @@ async fn report_failures(
     Ok(sequence.is_some())
 }
 
-/// Stores the reports that were only counted so far, if their rate limit allows that now.
+/// Stores events on `hooks.system` for the failures and disabled subscriptions that the database
+/// has counted but not reported yet, as far as the rate limit for such events allows.
 async fn report_suppressed(pool: &Pool, config: &LiveConfig) -> Result<(), StoreError> {
     let connection = pool.get().await?;
 

@@ -1,12 +1,12 @@
-//! The recorder. A single task stores all results that are ready in one transaction, and repeats.
-//! Results that arrive during a commit form the next batch. Each attempt is recorded as soon as it
-//! ends. Only the results of a busy script wait a moment for more.
+//! The recorder: a single task that stores the results of attempts. It writes all waiting results
+//! in one transaction, and the results that arrive meanwhile form the next batch.
 //!
 //! # Invariant: prompt recording
 //!
-//! An attempt is recorded when it ends, not when its batch ends, and with its own times. Only while
-//! other deliveries are queued for the same script can a result wait, for up to 20 ms, to be stored
-//! together with theirs.
+//! An attempt is recorded as soon as it ends, without waiting for the other attempts of its claim,
+//! and with its own start time and duration. The only exception is a subscription with more
+//! deliveries queued for its script: a result may then wait up to 20 ms, so that several results
+//! share a commit.
 
 use crate::attempt::job::{FinishedAttempt, JobReport, SkipReason};
 use crate::limits::script_queue::ScriptQueue;
@@ -31,11 +31,12 @@ use uuid::Uuid;
 
 /// The maximum number of results in one transaction.
 const MAX_BATCH: usize = 500;
-/// How long results wait for those of the next scripts. A small script runs about 30 times in it.
+/// How long results may wait for the results of further runs of their script. A small script runs
+/// about 30 times in this time.
 const SCRIPT_WAIT: Duration = Duration::from_millis(20);
 
-/// The readiness condition that results can be recorded. Otherwise the worker soon has no room for
-/// claims.
+/// The readiness condition that results can be recorded. An unrecorded result keeps its slot, so a
+/// worker that cannot record soon cannot claim either.
 const RESULTS: &str = "results";
 
 /// A batch of reports, grouped by the statement that stores them. Dropping it frees their slots.
@@ -46,7 +47,7 @@ struct GroupedReports {
     expired: Vec<ClaimedDelivery>,
     cancelled: Vec<ClaimedDelivery>,
     erased: Vec<ClaimedDelivery>,
-    /// The slots of the jobs without an attempt.
+    /// The slots of the skipped jobs. Each of the `attempts` holds its own slot.
     slots: Vec<Slot>,
 }
 
@@ -192,10 +193,10 @@ impl Recorder {
 
             match receipt {
                 None => self.log_dropped(attempt),
-                // The erasure has ended the claim, so the attempt changes nothing.
+                // Erasing the event has ended the claim, so the attempt changes nothing.
                 Some(receipt) if receipt.is_erased => {}
-                // A late attempt may end long after the response, so it says nothing about the
-                // receiver's current state.
+                // A late attempt may be recorded long after its response, so it says nothing about
+                // the receiver's current state.
                 Some(receipt) if !receipt.owner => self.log_late(attempt, &receipt),
                 Some(receipt) => {
                     self.log_owned(attempt, &receipt);
@@ -207,8 +208,9 @@ impl Recorder {
         health_updates
     }
 
-    /// Records a batch and retries until it succeeds. A value that cannot be stored affects only
-    /// its own attempt (invariant "failures are isolated").
+    /// Records a batch, and retries until that succeeds. If the database rejects a value, only the
+    /// attempt with that value is affected: it is recorded without its texts (invariant
+    /// "failures are isolated").
     async fn record(&mut self, attempts: &[FinishedAttempt]) -> Vec<Receipt> {
         let mut records: Vec<_> = attempts
             .iter()
@@ -226,7 +228,7 @@ impl Recorder {
                 .unwrap_or_default();
         }
 
-        // Record them one by one, to find the attempt with that value.
+        // Record the attempts one by one, to find the attempt with the rejected value.
         let mut receipts = Vec::new();
         for single_attempt in attempts.chunks(1) {
             receipts.extend(Box::pin(self.record(single_attempt)).await);
@@ -236,8 +238,8 @@ impl Recorder {
 
     /// Stores the `records` of `attempts`. Returns None if a value cannot be stored.
     ///
-    /// Retries after all other errors. This is safe after an interrupted commit, because the
-    /// statement finds results that it has recorded before.
+    /// Retries after all other errors. That is safe even if the failed commit took effect, because
+    /// the SQL recognises results that it has already recorded.
     async fn try_record(
         &mut self,
         records: &mut [AttemptRecord],
@@ -250,7 +252,7 @@ impl Recorder {
         loop {
             let connection = self.connection().await;
 
-            // Connecting lasts as long as an outage, so the ages are measured afterwards.
+            // Connecting can take as long as an outage lasts, so measure the ages only now.
             for (record, attempt) in records.iter_mut().zip(attempts) {
                 record.age = attempt.ended_at.elapsed();
             }
@@ -417,10 +419,11 @@ impl Recorder {
     }
 }
 
-/// Adds reports to a batch while that delays no request.
+/// Adds further reports to a batch, for as long as waiting for them delays no request.
 ///
-/// A script ends one delivery at a time, so each would get a commit of its own. Waiting is free
-/// while more deliveries are queued for the script than the batch has results.
+/// A script finishes deliveries one at a time, so each result would otherwise get its own commit.
+/// Waiting costs nothing while the script still has enough to do, which here means that more
+/// deliveries are queued for it than the batch has results.
 async fn collect_while_scripts_are_busy(
     batch: &mut Vec<JobReport>,
     reports: &mut mpsc::Receiver<JobReport>,

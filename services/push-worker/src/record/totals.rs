@@ -1,5 +1,5 @@
-//! Counts recorded attempts in memory, and adds them to the totals every few seconds (ADR 41).
-//! Recording never waits for this.
+//! Counts recorded attempts in memory, and every few seconds adds the counts to `attempt_totals`,
+//! the table behind the console's plots (ADR 41). The recorder never waits for these writes.
 
 use crate::attempt::job::FinishedAttempt;
 use crate::store::{self, Tally, TallyKey};
@@ -13,14 +13,16 @@ use tokio_util::sync::CancellationToken;
 
 /// How often counts are written. A killed worker loses the counts since its last write.
 const WRITE_INTERVAL: Duration = Duration::from_secs(3);
-/// How many times a stopping worker tries to write. A broken connection shows only when it is used.
+/// How many times a stopping worker tries to write. Once is not enough, because a broken connection
+/// is noticed only when it is used.
 const TRIES_AT_STOP: usize = 3;
 /// The most tallies in one statement, which keeps its locks short.
 const MAX_BATCH: usize = 1_000;
-/// The most tallies that wait while the totals cannot be written: about 30 MB.
+/// The most tallies to keep while the totals cannot be written, which is about 30 MB. Beyond that,
+/// the oldest are dropped.
 const MAX_TALLIES: usize = 100_000;
 
-/// The attempts that are not in the totals yet. Clones share them.
+/// Counts the attempts that are not in the totals yet. Clones share the same counts.
 #[derive(Debug, Clone, Default)]
 pub struct AttemptCounter(Arc<Mutex<BTreeMap<TallyKey, Tally>>>);
 
@@ -73,7 +75,8 @@ pub struct TotalsWriter {
     worker: String,
     /// The tallies that were taken from the counter, and that the database has not confirmed.
     unconfirmed: Vec<(TallyKey, Tally)>,
-    /// The number of the batch at the beginning of `unconfirmed`.
+    /// The number of the first batch in `unconfirmed`. The database uses it to recognise a batch
+    /// that is sent twice.
     batch_number: i64,
 }
 

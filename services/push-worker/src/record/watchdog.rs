@@ -1,5 +1,6 @@
-//! Raises the alert `evaluation.stopped` when no inspector evaluates problems (ADR 54). Every
-//! worker looks, and the database lets only one of them report.
+//! Raises the alert `evaluation.stopped` when no inspector has checked for problems for ten
+//! minutes, because most other alerts depend on those checks (ADR 54). Every worker watches for
+//! this, and the database lets only one of them raise the alert.
 
 use crate::attempt::config::LiveConfig;
 use crate::store;
@@ -8,7 +9,8 @@ use hooks_core::db::{Pool, StoreError, notify_or_log};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// How often to look. The database counts the time without an evaluation once a minute.
+/// How often to ask the database. Most calls change nothing, because the database updates the time
+/// without an evaluation only about once a minute.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Watches the evaluations until shutdown.

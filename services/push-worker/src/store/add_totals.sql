@@ -1,8 +1,11 @@
--- Adds a worker's batch of counts to the totals of attempts (ADR 41). Repeating it changes nothing.
+-- Adds a worker's batch of counts to `attempt_totals`, the table behind the console's plots
+-- (ADR 41). Batches are numbered, so sending the same batch again changes nothing.
 --
--- Locks the worker's row of `counted_batches`, then the totals. Claims and results lock neither.
+-- Locks the worker's row of `counted_batches`, and then the totals. Claiming and recording lock
+-- neither, so they never wait for this statement.
 with
--- Has a row unless the batch was added before. Waits for an interrupted call that still runs.
+-- Returns a row only if the batch has not been added before. If an earlier call with this batch is
+-- still running, this waits for its outcome.
 new_batch as (
     insert into hooks_relay.counted_batches as previous (worker, number, added_at)
     values ($worker, $number, now())
@@ -26,17 +29,18 @@ from unnest(
     succeeded, failed, unsent, seconds,
     first_received_at, last_received_at
 )
--- Each count goes to its subscription, its source and the relay.
+-- Each count is added to three totals: for its subscription, its source and the whole relay.
 cross join lateral (
     values (counted.source, counted.subscription_id), (counted.source, ''), ('', '')
 ) as subject (source, subscription_id)
--- The bars in the plots of an hour, a day and a week.
+-- The width of a bar, in minutes, in the plots of an hour, a day and a week.
 cross join (values (2), (60), (360)) as bar (minutes)
 cross join lateral to_timestamp(counted.unix_minute / bar.minutes * bar.minutes * 60)
     as period (starts_at)
 where exists (select from new_batch)
 group by subject.source, subject.subscription_id, bar.minutes, period.starts_at
--- All workers lock in this order, so they never deadlock. The rows that all need come last.
+-- All workers lock in this order, so they never deadlock. The relay's totals come last, because
+-- every worker needs those rows.
 order by subject.subscription_id desc, subject.source desc, bar.minutes, period.starts_at
 on conflict (source, subscription_id, minutes, starts_at) do update
 set succeeded = total.succeeded + excluded.succeeded,

@@ -1,10 +1,17 @@
--- Passes on the turn of each ordering key in `changed_keys` (invariant
--- "one request per key"). A delivery has the turn if it has a due time. A delivery that loses the
--- turn marks its key as changed again. Returns the number of replaced deliveries for each
--- subscription that has any (invariant "the newest event wins").
+-- Advances each ordering key in `changed_keys`, so that its earliest unfinished delivery becomes
+-- the head of the key (invariant "one request per key"). The head is the only delivery of a key
+-- that has a due time (`next_attempt_at`).
 --
--- This transaction must have locked the subscriptions' cursor rows in an earlier statement, so that
--- this one sees all their deliveries. Locks deliveries in the same order as the recorders.
+-- If the wrong delivery is the head, this statement only removes its due time. A trigger then marks
+-- the key as changed again, so that the next run chooses the new head.
+--
+-- With `debounce`, the newest delivery of a key also replaces older ones (invariant
+-- "the newest event wins"). Returns the number of replaced deliveries for each subscription that
+-- has any.
+--
+-- The transaction must have locked the subscriptions' cursor rows in an earlier statement, so that
+-- this statement sees all their deliveries. To prevent deadlocks, it locks deliveries in the same
+-- order as the statements that record results.
 with
 -- Removes the changed keys of the subscriptions.
 removed as (
@@ -15,7 +22,8 @@ removed as (
     returning subscription_id, key_hash
 ),
 
--- For each key: how many deliveries its newest has replaced, and which gets or loses the turn.
+-- For each key: how many deliveries its newest delivery has replaced, and which delivery must
+-- become the head or stop being the head.
 key_changes as materialized (
     select changed_key.subscription_id,
         case
@@ -24,8 +32,8 @@ key_changes as materialized (
             then hooks_relay.replace_by_newest(changed_key.key_hash)
             else 0
         end as replaced,
-        -- If none has the turn, the earliest gets it. If a pending one has it while an earlier
-        -- event waits, it loses the turn.
+        -- If the key has no head, its earliest delivery becomes the head. If the head is pending
+        -- while an earlier event waits behind it, it stops being the head.
         case
             when queue.is_waiting[1]
                 or queue.states[1] = 'pending' and queue.sequences[2] < queue.sequences[1]
@@ -39,15 +47,15 @@ key_changes as materialized (
             select id, state, sequence, next_attempt_at
             from hooks_relay.deliveries
             where key_hash = changed_key.key_hash and completed_at is null
-            -- The delivery with the turn comes first, then the others in the order of the log.
+            -- The head comes first, followed by the others in the order of the log.
             order by case when next_attempt_at is null then sequence else 0 end
             limit 2
         ) first_two
     ) queue
 ),
 
--- Gives each of those a due time, or removes the one that it has. Replacing marks the key as
--- changed, so the next pass decides about that key.
+-- Gives each new head a due time, and removes the due time of each former head. Skips keys in which
+-- deliveries were replaced: replacing marks the key as changed, so the next run handles it.
 changed_deliveries as (
     update hooks_relay.deliveries
     set next_attempt_at = case

@@ -1,8 +1,9 @@
 -- Cancels deliveries whose events were erased, if the row still has the token (invariants
 -- "the token decides ownership" and "erased events stay erased"). Locks only these deliveries.
 --
--- An erasure cancels all deliveries that exist, but a filter may create one afterwards from an
--- event that it read before.
+-- The erasure itself cancels the deliveries that exist at that time. This statement is still needed
+-- because the filter task may have read the event before the erasure, and create a delivery for it
+-- afterwards.
 update hooks_relay.deliveries delivery
 set state = 'cancelled',
     erased = true,

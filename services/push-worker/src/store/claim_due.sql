@@ -1,6 +1,6 @@
--- Claims due deliveries up to the plan's ceilings: first retries and claims that were lost once,
--- then first attempts. Skips locked deliveries. The transaction must have locked the cursors
--- (lock.sql).
+-- Claims due deliveries, up to the limits that the worker has planned for each subscription.
+-- Retries and deliveries that have lost one claim come first, followed by first attempts. Skips
+-- locked deliveries. The transaction must have locked the cursor rows (lock.sql).
 with
 -- Locks the deliveries to claim. There is one row for each subscription, with an array of ids.
 due as materialized (
@@ -14,7 +14,8 @@ due as materialized (
     cross join lateral (
         select array(
             select retry.id
-            -- No index has only the retries, so this looks among all that are due first.
+            -- No index contains only the retries, so look for them among the earliest due
+            -- deliveries. `lookahead` allows for first attempts in between.
             from (
                 select id, state, hooks_relay.retry_budget_used(delivery) as budget_used
                 from hooks_relay.deliveries delivery
@@ -28,7 +29,8 @@ due as materialized (
                 select id from hooks_relay.deliveries
                 where id = earliest.id
                     and (earliest.state = 'processing' or earliest.budget_used > 0)
-                    -- The owner of an expired lease may have recorded its result meanwhile.
+                    -- Check again under the lock, because the owner of an expired lease may have
+                    -- recorded its result in the meantime.
                     and completed_at is null
                     and coalesce(claim_expires_at, next_attempt_at) <= statement_timestamp()
                 for update skip locked
@@ -52,7 +54,8 @@ due as materialized (
     where exists (select from hooks_relay.claim_protocol where version <= $protocol)
 ),
 
--- Notes that each subscription was served, and charges its rate limit.
+-- Updates the cursor row of each subscription that gets a delivery: notes the time of the claim,
+-- and deducts the claimed deliveries from the rate limit.
 charged as (
     update hooks_relay.subscription_cursors cursor_row
     set last_claimed_at = statement_timestamp(),

@@ -1,15 +1,17 @@
--- Claims the oldest open delivery of each ordered subscription, if it is due and no other is in
--- flight. The transaction must have locked the cursors (lock.sql).
+-- Claims the oldest unfinished delivery of each ordered subscription, if that delivery is due and
+-- no other is in flight. The transaction must have locked the cursor rows (lock.sql).
 --
--- This rule is here and not in the plan, because the previous result is often recorded between the
--- claim's two round trips. Waiting for the next claim cost 23 % with a database 2 ms away.
+-- This statement checks those conditions itself, instead of the worker's plan, because the previous
+-- result is often recorded between the claim's two round trips. The plan would miss that result and
+-- wait for the next claim, which cost 23 % of the throughput with a database 2 ms away (ADR 62).
 with
 due as materialized (
     select plan.*, oldest.id
     from unnest($subscription_ids::text[], $tokens::uuid[], $rates_left::real[])
         as plan (subscription_id, token, rate_left)
     cross join lateral (
-        -- It is locked by its id, because a search with `skip locked` would take the next one.
+        -- Find the oldest delivery first, and then lock it by its id. A search with `skip locked`
+        -- would take the second oldest if the oldest is locked.
         select id from hooks_relay.deliveries
         where id = (select id from hooks_relay.oldest_open_delivery(plan.subscription_id))
             and completed_at is null and lost_claims = 0
@@ -25,7 +27,8 @@ due as materialized (
             limit 1) is null
 ),
 
--- Notes that each subscription was served, and charges its rate limit.
+-- Updates the cursor row of each subscription that gets a delivery: notes the time of the claim,
+-- and deducts one request from the rate limit.
 charged as (
     update hooks_relay.subscription_cursors cursor_row
     set last_claimed_at = statement_timestamp(),

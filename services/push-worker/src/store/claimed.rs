@@ -1,4 +1,4 @@
-//! The row that a claim returns, and that every later step refers to.
+//! A claimed delivery, as the claim returns it and as all later steps refer to it.
 //!
 //! # Invariant: consistent states
 //!
@@ -26,10 +26,10 @@ pub struct ClaimedDelivery {
     pub source: String,
     pub sequence: i64,
     pub received_at: OffsetDateTime,
-    /// The number of earlier attempts, in all cycles.
+    /// The number of all earlier attempts. Unlike `retry_budget_used`, it is never reset.
     pub attempts: i32,
-    /// How much of its retry schedule it has used up: the attempts of the current cycle, and the
-    /// failures that sent no request.
+    /// How much of its retry schedule the delivery has used up: its attempts and unsent failures
+    /// since it was last queued.
     pub retry_budget_used: i32,
     /// Proves that this worker owns the delivery (invariant "the token decides ownership").
     #[from_row(rename = "claim_token")]
@@ -48,7 +48,9 @@ impl ClaimedDelivery {
         }
     }
 
-    /// Whether this claim was made alone.
+    /// Whether the delivery was claimed alone. A worker holds only one such delivery at a time,
+    /// because after two lost claims in a row, its event may be what kills workers (invariant
+    /// "lost claims are bounded").
     pub fn is_alone(&self) -> bool {
         self.lost_claims > 1
     }

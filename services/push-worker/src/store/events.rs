@@ -8,12 +8,13 @@ use hooks_core::timing::day::Day;
 use hooks_core::{params, query};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// An event, perhaps without its body.
+/// A loaded event. Its body is left out if it is large.
 #[derive(Debug, Clone, FromRow)]
 pub struct FetchedEvent {
     #[from_row(flatten)]
     pub event: Event,
-    /// The renewable scheme that the request has passed.
+    /// The id of the signature scheme that verified the event, if the worker can renew that
+    /// scheme's signatures (ADR 20).
     pub verified_scheme: Option<i64>,
     /// The size of the body if it is too large and must be loaded separately.
     #[from_row(rename = "missing")]
@@ -58,7 +59,7 @@ pub async fn fetch_events(
     rows.iter().map(FetchedEvent::try_from_row).collect()
 }
 
-/// Returns those of the events that were erased.
+/// Returns which of the given events have been erased.
 pub async fn find_erased(
     connection: &Connection,
     events: &[EventKey],

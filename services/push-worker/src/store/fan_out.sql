@@ -1,12 +1,14 @@
--- Creates deliveries for the next events after each cursor, already claimed and up to the plan's
--- ceilings, and moves the cursors. The rest of a backlog stays in the log. The transaction must
--- have locked the cursors (lock.sql).
+-- Creates deliveries for the next events after each subscription's cursor, and moves the cursor.
+-- The deliveries are created already claimed, and only as many as the worker has planned to start,
+-- so the rest of a backlog stays in the log. The transaction must have locked the cursor rows
+-- (lock.sql).
 --
--- Reads one UTC day. Its start and end are passed as values, so that the server neither plans nor
--- locks other partitions.
+-- Reads the events of one UTC day. The day's start and end are passed as values, so that the server
+-- neither plans for nor locks other partitions.
 with
--- One row for each subscription, with arrays of its next events. Sequences have gaps, so this reads
--- the events that exist. It skips erased ones (invariant "erased events stay erased").
+-- One row for each subscription, with arrays of its next events. The events must be read instead of
+-- counted from the cursor, because sequences have gaps and erased events are skipped (invariant
+-- "erased events stay erased").
 batch as materialized (
     select plan.*, next_events.sequences, next_events.times, next_events.count
     from unnest(
@@ -25,12 +27,13 @@ batch as materialized (
         ) event
     ) next_events
     where exists (select from hooks_relay.claim_protocol where version <= $protocol)
-        -- An ordered subscription needs its open deliveries to have ended (see claim_oldest.sql).
+        -- An ordered subscription gets a new delivery only when all earlier deliveries have
+        -- finished (see claim_oldest.sql).
         and (not plan.ordered
             or (select id from hooks_relay.oldest_open_delivery(plan.subscription_id)) is null)
 ),
 
--- Moves each cursor to the last of these events, and charges the subscription's rate limit.
+-- Moves each cursor to the last of these events, and deducts the events from the rate limit.
 charged as (
     update hooks_relay.subscription_cursors cursor_row
     set cursor = greatest(batch.cursor, coalesce(
@@ -38,8 +41,8 @@ charged as (
             -- If the day has no more events, the cursor moves to just before the next day.
             (select min(first_sequence) - 1 from hooks_relay.event_days
              where source = batch.source and day > $day::date and first_sequence > batch.cursor),
-            -- Without a next day, it moves to the head. This skips no event, because a snapshot
-            -- that shows a head also shows all events up to it.
+            -- Without a next day, it moves to the source's head. That skips no event, because a
+            -- snapshot that shows a head also shows all events up to that head.
             (select last_sequence from hooks_relay.source_heads where source = batch.source))),
         last_claimed_at = statement_timestamp(),
         last_new_at = clock_timestamp(),
@@ -50,8 +53,9 @@ charged as (
     where cursor_row.subscription_id = batch.subscription_id
 )
 
--- All leases of a transaction end at the same time, so that they share one entry of the index
--- `deliveries_due`, and claims skip few dead entries.
+-- The leases count from `now()`, so all leases of a transaction end at the same time. They then
+-- share one entry in the index `deliveries_due`, which leaves fewer dead entries for later claims
+-- to skip.
 insert into hooks_relay.deliveries as delivery (
     id, subscription_id, source, sequence, received_at, state, next_attempt_at,
     claim_token, claim_expires_at, claimed_by)

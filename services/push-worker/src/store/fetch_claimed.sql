@@ -1,8 +1,9 @@
--- Loads the events of one day whose deliveries a claim has just taken, each event once. Returns the
--- same columns as fetch_events.sql.
+-- Loads the events for the deliveries that a claim has just taken, if they arrived on the given
+-- day. Returns each event once, with the same columns as fetch_events.sql.
 --
--- The worker sends this together with the claim, so it cannot name the events. The end of the lease
--- identifies the deliveries. Like the claim, it counts from the start of that transaction.
+-- The worker sends this statement in the same round trip as the claim, so it does not know yet
+-- which deliveries it will get. The statement finds them by the end of their lease instead, which
+-- is the start of the claim's transaction plus the length of the lease.
 select event.source, event.sequence, event.received_at, event.event_id, event.provider_id,
     event.event_type, event.provider_timestamp, event.method, event.target, event.headers,
     event.exact, event.remote_addr, event.body_sha256, event.verified_scheme,
@@ -12,7 +13,7 @@ select event.source, event.sequence, event.received_at, event.event_id, event.pr
         when octet_length(event.body) > $max_body_bytes then octet_length(event.body)
     end as missing
 from (
-    -- Merges consecutive events, which one index search then finds.
+    -- Merges consecutive sequences into ranges, because one index search finds a whole range.
     select claimed.source,
         unnest(range_agg(int8range(claimed.sequence, claimed.sequence + 1))) as sequences
     from unnest($subscription_ids::text[]) as requested (subscription_id)

@@ -1,5 +1,5 @@
--- Loads runs of consecutive events of one day. Omits a large body, which each attempt loads itself,
--- and returns its size as `missing`.
+-- Loads ranges of consecutive events that arrived on one day. A large body is left out, because
+-- each attempt loads it separately, and the column `missing` then has its size.
 select event.source, event.sequence, event.received_at, event.event_id, event.provider_id,
     event.event_type, event.provider_timestamp, event.method, event.target, event.headers,
     event.exact, event.remote_addr, event.body_sha256, event.verified_scheme,

@@ -1,4 +1,5 @@
-//! Finds new events for subscriptions with a filter, and moves their cursors.
+//! The SQL of the filter task (`claim/filtering/`). It reads new events for subscriptions with a
+//! filter or an ordering key, creates the deliveries of matching events, and moves the cursors.
 
 use super::{
     Error, FILTERED, FILTERS, HAS_FILTERS, NEXT_DAY, NEXT_EVENTS, PASS_EVENTS, column, new_ids,
@@ -21,13 +22,13 @@ pub struct FilteredSubscription {
     pub id: SubscriptionId,
     pub source: String,
     pub cursor: i64,
-    /// Identifies the filter. Different after every change.
+    /// Identifies the current filter and key. Every change to them produces a new id.
     pub filter_id: Uuid,
     /// The sequence of the source's newest event.
     pub newest: i64,
-    /// Whether it has too many untried deliveries to get more.
+    /// Whether so many deliveries wait for their first attempt that no more should be created.
     pub is_full: bool,
-    /// Changes when the log may have lost events.
+    /// Changes whenever the log may have lost events, as after a failover.
     pub log_version: i64,
 }
 
@@ -48,7 +49,7 @@ pub async fn filtered(
     connection.poll_list(query).await
 }
 
-/// Whether any subscription has a filter.
+/// Whether any subscription has a filter or an ordering key.
 pub async fn has_filters(connection: &Connection) -> Result<bool, Error> {
     Ok(connection.row(query!(HAS_FILTERS)).await?.is_some())
 }
@@ -87,6 +88,7 @@ pub struct Page {
     pub after: i64,
     pub last: i64,
     pub events: Vec<Candidate>,
+    /// An index of the values in `events`, with which a filter skips events that cannot match.
     pub index: Index,
 }
 
@@ -106,14 +108,15 @@ impl Page {
     }
 }
 
-/// How many events to read at once, and the size of their bodies.
+/// The limits of a page: the number of events, and the total size of their bodies.
 #[derive(Debug, Clone, Copy)]
 pub struct PageLimit {
     pub events: i64,
     pub bytes: i64,
 }
 
-/// Reads the events after a sequence. `newest` is the newest event of the source, read earlier.
+/// Reads the next page of events after the sequence `after`. A page never spans two days. `newest`
+/// is the sequence of the source's newest event, which must have been read before this call.
 pub async fn next_events(
     connection: &Connection,
     source: &str,
@@ -154,7 +157,8 @@ pub async fn next_events(
         };
         let event = Candidate::read(row, body)?;
 
-        // Count again, because the statement knows only the size of a body before decompression.
+        // Apply the size limit again, because the statement saw only the compressed size of a
+        // compressed body.
         page_bytes += event.document.body_bytes() as i64;
         events.push(event);
         if page_bytes >= limit.bytes {
@@ -162,14 +166,16 @@ pub async fn next_events(
         }
     }
 
-    // Sequences have gaps, so the last page of a day extends to the end of the day's range.
+    // Sequences have gaps, so a day's last event can lie before the day's last sequence. Extend the
+    // day's last page over that gap, so that cursors move past it.
     if is_end_of_day(&rows, events.len(), limit) {
         last = last.max(last_of_day.unwrap_or(newest));
     }
     Ok(Page::new(after, last, events))
 }
 
-/// Returns the body in a row, or loads it if it was too large. Returns None if it is gone by then.
+/// Returns the event's body from the row, or loads it separately if it was too large for the row.
+/// Returns None if the event has been erased or deleted in the meantime.
 async fn whole_body(
     connection: &Connection,
     row: &Row,
@@ -188,7 +194,7 @@ async fn whole_body(
     }
 }
 
-/// Whether a page with `page_length` events has all that were left of its day.
+/// Whether a page with `page_length` events contains all the remaining events of its day.
 fn is_end_of_day(rows: &[Row], page_length: usize, limit: PageLimit) -> bool {
     let Some(row) = rows.last() else {
         return true;
@@ -233,11 +239,11 @@ pub struct MatchingEvent {
 pub struct CursorMove<'a> {
     pub subscription: &'a SubscriptionId,
     pub filter_id: Uuid,
-    /// Its cursor when the worker began.
+    /// The cursor from which the worker started to apply the filter.
     pub began: i64,
     /// The sequence up to which the worker has applied the filter.
     pub reached: i64,
-    /// Whether that is the newest event of the source.
+    /// Whether the filter has reached the newest event of the source.
     pub is_newest: bool,
     pub matching: &'a [MatchingEvent],
 }
@@ -249,16 +255,16 @@ pub struct MovedCursor {
     pub id: SubscriptionId,
     pub name: String,
     pub cursor: i64,
-    /// Whether some matching events did not fit.
+    /// Whether the cursor stopped early, because the subscription had no room for all the matches.
     pub is_full: bool,
     /// How many deliveries the new ones have replaced (invariant "the newest event wins"). None
     /// without `debounce`.
     pub replaced: Option<i64>,
 }
 
-/// Creates the deliveries of matching events and moves the cursors. Omits subscriptions whose
-/// cursor was locked, or whose cursor, filter or state has changed, and all if the log no longer
-/// has the `log_version` from which the events were read.
+/// Creates the deliveries of matching events, and returns the cursors that it has moved. Skips a
+/// subscription if its cursor row is locked, or if its cursor, filter or state has changed. Skips
+/// all subscriptions if the log no longer has the `log_version` from which the events were read.
 pub async fn pass_events(
     connection: &Connection,
     protocol: i32,

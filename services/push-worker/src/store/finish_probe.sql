@@ -1,8 +1,9 @@
--- Stores the result of a probe. If the receiver is back, the oldest pending delivery becomes due.
--- Both that delivery and the next probe wait for `Retry-After`. Locks the cursor row, and then the
+-- Stores the result of a probe, which checks whether an unreachable receiver is back. If the
+-- receiver is back, the oldest pending delivery is retried early. If the response had
+-- `Retry-After`, both that retry and the next probe wait for it. Locks the cursor row, and then the
 -- delivery.
 with
--- Schedules the next probe, if the lease of this one is still current.
+-- Schedules the next probe, unless this probe's lease has been replaced in the meantime.
 finished_probe as (
     update hooks_relay.subscription_cursors
     set probe_failed = $has_failed,
@@ -16,8 +17,8 @@ finished_probe as (
 
 update hooks_relay.deliveries delivery
 set next_attempt_at = now() + make_interval(secs => $retry_after_seconds),
-    -- The early attempt is an extra one. Otherwise a receiver that comes and goes would use up the
-    -- schedule in minutes.
+    -- Refund one attempt, so that the early retry is free. Otherwise a receiver that comes and goes
+    -- would use up the retry schedule in minutes.
     cycle_attempts = greatest(delivery.cycle_attempts - 1, 0)
 where $is_receiver_back
     and exists (select from finished_probe)
@@ -26,7 +27,8 @@ where $is_receiver_back
         where subscription_id = $subscription_id and state = 'pending'
         order by received_at, sequence
         limit 1)
-    -- This means `state = 'pending'`, which could select an index of all pending deliveries.
+    -- This means `state = 'pending'`. Written that way, it could make PostgreSQL search an index of
+    -- all pending deliveries instead of looking up the id.
     and delivery.claim_token is null and delivery.completed_at is null
     and delivery.due_reason <> 'retry_after'
     and delivery.next_attempt_at > now() + make_interval(secs => $retry_after_seconds)

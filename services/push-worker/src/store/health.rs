@@ -1,4 +1,5 @@
-//! Stores the health and the windows of receivers, and reports that no inspector evaluates them.
+//! Stores the health of receivers and the windows of subscriptions. Also raises the alert that no
+//! inspector is checking for problems.
 
 use super::{
     DISABLE, Error, FAILING, REPORT_INCIDENTS, SAVE_WINDOWS, UPDATE_HEALTH, column, lock_cursors,
@@ -12,12 +13,12 @@ use hooks_push_api::backlog::Outage;
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
-/// What a batch of tries says about a receiver.
+/// What a batch of results says about a receiver.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Health {
     /// Whether any attempt succeeded.
     pub succeeded: bool,
-    /// The number of failed tries after the last success.
+    /// The number of failures after the last success, including unsent failures.
     pub failures: i32,
     pub last: LastFailure,
 }
@@ -27,7 +28,7 @@ pub struct Health {
 pub struct LastFailure {
     pub status: Option<u16>,
     pub error: Option<String>,
-    /// Whether the receiver is to be probed.
+    /// Whether the receiver seems to be unreachable, so that workers should probe it.
     pub is_down: bool,
     pub retry_after: Option<Duration>,
 }
@@ -83,7 +84,8 @@ pub async fn update_health(
     .await
 }
 
-/// Writes windows. Returns the subscriptions whose version still matched.
+/// Writes the windows whose stored version is unchanged, and returns the ids of their
+/// subscriptions.
 pub async fn save_windows(
     connection: &Connection,
     changes: &[&WindowChange],
@@ -121,7 +123,7 @@ fn seconds_until(end: Instant) -> f64 {
     end.saturating_duration_since(Instant::now()).as_secs_f64()
 }
 
-/// A subscription whose recent tries have all failed.
+/// A subscription that has had only failures recently.
 #[derive(Debug, FromRow)]
 pub struct FailingSubscription {
     pub name: String,
@@ -136,7 +138,8 @@ pub async fn list_longest_failing(
     connection.list(query!(FAILING)).await
 }
 
-/// Stores the alert `evaluation.stopped` if it is due. Returns whether it was.
+/// Stores the alert `evaluation.stopped` if no inspector has checked for problems for ten minutes,
+/// and the alert has not been raised yet. Returns true if it stored the alert.
 pub async fn report_stopped_evaluation(
     connection: &Connection,
     public_url: Option<&str>,

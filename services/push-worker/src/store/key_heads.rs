@@ -1,20 +1,22 @@
-//! Passes the turns of ordering keys, at the start of a claim's second round trip.
+//! Advances ordering keys, which means choosing the delivery of each key that may be sent next.
+//! This happens at the start of a claim's second round trip.
 //!
 //! # Invariant: one request per key
 //!
-//! Of the unfinished deliveries of an ordering key (ADR 37), at most one has a due time: the code
-//! says that it has the key's **turn**. The others are `pending` without a due time, and count
-//! towards no limit. If none has the turn, a row in `changed_keys` tells the next claim to assign
-//! it. The turn is assigned only under the cursor's lock, and only to the earliest unfinished
-//! event.
+//! Of the unfinished deliveries of an ordering key (ADR 37), at most one has a due time: the **head
+//! of the key**. The others wait behind it. They are `pending` without a due time, and count
+//! towards no limit. If a key has no head, a row in `changed_keys` tells the next claim to choose
+//! one. A head is chosen only under the lock on the cursor row, and it is always the key's earliest
+//! unfinished event.
 //!
 //! # Invariant: the newest event wins
 //!
-//! With `debounce` (ADR 51), a delivery waits for its period. A newer event with the same key
-//! replaces a pending delivery. The new delivery inherits the old one's `Retry-After`, count of
-//! failures and, if it is earlier, due time. A delivery is replaced only under the cursor's lock,
-//! and only by a newer one, so the newest of a key is never dropped. Replays do not wait, replace
-//! nothing and are not replaced.
+//! With `debounce` (ADR 51), a new delivery waits for the debounce period before it is sent. A
+//! newer event with the same key replaces a pending delivery. The new delivery inherits the old
+//! delivery's `Retry-After` and count of failures, and also its due time if that is earlier. A
+//! delivery is replaced only under the lock on the cursor row, and only by a newer delivery, so the
+//! newest event of a key is never dropped. Replays do not wait, replace nothing and are not
+//! replaced.
 
 use super::lock::LockedSubscription;
 use super::{ADVANCE_KEYS, Error, read_rows};
@@ -22,8 +24,8 @@ use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::query;
 
-/// How many deliveries of a subscription were replaced while its turns were passed (invariant
-/// "the newest event wins").
+/// How many deliveries of a subscription were replaced by newer ones while its keys were advanced
+/// (invariant "the newest event wins").
 #[derive(Debug, FromRow)]
 pub struct Replacements {
     pub subscription_id: SubscriptionId,
@@ -45,8 +47,8 @@ impl KeyAdvance {
         connection: &Connection,
         locked: &[LockedSubscription],
     ) -> Result<Option<Self>, Error> {
-        // This includes those for which no changed key was measured, because results change keys
-        // without the lock.
+        // Include subscriptions that had no changed keys when they were measured. Recording a
+        // result can change a key at any time, because it does not need the lock on the cursor row.
         let subscription_ids: Vec<SubscriptionId> = locked
             .iter()
             .filter(|subscription| subscription.has_key)
@@ -68,8 +70,8 @@ impl KeyAdvance {
         }))
     }
 
-    /// Gives the turn to the next delivery of each ordering key in `changed_keys` (invariant
-    /// "one request per key"). Sends everything when it is first polled.
+    /// Advances each ordering key in `changed_keys` (invariant "one request per key"). The future
+    /// sends its statements when it is first polled, so the caller can pipeline others behind them.
     pub async fn run(
         &self,
         connection: &Connection,
@@ -81,8 +83,9 @@ impl KeyAdvance {
             debounced_ids: self.debounced_ids,
         });
 
-        // If the first pass takes a turn away, the second gives it to another delivery. Asking
-        // whether it is needed would cost more than running it.
+        // Run the statement twice: if the first run removes the head of a key, the second run
+        // chooses the new head. Checking whether the second run is needed would cost more than
+        // running it.
         let (first, second) = tokio::join!(
             biased;
             connection.rows(query),

@@ -1,6 +1,6 @@
--- Measures the lag of active subscriptions, for the metrics. Returns at most 100, because each name
--- becomes a time series: first those that are lagging, then those with the oldest events. Every row
--- also has the sums over all subscriptions.
+-- Measures the lag of active subscriptions, for the metrics. Returns at most 100 subscriptions,
+-- because each name becomes a time series. Lagging subscriptions come first, followed by those with
+-- the oldest waiting events. Every row also has the sums over all subscriptions.
 select (select name from hooks_relay.subscriptions where id = subscription_id),
     events, limited_by,
     greatest(0, extract(epoch from now() - oldest_at))::bigint as seconds,
@@ -11,7 +11,7 @@ from (
         (sum(claimable) over ())::bigint as all_claimable
     from (
         select subscription_id, oldest_at, lagging_since, limited_by, claimable,
-            -- A delivery that only waits for its period is pending, but no lag.
+            -- A delivery that only waits for its `debounce` period does not count as lag.
             case
                 when subscription_id in (select hooks_relay.debounced_subscriptions()) then
                     behind + (select count(*) from hooks_relay.overdue_deliveries(subscription_id))

@@ -1,4 +1,5 @@
-//! The first round trip of a claim: locks subscriptions that have work, and measures them.
+//! The first round trip of a claim. It locks the cursor rows of subscriptions that have work, and
+//! *measures* those subscriptions: it reads the facts from which the claim is planned.
 
 use super::{Error, LOCK, MEASURE};
 use crate::work::window::{Baseline, Window};
@@ -10,8 +11,8 @@ use hooks_push_api::WindowReason;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
-/// A day is longer than any pause or baseline. The limit keeps a wrong value from overflowing the
-/// clock.
+/// The limit for durations from the database, which keeps a wrong value from overflowing an
+/// `Instant`. No real pause or baseline lasts as long as a day.
 const MAX_STORED_SECONDS: f64 = 86_400.0;
 
 /// The subscriptions that a claim looks at.
@@ -19,7 +20,7 @@ const MAX_STORED_SECONDS: f64 = 86_400.0;
 pub struct LockRequest<'a> {
     /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
     pub protocol: i32,
-    /// Each source stands for all its subscriptions without a filter.
+    /// The claim looks at every subscription of these sources that has neither a filter nor a key.
     pub sources: &'a [String],
     pub subscriptions: &'a [SubscriptionId],
     /// The subscriptions to leave out, even if they or their sources are requested.
@@ -35,10 +36,11 @@ pub struct LockRequest<'a> {
 /// How many deliveries of a subscription are read at most to measure it.
 #[derive(Debug, Clone, Copy)]
 pub struct SearchLimits {
-    /// For the retries and the first attempts that are due.
+    /// The limit for counting due retries and due first attempts.
     pub due: i32,
-    /// The search for waiting retries ends after it has found this many, or has read `waiting`.
+    /// Counting the deliveries that wait for a retry stops at this number.
     pub waiting_retries: i32,
+    /// How many open deliveries to read at most while counting `waiting_retries`.
     pub waiting: i32,
 }
 
@@ -46,17 +48,18 @@ pub struct SearchLimits {
 #[derive(Debug, Default)]
 pub struct Selection {
     pub locked: Vec<LockedSubscription>,
-    /// Those beyond the limit, and those that somebody else has locked.
+    /// The subscriptions that exceeded the limit, or that another transaction had locked.
     pub skipped: Vec<SubscriptionId>,
 }
 
-/// The facts about a subscription, measured after the claim has locked its cursor. While it holds
-/// that lock, nobody else can claim a delivery. All times are from the database's clock.
+/// The facts about a subscription, read after the claim has locked its cursor row. While the claim
+/// holds that lock, nobody else can claim the subscription's deliveries. All times are from the
+/// database's clock.
 #[derive(Debug, Clone, FromRow)]
 pub struct LockedSubscription {
     pub id: SubscriptionId,
     pub source: String,
-    /// Changes with its settings, its secrets and its source.
+    /// Changes whenever the subscription's settings, secrets or source change.
     pub version: String,
     /// The start of the claim's transaction, from which its leases count.
     pub began_at: OffsetDateTime,
@@ -65,7 +68,7 @@ pub struct LockedSubscription {
     /// A time after the lock was taken. It is the same for all subscriptions of a claim.
     pub measured_at: OffsetDateTime,
 
-    // Its settings.
+    // Settings.
     pub max_in_flight: i32,
     /// The rate limit, in requests per second.
     pub rate: Option<f32>,
@@ -75,7 +78,7 @@ pub struct LockedSubscription {
     pub is_debounced: bool,
     pub has_script: bool,
 
-    // Its window (ADR 21).
+    // The window (ADR 21).
     pub window_size: i32,
     pub window_reason: Option<WindowReason>,
     pub window_version: i64,
@@ -84,10 +87,11 @@ pub struct LockedSubscription {
     pub baseline_until: Option<OffsetDateTime>,
     /// The length of the window's last pause, or 0 after a success.
     pub backoff_seconds: f64,
-    /// The end of the window's pause, or of a bulk action (invariant "bulk actions act as one").
+    /// No request may start before this time, because the window is paused or a bulk action is
+    /// under way (invariant "bulk actions act as one").
     pub paused_until: Option<OffsetDateTime>,
 
-    // What earlier claims and results have left.
+    // The state that earlier claims and results have stored.
     /// How many requests the rate limit still allowed at `rate_at`.
     pub rate_left: f32,
     pub rate_at: OffsetDateTime,
@@ -99,28 +103,31 @@ pub struct LockedSubscription {
     /// The first success after the last failure. None if nothing has ever succeeded.
     pub recovered_at: Option<OffsetDateTime>,
 
-    // Its work.
+    // The work that is waiting or in flight.
     pub cursor: i64,
-    /// How far the cursor is behind the log. Some of those numbers may have no event. Always 0 with
-    /// a filter or a key, because another task creates their deliveries.
+    /// How many sequences the cursor is behind the source's head. Sequences have gaps, so there may
+    /// be fewer events. Always 0 with a filter or a key, because the filter task then creates the
+    /// deliveries.
     pub new_events: i64,
-    /// The day of the first of these events.
+    /// The day on which the first new event arrived, which identifies its partition.
     pub day: Option<Day>,
-    /// Its claims whose lease holds, in all workers.
+    /// The claimed deliveries whose lease has not ended, in all workers together.
     pub in_flight: i32,
-    /// Those of them that have used some of their retry budget.
+    /// How many of the deliveries in flight are retries.
     pub retries_in_flight: i32,
-    /// The due retries, including claims that were lost once. Like `due_first_attempts`, they are
-    /// counted only if there are new events. Otherwise they only show whether anything is due.
+    /// The due retries, including deliveries that have lost one claim. This and
+    /// `due_first_attempts` are real counts only if there are new events to share the window with.
+    /// Otherwise they only show whether anything is due.
     pub due_retries: i32,
     /// The due deliveries that have used none of their retry budget.
     pub due_first_attempts: i32,
-    /// The open deliveries that have failed, due or not. Counted only while it is failing.
+    /// The deliveries that wait for a retry, due or not. Counted only while `failing_since` is set.
     pub waiting_retries: i32,
     /// Whether a delivery has lost its claim at least twice in a row (invariant
     /// "lost claims are bounded").
     pub needs_reclaim: bool,
-    /// Whether passing turns may make more deliveries due (invariant "one request per key").
+    /// Whether any ordering key is marked as changed, so that advancing the keys may make more
+    /// deliveries due (invariant "one request per key").
     pub has_changed_keys: bool,
 }
 
@@ -130,7 +137,8 @@ impl LockedSubscription {
         self.last_attempt_succeeded && self.failing_since.is_none()
     }
 
-    /// Returns the stored window, without its pause. The plan reads that from `paused_until`.
+    /// Returns the stored window without its pause, because the plan reads the pause from
+    /// `paused_until`.
     pub fn window(&self) -> Window {
         Window {
             size: self.window_size as usize,

@@ -1,19 +1,21 @@
--- Locks the cursors of subscriptions that have work, and then measures those subscriptions.
+-- Begins a claim: locks the cursor rows of subscriptions that have work, and then reads the facts
+-- from which the worker plans the claim (`measure_subscriptions()`).
 --
--- Returns a row for each requested subscription with work, the one that has waited longest first.
--- If it was not locked, because the limit was reached or somebody else holds the lock, all its
--- columns except `id` are null.
+-- Returns a row for each requested subscription with work, starting with the subscription that has
+-- waited longest. If a subscription was not locked, because the limit was reached or another
+-- transaction holds the lock, all its columns except `id` are null.
 --
 -- `offset 0` keeps PostgreSQL from merging a subquery into the query around it.
 with
--- The subscriptions of the requested sources that have no filter, and those requested by id.
+-- The subscriptions that were requested by id, and the requested sources' subscriptions that have
+-- no filter.
 requested as materialized (
     select by_source.*
     from unnest($sources::text[]) as wanted (source)
     cross join lateral (
         select * from hooks_relay.subscription_cursors
-        -- A range selects the index. With `=`, PostgreSQL expects a large part of the table if
-        -- there are few sources.
+        -- This means `=`, but a range makes PostgreSQL use the index. With `=` and few sources, it
+        -- expects to need a large part of the table.
         where source between wanted.source and wanted.source and filter_id is null
         offset 0
     ) by_source
@@ -26,7 +28,8 @@ requested as materialized (
     where by_id.source <> all($sources::text[]) or by_id.filter_id is not null
 ),
 
--- Those that may send, and have new events, a due delivery or a changed ordering key.
+-- The requested subscriptions that may send now, and that have new events, a due delivery or a
+-- changed ordering key.
 with_work as materialized (
     select subscription_id as id, last_claimed_at as waiting_since
     from requested
@@ -42,7 +45,8 @@ with_work as materialized (
             -- alone don't make them claimable.
             filter_id is null and cursor < (
                 select last_sequence from hooks_relay.source_heads where source = requested.source)
-            -- Unlike `exists`, these keep the `order by` that selects their index.
+            -- The next two subqueries avoid `exists`, which would discard the `order by` that makes
+            -- PostgreSQL use the right index.
             or (
                 select true from hooks_relay.deliveries
                 where subscription_id = requested.subscription_id
@@ -69,8 +73,9 @@ locked as materialized (
     limit $max_subscriptions
 )
 
--- The function runs once its argument has taken the locks. It has a newer snapshot than this
--- statement, so it sees what their previous owner has claimed (migrations/repeatable/claim.sql).
+-- The function runs only after its argument has taken the locks. It gets a newer snapshot than this
+-- statement, so it sees what the previous holder of each lock has claimed
+-- (migrations/repeatable/claim.sql).
 select *
 from with_work
 full join hooks_relay.measure_subscriptions(

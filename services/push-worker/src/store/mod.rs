@@ -1,14 +1,19 @@
-//! The statements of the worker. Each `.sql` file describes its preconditions and locks.
+//! The worker's SQL. Each `.sql` file describes its preconditions and the locks that it takes.
 //!
 //! The statements share these terms:
 //!
+//! - A *cursor row* is a subscription's row in `subscription_cursors`. Besides the cursor, it holds
+//!   the subscription's state, window and health. Only the transaction that has locked this row may
+//!   claim the subscription's deliveries.
+//! - A delivery is *open* while it is pending or processing.
 //! - A delivery is *untried* if it has used none of its retry budget, so that its next request is a
 //!   *first attempt*. Otherwise that request is a *retry*.
-//! - Of the open deliveries with the same ordering key, only one may be sent. It has the key's
-//!   *turn*. The others have no due time: `next_attempt_at` is null (invariant
-//!   "one request per key").
-//! - A *changed key* is a row of `changed_keys`. The key's queue has changed, so another delivery
-//!   may now be first.
+//! - Of the open deliveries with the same ordering key, only the *head of the key* may be sent. The
+//!   others *wait behind* it, with a null `next_attempt_at` (invariant "one request per key").
+//! - A *changed key* is a row of `changed_keys`. It says that the key's deliveries have changed, so
+//!   the next claim must check which of them should be the head.
+//! - An *interrupted commit* got no confirmation, so the worker doesn't know whether it took
+//!   effect.
 
 mod claimed;
 mod events;
@@ -95,8 +100,8 @@ hooks_core::statements! {
     CLAIM_OLDEST = include_str!("claim_oldest.sql");
     NEWEST_UNTRIED = include_str!("newest_untried.sql");
     RECLAIM = include_str!("reclaim.sql");
-    /// Selects those of the subscriptions that are active. Runs after a claim was committed, right
-    /// before sending (invariant "send only under a valid claim").
+    /// Selects the given subscriptions that are still active. Runs after a claim was committed,
+    /// right before sending (invariant "send only under a valid claim").
     CONFIRM = "select subscription_id, cursor from hooks_relay.subscription_cursors
          where subscription_id = any($subscriptions) and state = 'active'";
     /// Finds the erased events within runs of consecutive events.
@@ -122,8 +127,8 @@ hooks_core::statements! {
          join hooks_relay.subscriptions subscription
              on subscription.id = cursor_row.subscription_id
          where cursor_row.subscription_id = any($subscriptions::text[]) and cursor_row.filter_id is not null";
-    /// Finds the day of a source's next event, and the day's last sequence, which is null for the
-    /// newest day. Returns no row if no later event is stored.
+    /// Finds the day on which a source's next event arrived, and that day's last sequence, which is
+    /// null for the newest day. Returns no row if no later event is stored.
     NEXT_DAY =
         "select day, last_sequence
          from hooks_relay.event_days
@@ -159,7 +164,8 @@ hooks_core::statements! {
     DISABLE = "select hooks_relay.disable_subscription($subscription_id, $reason)";
     SAVE_WINDOWS = include_str!("save_windows.sql");
     UPDATE_HEALTH = include_str!("update_health.sql");
-    /// Lists failing subscriptions. It has a limit, because each name becomes a time series.
+    /// Lists the subscriptions that have been failing longest. The number is limited, because each
+    /// name becomes a time series in the metrics.
     FAILING =
         "select name, extract(epoch from now() - failing_since)::float8 as seconds
          from hooks_relay.failing_subscriptions order by failing_since limit 100";
@@ -183,13 +189,14 @@ hooks_core::statements! {
          from hooks_relay.last_maintenance";
     LAG = include_str!("lag.sql");
 
-    /// Stores an event about a subscription on `hooks.system`. Within a minute of the last one,
-    /// only counts it.
+    /// Stores an event on `hooks.system` that reports the occurrences counted for a subscription.
+    /// Stores nothing if the previous event of this kind is too recent (`notice_interval()`).
     ANNOUNCE =
         "select hooks_relay.append_system_event(
              $subscription, $kind, $event_id, $details, 0, $public_url) as number";
-    /// Finds counted events that may be stored now. The worker that has failed a delivery gets ten
-    /// seconds to report that itself, because only it knows the error.
+    /// Finds the counted occurrences that may be reported now. A failed delivery is left out for
+    /// ten seconds, so that the worker that gave it up can report it first, because only that
+    /// worker knows the error.
     SUPPRESSED =
         "select subject as subscription, kind, details->>'reason' as reason
          from hooks_relay.system_notices
@@ -199,7 +206,8 @@ hooks_core::statements! {
          limit 100";
 }
 
-/// Collects one value of each item. Statements take a batch as one such array for each column.
+/// Collects one value from each item. Statements receive a batch of rows as one array for each
+/// column, and this builds such an array.
 fn column<'a, T, V>(items: &'a [T], value: impl Fn(&'a T) -> V) -> Vec<V> {
     items.iter().map(value).collect()
 }
@@ -230,9 +238,9 @@ async fn lock_cursors(
 /// Runs a statement in a transaction that first locks the cursor rows of `subscriptions`, if there
 /// are any.
 ///
-/// A statement that fails deliveries needs this, because it can disable their subscriptions
-/// (`after_failure` in the schema). Everybody locks cursor rows before deliveries, which prevents
-/// deadlocks.
+/// A statement that gives up deliveries needs this, because the trigger `after_failure` may then
+/// disable their subscriptions in the cursor rows. To prevent deadlocks, every transaction locks
+/// cursor rows before deliveries.
 async fn under_cursor_locks<T>(
     connection: &Connection,
     subscriptions: &[&SubscriptionId],
@@ -258,7 +266,8 @@ pub async fn protocol(connection: &Connection) -> Result<i32, Error> {
 
 /// Generates ascending ids for new deliveries.
 ///
-/// A bulk retry takes its batches in this order, and an index grows most cheaply at its end.
+/// The ids are sorted because a bulk retry works through deliveries in the order of their ids, and
+/// because appending to an index is cheaper than inserting in the middle.
 fn new_ids(count: usize) -> Vec<DeliveryId> {
     let now = time::OffsetDateTime::now_utc();
     let mut ids: Vec<DeliveryId> = (0..count).map(|_| ids::delivery_id(now).into()).collect();
@@ -271,13 +280,13 @@ fn new_ids(count: usize) -> Vec<DeliveryId> {
 pub struct Lag {
     pub name: String,
     pub events: i64,
-    /// The age of the oldest event.
+    /// The age of the oldest event that is waiting.
     pub seconds: i64,
     /// The cause, if the subscription is lagging.
     pub limited_by: Option<LagCause>,
     /// The sum of `events` over all active subscriptions.
     pub all_events: i64,
-    /// How many of those wait only for a worker.
+    /// How many deliveries of all active subscriptions could start now, and wait only for a worker.
     pub all_claimable: i64,
 }
 
@@ -290,7 +299,7 @@ pub async fn lag(connection: &Connection) -> Result<Vec<Lag>, Error> {
 #[derive(Debug, Clone, Copy, FromRow)]
 pub struct LastMaintenance {
     pub completed_at: i64,
-    /// When the next run is late.
+    /// The time after which the next run counts as overdue.
     pub late_at: i64,
 }
 
@@ -299,8 +308,9 @@ pub async fn last_maintenance(connection: &Connection) -> Result<LastMaintenance
     connection.one(query!(LAST_MAINTENANCE)).await
 }
 
-/// Reports on `hooks.system` what the database has counted for a subscription. `details` replace
-/// those that it has. Returns the sequence of the new event, or None if nothing is counted or the
+/// Stores an event on `hooks.system` that reports the occurrences of `kind` that the database has
+/// counted for a subscription, such as its failed deliveries. `details`, if given, replace the
+/// stored details. Returns the sequence of the new event, or None if nothing was counted or the
 /// last report is too recent.
 pub async fn announce(
     connection: &Connection,
@@ -322,7 +332,8 @@ pub async fn announce(
     Ok(row.and_then(|row| row.get("number")))
 }
 
-/// A report that was counted but not stored yet.
+/// Occurrences that the database has counted for a subscription, but that no event on
+/// `hooks.system` has reported yet.
 #[derive(Debug, FromRow)]
 pub struct SuppressedNotice {
     pub subscription: SubscriptionId,
@@ -330,7 +341,7 @@ pub struct SuppressedNotice {
     pub reason: Option<String>,
 }
 
-/// Returns the counted reports that may be sent now.
+/// Lists the unreported occurrences whose rate limit allows a report now.
 pub async fn suppressed(connection: &Connection) -> Result<Vec<SuppressedNotice>, Error> {
     connection.list(query!(SUPPRESSED)).await
 }

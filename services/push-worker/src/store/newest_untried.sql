@@ -1,9 +1,11 @@
--- Finds the newest event that a subscription has not tried in this cycle, and its day. Returns no
--- row if there is none. Requires the lock on the cursor row.
+-- Finds a subscription's newest untried event, and the day on which it arrived. An event is untried
+-- if it has no delivery yet, or if its delivery has used none of its retry budget. The worker sends
+-- this event next when it suspects that the oldest events crash the receiver (ADR 21). Returns no
+-- row if there is no such event. The transaction must have locked the cursor row.
 --
--- Deliveries that wait for their turn do not qualify (invariant "one request per key"). Each search
--- ends at its first match, or after `$max_steps`.
-select subscription.source, newest.sequence, its_day.day
+-- Deliveries that wait behind the head of their ordering key do not qualify (invariant
+-- "one request per key"). Each search ends at its first match, or after `$max_steps` rows.
+select subscription.source, newest.sequence, arrival_day.day
 from hooks_relay.subscription_cursors subscription
 cross join lateral (
     select coalesce(
@@ -26,7 +28,7 @@ cross join lateral (
                  offset 0)
          limit 1),
 
-        -- Second choice: an untried one among the newest pending deliveries.
+        -- Second choice: an untried delivery among the newest pending deliveries.
         (select latest.sequence
          from (
              select delivery.source, delivery.sequence,
@@ -39,7 +41,7 @@ cross join lateral (
          where latest.retry_budget_used = 0
              and latest.next_attempt_at is not null
              and latest.source = subscription.source
-             -- This condition saves the search if all deliveries wait for a retry.
+             -- Skips the search if the subscription has no untried delivery at all.
              and (
                  select true from hooks_relay.deliveries untried
                  where untried.subscription_id = $subscription_id
@@ -49,7 +51,8 @@ cross join lateral (
                  limit 1)
          limit 1),
 
-        -- Third choice, because those may all wait behind one key: the last one to get its turn.
+        -- Third choice, only with ordering keys: the untried head of a key with the latest due
+        -- time. This is needed because the newest pending deliveries may all wait behind one head.
         (select case when untried.key_hash is not null then untried.sequence end
          from hooks_relay.deliveries untried
          where untried.subscription_id = $subscription_id
@@ -67,5 +70,5 @@ cross join lateral (
     where event_day.source = subscription.source and event_day.first_sequence <= newest.sequence
     order by event_day.first_sequence desc
     limit 1
-) its_day
+) arrival_day
 where subscription.subscription_id = $subscription_id

@@ -1,7 +1,8 @@
 -- Reads the next events of a source within one day, oldest first, without erased ones.
 --
--- Stops when the bodies reach $max_page_bytes, but always returns the first event. `found` is the
--- number of events before that limit is applied. A body that is too large is null.
+-- Stops when the total size of the bodies reaches $max_page_bytes, but always returns the first
+-- event. `found` is the number of events that would have been returned without that limit. A body
+-- above $max_body_bytes is returned as null, and the worker loads it separately.
 select sequence, received_at, event_type, method, target, headers, found,
     case when octet_length(body) <= $max_body_bytes::int then body end as body
 from (

@@ -1,10 +1,10 @@
--- Moves cursors past the events to which the worker has applied the subscriptions' filters. Creates
--- deliveries for the events that match, due at once or after `debounce`. Locks the cursor rows,
--- and skips locked ones.
+-- Moves cursors past the events to which the worker has applied the subscriptions' filters, and
+-- creates deliveries for the events that matched. The deliveries are due at once, or after the
+-- `debounce` period. Locks the cursor rows, and skips subscriptions whose row is already locked.
 --
 -- Changes nothing for a subscription whose cursor or filter has changed since the worker read them.
--- So every event is decided once, by the filter that applies when the cursor passes it (invariant
--- "each event is filtered once").
+-- So only one decision about each event counts, made by the filter that applies when the cursor
+-- passes the event (invariant "each event is filtered once").
 with
 -- Locks the subscriptions whose cursor and filter are unchanged.
 locked as materialized (
@@ -22,7 +22,8 @@ locked as materialized (
         and cursor_row.state = 'active'
         -- A worker that is too old for the database must do nothing.
         and exists (select from hooks_relay.claim_protocol where version <= $protocol)
-        -- Behind a pooler, the events may have been read from a server that has been replaced.
+        -- A connection pooler can hide a failover, so check that the log is still the one from
+        -- which the worker has read the events.
         and (select hooks_relay.log_version()) = $log_version
     order by cursor_row.subscription_id
     for no key update of cursor_row skip locked
@@ -43,7 +44,8 @@ matching as materialized (
     join locked on locked.subscription_id = event.subscription_id
 ),
 
--- How many more deliveries each subscription may get. It may have at most 1,000 untried ones.
+-- How many more deliveries each subscription may get. At most 1,000 of its deliveries may be due
+-- for their first attempt, so that a long backlog stays in the log.
 allowance as materialized (
     select subscription.subscription_id,
         1000 - (
@@ -51,9 +53,8 @@ allowance as materialized (
                 select from hooks_relay.deliveries delivery
                 where delivery.subscription_id = subscription.subscription_id
                     and delivery.state = 'pending'
-                    -- Untried in its current retry cycle.
                     and hooks_relay.retry_budget_used(delivery) = 0
-                    -- Not those that wait for their turn or for their period.
+                    -- Leaves out deliveries that wait behind their key's head or for `debounce`.
                     and delivery.next_attempt_at <= statement_timestamp()
                 order by delivery.next_attempt_at
                 limit 1000
@@ -62,7 +63,8 @@ allowance as materialized (
     from (select distinct subscription_id from matching) subscription
 ),
 
--- The events that fit. With `debounce`, `newer_sequence` is the last of them with the same key.
+-- The matching events that fit into the allowance. With `debounce`, an event is superseded if a
+-- later event with the same key fits too. `newer_sequence` is then the last such event.
 fitting as materialized (
     select matching.*,
         case when matching.period_ends_at is not null then nullif(
@@ -73,9 +75,10 @@ fitting as materialized (
     where matching.ordinal <= allowance.capacity
 ),
 
--- Creates the deliveries of those that nothing supersedes. Their order matters, because a trigger
--- lets only the first delivery of each ordering key keep its due time (invariant
--- "one request per key"). It also replaces earlier deliveries (invariant "the newest event wins").
+-- Creates the deliveries of the events that are not superseded. They must be inserted in the order
+-- of the log, because the trigger `wait_behind_head` lets only the first delivery of each ordering
+-- key keep its due time (invariant "one request per key"). With `debounce`, the trigger also
+-- replaces the key's earlier deliveries (invariant "the newest event wins").
 new_deliveries as (
     insert into hooks_relay.deliveries (
         id, subscription_id, source, sequence, received_at, state, next_attempt_at,
@@ -89,8 +92,9 @@ new_deliveries as (
     returning subscription_id, key_hash, replaced_count
 ),
 
--- Creates the others as already replaced, so that they never enter the indexes of open deliveries.
--- They are pending if their key got no delivery above: its last event was erased, or had one.
+-- Creates the deliveries of the superseded events as already replaced, so that they never enter the
+-- indexes of unfinished deliveries. They are created as pending instead if their key got no new
+-- delivery above, which happens if its last event was erased or already had a delivery.
 superseded_deliveries as (
     insert into hooks_relay.deliveries (
         id, subscription_id, source, sequence, received_at, next_attempt_at,
@@ -125,8 +129,8 @@ overflow as (
 moved_cursor as (
     update hooks_relay.subscription_cursors cursor_row
     set cursor = coalesce(overflow.sequence - 1, locked.new_cursor),
-        -- The number of events since the last match. Without a new match, the old count goes on.
-        -- After an overflow it is 0, because the last match lies beyond the new cursor.
+        -- `unmatched` counts the events since the last match, so it keeps growing if nothing has
+        -- matched. After an overflow it is 0, because the last match lies beyond the new cursor.
         unmatched = case when last_match.sequence is null then cursor_row.unmatched else 0 end
             + hooks_relay.count_events(
                 cursor_row.source,

@@ -18,7 +18,7 @@ pub struct Probe {
     pub subscription: StoredSubscription,
 }
 
-/// Takes at most `limit` probes that are due.
+/// Claims at most `limit` probes that are due.
 pub async fn start_probes(
     connection: &Connection,
     limit: usize,
@@ -34,7 +34,8 @@ pub async fn start_probes(
         .await
 }
 
-/// Stores the result of a probe. Returns true if that has made a delivery due earlier.
+/// Stores the result of a probe. Returns true if the receiver is back and a retry was brought
+/// forward.
 pub async fn finish_probe(
     connection: &Connection,
     probe: &Probe,

@@ -1,7 +1,9 @@
--- Makes an untried event due before all other untried ones of a subscription, so that claim_due.sql
--- takes it next. Requires the lock on the cursor row.
+-- Makes the delivery of one event due before the subscription's other untried deliveries, so that
+-- claim_due.sql takes it as the next first attempt. newest_untried.sql chooses the event. The
+-- transaction must have locked the cursor row.
 --
--- Creates the delivery if the cursor has not reached the event. fan_out.sql later skips it.
+-- Creates the delivery if the cursor has not reached the event yet. When the cursor gets there,
+-- fan_out.sql skips the event.
 insert into hooks_relay.deliveries (
     id, subscription_id, source, sequence, received_at, state, next_attempt_at)
 select $delivery_id::text, $subscription_id::text, event.source, event.sequence, event.received_at,

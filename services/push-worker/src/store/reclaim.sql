@@ -2,7 +2,8 @@
 -- "lost claims are bounded"). This transaction must have locked the cursor rows of the
 -- subscriptions.
 with
--- Locks the delivery whose lease ended first. Of an ordered subscription, only the oldest counts.
+-- Locks the delivery whose lease ended first. In an ordered subscription, only the oldest
+-- unfinished delivery qualifies.
 lost as materialized (
     select candidate.id, candidate.losses, plan.rate_left
     from unnest($subscription_ids::text[], $ordered::bool[], $rates_left::real[])
@@ -23,7 +24,7 @@ lost as materialized (
     limit 1
 ),
 
--- Claims it again, or fails it after too many losses.
+-- Claims the delivery again, or gives it up after too many losses.
 reclaimed as (
     update hooks_relay.deliveries delivery
     set lost_claims = lost.losses,
@@ -42,7 +43,8 @@ reclaimed as (
         lost_claims, hooks_relay.retry_budget_used(delivery), state = 'failed' as failed
 ),
 
--- Notes that its subscription was served, and charges the rate limit.
+-- If the delivery was claimed, notes the time of the claim in the subscription's cursor row, and
+-- deducts one request from the rate limit.
 charged as (
     update hooks_relay.subscription_cursors cursor_row
     set last_claimed_at = clock_timestamp(),

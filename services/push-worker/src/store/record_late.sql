@@ -1,12 +1,14 @@
--- Records the results that record_owned.sql has left out (invariants "atomic attempts" and
--- "the token decides ownership"). Their claims have ended, so each attempt is late: it raises
--- `attempts` and changes nothing else. Returns one row for each result, except for deliveries that
+-- Handles the results that record_owned.sql has left out, because the delivery no longer has their
+-- token (invariants "atomic attempts" and "the token decides ownership"). Either the result was
+-- already recorded by a commit whose confirmation never arrived, or the attempt is *late*: its
+-- claim has ended, usually because another worker took over. A late attempt is stored and raises
+-- `attempts`, but changes nothing else. Returns one row for each result, except for deliveries that
 -- no longer exist.
 --
--- lock_deliveries.sql must run before, in the same transaction. It is a separate statement, because
--- the snapshot of this one must include the commits of those who had the locks before.
+-- lock_deliveries.sql must run first, in the same transaction. It is a separate statement, so that
+-- this statement's snapshot includes what the previous holders of the locks have committed.
 with
--- The results to record. `age_ms` counts from the end of the try.
+-- The results to record. `age_ms` is the time since the attempt ended.
 result as materialized (
     select *
     from unnest(
@@ -30,7 +32,7 @@ known as materialized (
         on attempt.delivery_id = result.id and attempt.claim_token = result.token
 ),
 
--- The other results, each with the number of its attempt. It is 0 if no request was sent.
+-- The other results, each with the number that its attempt gets, or 0 if no request was sent.
 late as materialized (
     select result.*,
         delivery.erased,
@@ -45,8 +47,9 @@ late as materialized (
         and not exists (select from known where known.id = result.id and known.token = result.token)
 ),
 
--- Stores the attempts. Error and response can quote the event, so an erased one gets neither, nor
--- the key that is derived from the response (invariant "erased events stay erased").
+-- Stores the attempts. An error or a response can quote the event, so if the event was erased, both
+-- are left out, and so is `error_key`, which is derived from the response (invariant
+-- "erased events stay erased").
 new_attempts as (
     insert into hooks_relay.attempts (
         delivery_id, number, claim_token, started_at,
@@ -60,7 +63,7 @@ new_attempts as (
     where sent
 ),
 
--- Counts them. This is the only change to a delivery.
+-- Adds the late attempts to `attempts`. This is the only change to a delivery.
 counted as (
     update hooks_relay.deliveries delivery
     set attempts = delivery.attempts + gain.attempts

@@ -2,10 +2,11 @@
 -- (invariants "atomic attempts" and "the token decides ownership"). Needs no earlier lock on the
 -- deliveries. Returns the results that it has recorded.
 --
--- Leaves out a claim that was superseded, or whose result an interrupted commit has recorded.
--- record_late.sql handles those.
+-- Leaves out a result if its delivery no longer has the claim's token, for example because another
+-- worker has taken over, or because the result was recorded before. record_late.sql handles those.
 with
--- The results to record. `age_ms`, `wait_ms` and `retry_after_ms` count from the end of the try.
+-- The results to record. `age_ms` is the time since the attempt ended. `wait_ms` and
+-- `retry_after_ms` also count from the end of the attempt.
 result as materialized (
     select *
     from unnest(
@@ -22,7 +23,7 @@ result as materialized (
     )
     -- A worker that is too old for the database must do nothing.
     where exists (select from hooks_relay.claim_protocol where version <= $protocol)
-    -- All recorders lock deliveries in this order, so that they never deadlock.
+    -- All workers lock deliveries in this order, so that they never deadlock.
     order by id collate "C"
 ),
 
@@ -31,7 +32,7 @@ owned as (
     update hooks_relay.deliveries delivery
     set attempts = delivery.attempts + result.sent::int,
         cycle_attempts = delivery.cycle_attempts + result.sent::int,
-        -- A try without a request is no attempt, so the delivery itself stores its error.
+        -- A failure without a request gets no row in `attempts`, so the delivery stores its error.
         unsent = delivery.unsent + (not result.sent)::int,
         unsent_reason = case when not result.sent then result.error end,
         unsent_total = delivery.unsent_total + (not result.sent)::int,
@@ -52,6 +53,7 @@ owned as (
             when result.state = 'pending'
             then clock_timestamp() - result.age_ms * interval '1 millisecond' + greatest(
                 result.wait_ms * interval '1 millisecond',
+                -- With `debounce`, a delivery that has replaced failing ones may wait longer.
                 case when delivery.key_failures > 0 and delivery.period_ends_at is not null
                 then hooks_relay.key_backoff(
                     delivery.subscription_id, delivery.key_failures, result.wait_ms)
@@ -69,7 +71,8 @@ owned as (
         claim_expires_at = null,
         lost_claims = 0
     from result
-    -- This is the fence. An update compares the token with the newest version of the row.
+    -- This is the fence: only the claim's owner may change the delivery. It holds even against a
+    -- concurrent claim, because an update checks the newest version of the row.
     where delivery.id = result.id and delivery.claim_token = result.token
     returning delivery.id, delivery.subscription_id, result.token,
         delivery.state = 'failed' as has_failed,
@@ -91,14 +94,16 @@ new_attempts as (
     where sent
 ),
 
--- A success ends a series of responses with 410 Gone. The trigger `after_failure` counts the series
--- when this statement ends.
+-- `gone_deliveries` lists the deliveries that have got 410 Gone since the subscription's last
+-- success, so a success empties the list. When this statement ends, the trigger `after_failure`
+-- disables the subscription if the list has five entries.
 ended_series as (
     delete from hooks_relay.gone_deliveries
     where subscription_id = any(array(
         select distinct subscription_id from owned where outcome = 'succeeded'
     ))
 ),
+-- Adds the deliveries that got 410 to the list, unless a success in this batch came after them.
 new_gone_deliveries as (
     insert into hooks_relay.gone_deliveries (subscription_id, delivery_id)
     select gone.subscription_id, gone.id

@@ -1,5 +1,6 @@
--- Releases unsent claims, if the row still has the token. The deliveries are due at once, and
--- their lost claims are reset (invariant "lost claims are bounded").
+-- Releases claims for which no request was sent, if the delivery still has the claim's token. The
+-- deliveries are due again at once, and their count of lost claims is reset (invariant
+-- "lost claims are bounded").
 update hooks_relay.deliveries delivery
 set state = 'pending',
     claim_token = null,

@@ -1,5 +1,6 @@
--- Releases the claims of an interrupted commit, if it took effect. The transaction must have
--- locked the cursor rows first, which guarantees that the commit has succeeded or failed by now.
+-- Releases the claims of a transaction whose commit was never confirmed, in case that commit took
+-- effect. The caller must lock the cursor rows first. The earlier transaction held those locks, so
+-- getting them guarantees that it has either committed or failed by now.
 update hooks_relay.deliveries
 set state = 'pending',
     claim_token = null,

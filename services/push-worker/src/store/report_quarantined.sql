@@ -1,8 +1,9 @@
--- Reports that subscriptions are quarantined, or, with a null error, that they no longer are. Only
--- the list of problems reads this.
+-- Stores the error of each quarantined subscription, or clears it if the given error is null. Only
+-- the inspector's list of problems reads these reports.
 --
--- A report expires unless it is renewed, so it ends with its worker, and locked rows can be skipped.
--- It outlasts two statement timeouts, during which the worker cannot renew it.
+-- A report expires unless the worker renews it. So it disappears if the worker dies, and skipping a
+-- locked row does no lasting harm. A report lasts longer than two statement timeouts, because the
+-- worker cannot renew it while it waits for a statement.
 with locked as materialized (
     select cursor_row.subscription_id, report.error
     from unnest($subscription_ids::text[], $errors::text[]) as report (subscription_id, error)

@@ -31,10 +31,11 @@ pub struct AttemptRecord {
     pub result: AttemptResult,
     /// The next step of the delivery. Ignored if the attempt is late.
     pub verdict: Verdict,
-    /// The URL for the history, without query and user.
+    /// The URL to show in the delivery's history, without its query and user information.
     pub url: String,
     pub duration: Duration,
-    /// How long ago the attempt ended. The database subtracts this from its own clock.
+    /// How long ago the attempt ended. The database subtracts this from its own time, so that
+    /// stored times do not depend on the worker's clock.
     pub age: Duration,
 }
 
@@ -48,17 +49,20 @@ pub struct Receipt {
     pub number: i32,
     /// Whether the worker still owned the claim. Otherwise the attempt is late.
     pub owner: bool,
-    /// Whether an earlier, interrupted commit had recorded it already.
+    /// Whether an earlier commit, whose confirmation never arrived, had already recorded the
+    /// result.
     #[from_row(rename = "again")]
     pub is_duplicate: bool,
     /// Whether the event was erased during the attempt, which has ended the claim.
     pub is_erased: bool,
-    /// Whether the delivery has failed permanently. Despite such a verdict, it stays pending if a
-    /// newer event is about to replace it (invariant "the newest event wins").
+    /// Whether the delivery has failed permanently. This can be false despite [`Verdict::Failed`],
+    /// because a delivery stays pending if a newer event is about to replace it (invariant
+    /// "the newest event wins").
     pub has_failed: bool,
 }
 
-/// Passes [`Columns`] to `RECORD_OWNED` or `RECORD_LATE`, and any parameters that only one has.
+/// Builds the query for `RECORD_OWNED` or `RECORD_LATE` from [`AttemptColumns`]. Further arguments
+/// name the parameters that only this statement has.
 macro_rules! record_query {
     ($statement:ident, $protocol:ident, $worker:ident, $columns:ident $(, $other:ident)*) => {
         query!($statement {
@@ -150,8 +154,8 @@ async fn record_owned(
     under_cursor_locks(connection, &subscriptions_with_failure, update).await
 }
 
-/// Records the results of superseded claims, and finds those that an interrupted commit has
-/// recorded.
+/// Records the results of claims that this worker no longer owns. Also returns receipts for results
+/// that an earlier commit has recorded, but whose confirmation never arrived.
 async fn record_late(
     connection: &Connection,
     protocol: i32,
@@ -184,7 +188,8 @@ async fn record_late(
     rows.iter().map(Receipt::try_from_row).collect()
 }
 
-/// The attempts of a batch as both statements take them: one array for each column.
+/// The attempts of a batch as parameters for `RECORD_OWNED` and `RECORD_LATE`, with one array for
+/// each column.
 struct Columns<'a> {
     delivery_ids: Vec<&'a DeliveryId>,
     tokens: Vec<Uuid>,

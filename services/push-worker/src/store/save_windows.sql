@@ -1,5 +1,6 @@
--- Writes the windows of the subscriptions whose version is unchanged, and returns their ids
--- (invariant "limits hold across workers").
+-- Writes the windows of subscriptions, and returns the ids of those that it has written. Skips a
+-- window whose version has changed since the worker read it (invariant
+-- "limits hold across workers").
 with
 -- The windows to write. Locks the cursor row of each.
 new_window as materialized (
@@ -27,7 +28,8 @@ new_window as materialized (
         where subscription_id = change.id and window_version = change.version
         for no key update
     ) locked
-    -- Do not wait for the disk: claims wait for these rows, and a lost change is measured again.
+    -- Commit without waiting for the disk, because claims need these rows. If a crash loses the
+    -- change, the workers simply adapt the window again.
     where set_config('synchronous_commit', 'off', true) <> ''
 )
 

@@ -1,8 +1,9 @@
--- Takes probes that are due, and returns them with their subscriptions (invariant
--- "probes are not attempts"). Locks their cursor rows, and skips locked ones.
+-- Claims the probes that are due, and returns them with the settings of their subscriptions. A
+-- probe checks whether an unreachable receiver is back (invariant "probes are not attempts"). Locks
+-- the cursor rows, and skips rows that are already locked.
 with
--- Sets `probe_at` to the end of the probe's lease, which also identifies the probe. It becomes null
--- if no delivery is open, which ends the probing.
+-- Sets `probe_at` to the end of the probe's lease, which also identifies the probe. If the
+-- subscription has no unfinished delivery, `probe_at` becomes null instead, which ends the probing.
 probe as (
     update hooks_relay.subscription_cursors cursor_row
     set probe_at = (

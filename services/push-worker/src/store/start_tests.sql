@@ -1,7 +1,8 @@
--- Takes tests that no worker has started, and returns them with their subscriptions. Locks the
--- tests, and skips locked ones.
+-- Claims the test requests that no worker has started yet, and returns them with the settings of
+-- their subscriptions. Locks the tests, and skips tests that are already locked.
 with
--- Marks the tests as started. An old one is never sent, because nobody waits for its result.
+-- Marks the tests as started. A test that is older than a minute is never sent, because nobody
+-- waits for its result any more.
 test as (
     update hooks_relay.subscription_tests
     set started_at = clock_timestamp()

@@ -12,13 +12,14 @@ use time::OffsetDateTime;
 #[derive(Debug, Clone, FromRow)]
 pub struct StoredSubscription {
     pub id: SubscriptionId,
-    /// Changes with its settings, its secrets and its source.
+    /// Changes whenever the subscription's settings, secrets or source change.
     pub version: String,
     pub source: String,
     /// The settings that are stored as plain columns.
     #[from_row(rename = "settings")]
     pub columns: StoredSettings,
-    /// Where in a request the source's verifiers have looked for credentials.
+    /// The locations in a request that have held the source's credentials, such as
+    /// `header:X-Gitlab-Token`.
     pub credentials: Vec<String>,
     pub scheme_headers: Vec<String>,
     pub secret: Vec<u8>,
@@ -26,16 +27,18 @@ pub struct StoredSubscription {
     pub encrypted_settings: Option<Vec<u8>>,
     /// For each scheme of the source, the age in seconds after which a signature needs renewal.
     pub renew_after: serde_json::Value,
-    /// The provider's secrets, which ingest has handed over for renewals.
+    /// The provider's secrets, which ingest has stored so that workers can renew signatures
+    /// (ADR 20).
     pub for_renewal: Option<Vec<u8>>,
     /// When ingest read the provider's secrets.
     pub configured_at: Option<OffsetDateTime>,
     pub updated_at: OffsetDateTime,
     /// When this row was read, by the database's clock.
     pub read_at: OffsetDateTime,
-    /// When the source's secrets were last replaced without an overlap.
+    /// When the source's secrets were last revoked, which means replaced without a period in which
+    /// the old secrets still worked.
     pub secrets_revoked_at: Option<OffsetDateTime>,
-    /// Whether the source's secret has not been rotated since then.
+    /// Whether the source's secret has not been rotated since `secrets_revoked_at`.
     pub has_first_secret: bool,
 }
 
@@ -55,7 +58,7 @@ pub async fn with_work(
     Ok(rows.into_iter().map(|row| row.subscription_id).collect())
 }
 
-/// Stores the errors for which subscriptions are quarantined. None says that one no longer is.
+/// Stores the error of each quarantined subscription. None means that its quarantine has ended.
 pub async fn report_quarantined(
     connection: &Connection,
     errors: &BTreeMap<&SubscriptionId, Option<&str>>,
@@ -71,8 +74,8 @@ pub async fn report_quarantined(
     Ok(())
 }
 
-/// Returns the cursors of those subscriptions that are still active, so that their claims may be
-/// sent (invariant "send only under a valid claim").
+/// Returns which of the subscriptions are still active, with their cursors. Claimed deliveries may
+/// be sent only for those (invariant "send only under a valid claim").
 pub async fn confirm(
     connection: &Connection,
     subscriptions: &[&SubscriptionId],
@@ -84,7 +87,8 @@ pub async fn confirm(
     Ok(cursors.collect())
 }
 
-/// Disables a subscription with a column that this build cannot use, so that operators see it.
+/// Disables a subscription because this build cannot read one of its settings, so that operators
+/// notice the problem. `column` names the setting.
 pub async fn disable_unusable(
     connection: &Connection,
     subscription_id: &SubscriptionId,

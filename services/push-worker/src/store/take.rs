@@ -1,4 +1,5 @@
-//! The second round trip of a claim: takes what the plan allows, and commits. Begin with [`take`].
+//! The second round trip of a claim, which takes the deliveries that the plan allows, and commits.
+//! Begin with [`take`].
 
 use super::claimed::ClaimedDelivery;
 use super::events::FetchedEvent;
@@ -19,7 +20,7 @@ use time::OffsetDateTime;
 use tokio_postgres::Statement;
 use uuid::Uuid;
 
-/// The owner and the length of claims.
+/// Who claims deliveries, and for how long.
 #[derive(Debug, Clone)]
 pub struct Lease {
     /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
@@ -29,27 +30,28 @@ pub struct Lease {
     pub length: Duration,
 }
 
-/// The most that a claim may take of one subscription. `claim/plan/` decides that.
+/// The most deliveries that a claim may take from one subscription, as decided by `claim/plan/`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Ceilings {
-    /// For due deliveries: retries and first attempts together, and each by itself.
+    /// The limit for due deliveries in all. `retries` and `first_attempts` limit each kind.
     pub due: usize,
     pub retries: usize,
     pub first_attempts: usize,
-    /// How many first attempts the search for retries looks past.
+    /// How many deliveries beyond `due` to read when looking for retries among the first attempts.
     pub lookahead: usize,
-    /// For the events that have no delivery yet.
+    /// The limit for events that have no delivery yet.
     pub new_events: usize,
     /// Whether to claim the oldest open delivery of an ordered subscription, if it is due.
     pub oldest: bool,
 }
 
-/// A subscription with its ceilings, and what the statements need to charge it.
+/// A subscription with its ceilings, and with the values that the statements need to update its
+/// window and rate limit after claiming.
 #[derive(Debug)]
 pub struct Plan<'a> {
     pub subscription: &'a LockedSubscription,
     pub ceilings: Ceilings,
-    /// How many more requests fill the window.
+    /// How many more requests it takes to fill the window.
     pub free_window: usize,
     /// How many requests the rate limit allows. None without a limit.
     pub rate_left: Option<f32>,
@@ -78,15 +80,17 @@ pub struct TakeRequest<'a> {
 pub struct CommittedClaim {
     pub claims: Vec<ClaimedDelivery>,
     pub loaded_subscriptions: Vec<StoredSubscription>,
-    /// The events of the claims. Those of due deliveries are missing if they are from another day.
+    /// The events of the claimed deliveries. Only one day is read for each subscription, so the
+    /// event of a due delivery is missing if it arrived on another day.
     pub events: Vec<FetchedEvent>,
     /// The subscriptions that were active after the commit (invariant
     /// "send only under a valid claim"), with their cursors.
     pub active: HashMap<SubscriptionId, i64>,
 }
 
-/// Claims due deliveries and new events, commits, loads the events, and confirms the subscriptions,
-/// all in one round trip. Adds every token that it uses to `used_tokens`.
+/// Claims due deliveries and new events, commits, loads the events, and checks that the
+/// subscriptions are still active, all in one round trip. Adds every token that it uses to
+/// `used_tokens`.
 ///
 /// # Errors
 /// If a statement fails. It is then unknown whether the claims were committed.
@@ -96,8 +100,8 @@ pub async fn take(
     request: &TakeRequest<'_>,
     used_tokens: &mut Vec<Uuid>,
 ) -> Result<CommittedClaim, Error> {
-    // Prepare every statement first. One that waited for its preparation would lose its place in
-    // the pipeline.
+    // Prepare every statement first. A statement that still had to be prepared would be sent late,
+    // so the statements would run out of order.
     let all_plans = request.plans;
     let max_due = |plan: &Plan<'_>| plan.ceilings.due;
     let due_claim =
@@ -126,7 +130,7 @@ pub async fn take(
     let claim_oldest = join_all(
         oldest_claim
             .iter()
-            .map(|one| one.claim_oldest(connection, request)),
+            .map(|oldest| oldest.claim_oldest(connection, request)),
     );
     let claim_new = join_all(fan_outs.iter().map(|day| day.claim(connection, request)));
     let load_settings = join_all(settings_load.iter().map(|load| load.fetch(connection)));
@@ -155,7 +159,8 @@ pub async fn take(
     })
 }
 
-/// A claim of deliveries that exist already, ready to be sent.
+/// `claim_due.sql` or `claim_oldest.sql`, ready to be sent. Both claim deliveries that already
+/// exist.
 struct DeliveryClaim<'a> {
     /// Never empty.
     plans: Vec<&'a Plan<'a>>,
@@ -258,8 +263,9 @@ impl<'a> FanOut<'a> {
     async fn claim(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
         let plans = &self.plans;
 
-        // This overwrites what `claim_due.sql` has charged, so it assumes that that statement has
-        // taken all it may. It takes less only if a delivery was locked or has just ended.
+        // `fan_out.sql` runs after `claim_due.sql`, and overwrites the remaining rate that it has
+        // stored. So subtract the due deliveries here, assuming that `claim_due.sql` has reached
+        // its ceiling. It takes fewer only if a delivery was locked or has just finished.
         let free_windows = column(plans, |plan| (plan.free_window - plan.ceilings.due) as i32);
         let rates_left = column(plans, |plan| {
             plan.rate_left.map(|left| left - plan.ceilings.due as f32)
@@ -315,7 +321,7 @@ impl<'a> EventLoad<'a> {
 
     /// Loads the events of the deliveries that this transaction has claimed.
     async fn fetch(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
-        // One transaction has locked them all, so they have the same time.
+        // One transaction has locked all these subscriptions, so they have the same `began_at`.
         let began_at = self.subscriptions[0].began_at;
 
         connection
@@ -363,8 +369,8 @@ impl<'a> SettingsLoad<'a> {
 
 /// Groups the plans that take new events by the day of their next event.
 fn by_day_of_next_event<'a>(plans: &'a [Plan<'a>]) -> BTreeMap<Day, Vec<&'a Plan<'a>>> {
-    // A subscription has no such day if the head of the log was raised without new events. Its
-    // cursor must still move up to the head, and any day will do for that.
+    // There is no next event if the source's head was raised without new events, as after a
+    // failover. The cursor must still move up to the head, and any day will do for that.
     let any_day = Day::containing(OffsetDateTime::UNIX_EPOCH);
 
     let mut by_day: BTreeMap<Day, Vec<&Plan<'_>>> = BTreeMap::new();
@@ -375,9 +381,11 @@ fn by_day_of_next_event<'a>(plans: &'a [Plan<'a>]) -> BTreeMap<Day, Vec<&'a Plan
     by_day
 }
 
-/// Groups the subscriptions that may claim by the day on which their events probably arrived.
+/// Groups the subscriptions that may get deliveries by the day on which their events probably
+/// arrived.
 ///
-/// The day of new events is known. Most due deliveries are from today.
+/// For new events, the day is known. Otherwise this guesses today, which is right for most due
+/// deliveries.
 fn by_day_to_load<'a>(plans: &[Plan<'a>]) -> BTreeMap<Day, Vec<&'a LockedSubscription>> {
     let mut by_day: BTreeMap<Day, Vec<&LockedSubscription>> = BTreeMap::new();
     for plan in plans.iter().filter(|plan| plan.takes_anything()) {
@@ -401,8 +409,8 @@ fn new_tokens(used_tokens: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
     tokens
 }
 
-/// Lets the claim that follows begin with the newest untried event. Returns false if it finds none
-/// within `max_steps`.
+/// Makes the subscription's newest untried event due before its other untried events, so that the
+/// claim takes that event next. Returns false if it finds no such event within `max_steps`.
 pub async fn put_newest_first(
     connection: &Connection,
     subscription: &LockedSubscription,
@@ -442,12 +450,12 @@ pub async fn put_newest_first(
 pub enum ReclaimOutcome {
     /// This worker has claimed it.
     TakenOver(ClaimedDelivery),
-    /// It has reached the limit of lost claims.
+    /// It was given up, because it has reached the limit of lost claims.
     Failed(ClaimedDelivery),
 }
 
-/// Takes over at most one delivery that has lost several claims. After `max_losses` in a row, it
-/// fails instead. `plans` must not be empty.
+/// Takes over at most one delivery that has lost several claims, or gives it up if it has lost
+/// `max_losses` in a row. `plans` must not be empty.
 pub async fn reclaim(
     connection: &Connection,
     lease: &Lease,

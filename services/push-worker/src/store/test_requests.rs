@@ -1,4 +1,4 @@
-//! Starts and finishes the tests that operators request.
+//! Starts and finishes test requests, which an operator sends to check a subscription's receiver.
 
 use super::subscriptions::StoredSubscription;
 use super::{Error, FINISH_TEST, POSTPONE_TEST, START_TESTS, whole_millis};
@@ -8,7 +8,7 @@ use hooks_core::query;
 use std::time::Duration;
 use time::OffsetDateTime;
 
-/// A test that this worker has started.
+/// A test request that this worker has started.
 #[derive(Debug, FromRow)]
 pub struct Test {
     #[from_row(rename = "test_id")]
@@ -18,7 +18,7 @@ pub struct Test {
     pub subscription: StoredSubscription,
 }
 
-/// Takes at most `limit` tests that no worker has started.
+/// Claims at most `limit` test requests that no worker has started.
 pub async fn start_tests(connection: &Connection, limit: usize) -> Result<Vec<Test>, Error> {
     let max_tests = limit as i64;
     connection

@@ -1,4 +1,4 @@
-//! Adds to the totals of attempts (ADR 41).
+//! Adds counts of attempts to `attempt_totals`, the table behind the console's plots (ADR 41).
 
 use super::{ADD_TOTALS, Error, column};
 use hooks_core::db::Connection;
@@ -6,7 +6,7 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::query;
 use time::OffsetDateTime;
 
-/// Which attempts are counted together. Sorts the oldest first.
+/// Attempts with the same key are counted together. Keys sort by time, oldest first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TallyKey {
     /// When the attempts ended, in minutes since 1970.
@@ -16,7 +16,7 @@ pub struct TallyKey {
     pub subscription: SubscriptionId,
 }
 
-/// What to add to the columns of `attempt_totals` that have these names.
+/// The counts for one key. Each field updates the column of `attempt_totals` with the same name.
 #[derive(Debug)]
 pub struct Tally {
     pub succeeded: i64,

@@ -54,7 +54,7 @@ pub async fn cancel_erased(
     Ok(())
 }
 
-/// Releases the claims of a commit whose outcome is unknown. Returns how many there were.
+/// Releases the claims of a commit whose outcome is unknown. Returns how many it has released.
 pub async fn release_unknown(
     connection: &Connection,
     subscription_ids: &[SubscriptionId],
@@ -74,8 +74,8 @@ pub async fn release_unknown(
     .await
 }
 
-/// Fails deliveries whose event no longer exists. Returns the ids of those whose claim was still
-/// valid.
+/// Gives up deliveries whose event no longer exists. Returns the ids of the deliveries whose claim
+/// was still valid.
 pub async fn fail_unsent(
     connection: &Connection,
     claims: &[ClaimedDelivery],

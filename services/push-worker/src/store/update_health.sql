@@ -1,18 +1,20 @@
--- Updates the health of receivers after a batch of results. lock_cursors.sql must run before, in the
--- same transaction. Returns the subscriptions whose outage has ended, and the active ones that have
--- failed for so long that they must be disabled.
+-- Updates the health of receivers after a batch of results. lock_cursors.sql must run first, in the
+-- same transaction. Returns the subscriptions whose outage has ended, and the active subscriptions
+-- that have been failing for so long that the caller must disable them.
 with
--- Compares each subscription's results with its stored health. `failures` counts the results after the
--- last success. `status`, `error` and `is_down` describe the last of them.
+-- Compares each subscription's results with its stored health. `failures` counts the failures after
+-- the batch's last success. `status`, `error` and `is_down` describe the last of those failures.
 health as (
     select results.*,
-        -- A shorter outage needs no help, because the first retries come within a minute.
+        -- Set if a success ends an outage of at least a minute, so that the caller retries the
+        -- waiting deliveries early. After a shorter outage, their first retries come soon anyway.
         case
             when results.succeeded
                 and stored.failing_since <= clock_timestamp() - interval '1 minute'
             then stored.failing_since
         end as outage_since,
-        -- After five minutes, an outage also raises an alert and suspends the lag.
+        -- Whether a success ends a long outage. Five minutes is also when an outage raises an
+        -- alert, and when the subscription stops counting as lagging.
         results.succeeded
             and stored.failing_since <= clock_timestamp() - interval '5 minutes' as recovered,
         stored.state = 'active'

@@ -1,12 +1,13 @@
-//! Lists what the next claims must look at, so that they cost nothing for subscriptions without
-//! work.
+//! The work list: the sources and subscriptions that the next claims must look at. Claims look at
+//! nothing else, so their cost does not grow with the number of idle subscriptions.
 //!
-//! Notifications name sources with new events. Claims, results and filters name subscriptions. All
-//! of these are hints: `claim/scan.rs` finds the same work later.
+//! Notifications add the sources that have new events, while the claiming loop, the recorder and
+//! the filter task add subscriptions. Entries are only hints: if an entry is lost, the periodic
+//! scan (`claim/scan.rs`) finds the same work later.
 //!
 //! # Invariant: notifications are hints
 //!
-//! NOTIFY is a hint. Polling alone gives the same result, later.
+//! NOTIFY only makes the worker react sooner. Polling alone delivers the same events, but later.
 
 use hooks_core::event::delivery::SubscriptionId;
 use parking_lot::{Mutex, MutexGuard};
@@ -14,8 +15,8 @@ use std::collections::{HashMap, HashSet};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
-/// How long the claiming loop sleeps if nothing is scheduled. It then checks that it can still
-/// claim.
+/// How long the claiming loop sleeps if nothing is scheduled. It wakes up even then, to check that
+/// claims still work.
 const IDLE_WAIT: Duration = Duration::from_secs(1);
 
 /// The part of the list that one claim looks at.
@@ -36,7 +37,7 @@ pub struct WorkList {
 #[derive(Debug, Default)]
 struct Items {
     sources: HashSet<String>,
-    /// The time from which to look at each subscription.
+    /// For each subscription, the earliest time at which a claim should look at it.
     subscriptions: HashMap<SubscriptionId, Instant>,
     /// The subscriptions that have more to send when one of their requests has ended.
     awaiting_result: HashSet<SubscriptionId>,
@@ -74,7 +75,8 @@ impl WorkList {
         self.wake.notify_one();
     }
 
-    /// Adds the subscription after its next result, or now if one has arrived during the claim.
+    /// Adds the subscription when its next result is recorded. If a result was recorded while the
+    /// current claim ran, adds the subscription at once, because no other result may follow.
     pub fn add_after_result(&self, subscription: &SubscriptionId) {
         let mut items = self.lock();
         if items.with_new_result.contains(subscription) {
@@ -98,8 +100,8 @@ impl WorkList {
         self.wake.notify_one();
     }
 
-    /// Requests a scan of the database, after a change that names no subscription, such as an
-    /// operator's.
+    /// Requests an early scan of the database. This is for changes that do not say which
+    /// subscription has work, such as an operator's action.
     pub fn scan_now(&self) {
         self.scan_now.notify_one();
     }
@@ -109,8 +111,8 @@ impl WorkList {
         self.scan_now.notified().await;
     }
 
-    /// Begins a claim. Removes and returns all sources, and at most `limit` subscriptions: those
-    /// that have waited longest.
+    /// Removes and returns the work for a new claim: all sources, and up to `limit` of the
+    /// subscriptions whose time has come, preferring those that have waited longest.
     pub fn take(&self, limit: usize) -> ReadyWork {
         let mut items = self.lock();
         let now = Instant::now();
@@ -145,8 +147,8 @@ impl WorkList {
         self.earliest_time().is_some_and(|at| at <= Instant::now())
     }
 
-    /// Waits until the list changes. A worker that has capacity also wakes up when a subscription's
-    /// time has come.
+    /// Waits until the list changes. With free slots (`has_capacity`), the wait also ends when the
+    /// time of a listed subscription has come.
     pub async fn wait(&self, has_capacity: bool) {
         let deadline = match self.earliest_time() {
             Some(at) if has_capacity => at,

@@ -1,4 +1,4 @@
-//! The result of trying to send a request. Deliveries, tests and probes all use this one type.
+//! The result of trying to send a request, whether for a delivery, a test request or a probe.
 
 use hooks_push_api::{ErrorKind, Outcome, SignatureRenewal};
 use std::time::Duration;
@@ -6,12 +6,12 @@ use std::time::Duration;
 /// The maximum length of a stored error text.
 const MAX_ERROR_CHARS: usize = 500;
 
-/// How an attempt ended. It travels from the sender to the database as a whole.
+/// How an attempt ended, or why no request could be sent.
 #[derive(Debug, Clone)]
 pub struct AttemptResult {
     pub outcome: Outcome,
-    /// Whether the relay tried to reach the receiver. Only then does it count as an attempt
-    /// (invariant "failures are isolated").
+    /// Whether the relay tried to reach the receiver. If not, the result is an unsent failure and
+    /// does not count as an attempt (invariant "failures are isolated").
     pub sent: bool,
     /// What happened to the provider's signature, if it was too old.
     pub signature: Option<SignatureRenewal>,
@@ -20,17 +20,20 @@ pub struct AttemptResult {
     pub retry_after: Option<Duration>,
     /// The beginning of the response's body, or an extract of a long error.
     pub response: Vec<u8>,
-    /// Equal for responses that name the same error. Only a recorded error has one.
+    /// A key that is equal for responses with the same error, so that the console can group them
+    /// (ADR 61). Set only for error responses that are recorded.
     pub error_key: Option<i64>,
     /// The time from sending the request to its response.
     pub response_time: Duration,
 
-    /// The error for members, logs and alerts.
+    /// The error text that any member may see. Logs and alerts use it too.
     pub error: Option<String>,
-    /// The error with details that only administrators may see. Only tests store it.
+    /// The error text with details that only administrators may see. It is stored only for test
+    /// requests.
     pub admin_error: Option<String>,
     pub error_kind: Option<ErrorKind>,
-    /// Whether the error comes from the script, and so can quote the event.
+    /// Whether the error comes from the subscription's script. Such an error can quote the event,
+    /// so it must stay out of logs and alerts.
     pub is_script_error: bool,
 }
 
@@ -96,7 +99,7 @@ impl AttemptResult {
         }
     }
 
-    /// Returns the response as it is stored: an empty one becomes null.
+    /// Returns the response body to store, or None if it is empty.
     pub fn stored_response(&self) -> Option<&[u8]> {
         if self.response.is_empty() {
             return None;
@@ -105,7 +108,8 @@ impl AttemptResult {
     }
 }
 
-/// Shortens an error text and replaces control characters. PostgreSQL cannot store U+0000.
+/// Shortens an error text, and replaces its control characters because PostgreSQL cannot store
+/// U+0000.
 pub fn storable(text: &str) -> String {
     text.chars()
         .map(|c| if c.is_control() { ' ' } else { c })

@@ -11,7 +11,7 @@ pub enum Verdict {
     Delivered,
     /// Retry after this wait, counted from the end of the attempt.
     Retry(Duration, DueReason),
-    /// Failed permanently, with the stored reason.
+    /// Give the delivery up, and store this reason.
     Failed(FailureReason),
 }
 
@@ -38,7 +38,8 @@ impl Verdict {
         }
     }
 
-    /// Returns the reason for that wait. Without a retry, the statements ignore the value.
+    /// Returns what has set the time of the retry. Without a retry, returns a placeholder that the
+    /// SQL ignores.
     pub fn due_reason(&self) -> DueReason {
         match self {
             Self::Retry(_, reason) => *reason,

@@ -20,13 +20,13 @@ const CONNECTIONS_BESIDES_BACKFILL: usize = 6;
 /// The settings in the section `subscribe`.
 #[derive(Debug, Clone)]
 pub struct SubscribeSettings {
-    /// The time between comments on an idle stream, at least 100 ms.
+    /// The time between keepalive comments, at least 100 ms.
     pub keepalive: Duration,
-    /// The bytes of the cache with the newest events of a source.
+    /// The size of each source's *ring*, the cache of its newest events.
     pub ring_bytes: u64,
-    /// The concurrent reads for listeners that are behind, 1 to 1,024.
+    /// How many database reads may run at once for listeners that are behind, 1 to 1,024.
     pub backfill_reads: usize,
-    /// The connections that one process opens at most.
+    /// The maximum number of database connections of one process.
     pub max_connections: u32,
     /// Clients that read nothing for this long are disconnected.
     pub stall_timeout: Duration,
@@ -35,7 +35,7 @@ pub struct SubscribeSettings {
 }
 
 impl SubscribeSettings {
-    /// Reads the section. The table collects the errors.
+    /// Reads the section. Invalid values are reported through `table`, which collects the errors.
     pub fn read(table: Table<'_>) -> Self {
         let backfill_reads = table.count("backfill_reads", 1, 1024).unwrap_or(16) as usize;
         let settings = Self {

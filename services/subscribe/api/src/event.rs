@@ -12,13 +12,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::borrow::Cow;
 use utoipa::ToSchema;
 
-/// Replaces a body that is not inline. It is not base64, so that old clients skip the message as
-/// malformed.
+/// The value of `body` when the body is too large for the message. It is deliberately not base64,
+/// so that old clients skip the message as malformed.
 const BY_REFERENCE: &str = "@ref";
 
 /// An event as it was received.
-// The order of the members is part of the contract. The service borrows them; a parsed event owns
-// them.
+// The order of the fields is part of the contract with clients. They are `Cow`s, so that the
+// service can serialise an event without copying it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Event)]
 pub struct StreamEvent<'a> {
@@ -105,7 +105,7 @@ impl StreamEvent<'_> {
 /// The body of a [`StreamEvent`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body<'a> {
-    /// The bytes, which JSON has in base64.
+    /// The bytes of the body, which are serialised as base64.
     Inline(Cow<'a, [u8]>),
     /// The body must be fetched from [`StreamEvent::body_ref`].
     Reference,

@@ -1,5 +1,5 @@
-//! Finds the day of an event from its sequence, so that the statement that reads it needs only one
-//! partition.
+//! Finds the day of an event from its sequence. The table `events` is partitioned by day, so a
+//! statement that knows the day reads only one partition.
 
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::query;

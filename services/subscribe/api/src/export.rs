@@ -1,8 +1,9 @@
 //! The format of exports: one event per line, as JSON (`shared/docs/reference/export.md`).
 //!
-//! A line stays open until it is known whether another follows. Its ending then sets the member
-//! `last`. So an export that stops early never looks complete, and a writer need not buffer an
-//! event.
+//! Every line ends with the member `last`, which is true only in the final line, so that an export
+//! that stops early never looks complete. A writer can't know that value until it has looked for
+//! the next event. So it first writes an *open line*, which lacks this *ending*, and adds the
+//! ending later, instead of buffering the event.
 
 use crate::HeaderList;
 use crate::json_line::escape_line_breaks;
@@ -24,10 +25,10 @@ pub const LINE_START: &[u8] = b"{\"source\":\"";
 const ENDING: &[u8] = b",\"last\":false}\n";
 const LAST_ENDING: &[u8] = b",\"last\":true}\n";
 
-/// The members of a line before its body.
+/// The members of a line that come before its body.
 ///
-/// Every line has all members, because DuckDB takes the columns from the first lines and rejects
-/// others.
+/// No member is ever omitted, because DuckDB infers the columns from the first lines, and rejects
+/// later lines that have other members.
 #[derive(Serialize)]
 struct LineHead<'a> {
     source: &'a str,
@@ -52,14 +53,14 @@ pub struct EventPosition {
     pub sequence: i64,
 }
 
-/// The line of an event without its ending, which [`Endings`] supplies.
+/// The line of an event without its ending, which [`LineEndings`] supplies.
 ///
-/// It yields the line in chunks, because an escaped body can be six times as large as the stored
-/// one.
+/// As an iterator, it yields the line in chunks, because an escaped body can be six times as large
+/// as the stored body.
 #[derive(Debug, Clone)]
 pub struct OpenLine {
     before_body: Option<Bytes>,
-    /// The part that is not yet encoded.
+    /// The part of the body that has not been encoded yet.
     body: Bytes,
     is_text: bool,
     after_body: Option<Bytes>,
@@ -89,7 +90,7 @@ impl OpenLine {
             return STANDARD.encode(self.body.split_to(chunk.len())).into();
         }
 
-        // A character that the chunk cuts through belongs to the next one.
+        // If the chunk ends in the middle of a character, leave that character for the next chunk.
         let whole_characters = match std::str::from_utf8(chunk) {
             Ok(text) => text.len(),
             Err(error) => error.valid_up_to(),
@@ -161,8 +162,8 @@ pub fn open_line(event: &Event, locations: &Locations) -> OpenLine {
     }
 }
 
-/// Removes the ending of the last line, so that more can follow. Returns `None` if the lines do not
-/// end as those of an export do.
+/// Removes the ending of the last line, so that more lines can be appended. Returns `None` if the
+/// last line doesn't end like a line of an export.
 pub fn reopen(lines: &[u8]) -> Option<&[u8]> {
     lines
         .strip_suffix(LAST_ENDING)

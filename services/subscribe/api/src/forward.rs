@@ -1,25 +1,27 @@
-//! How `hooksctl forward` tells subscribe what its target has responded (ADR 59).
+//! The reports in which `hooksctl forward` tells subscribe how its *target*, the URL to which it
+//! forwards events, has responded (ADR 59).
 
 use hooks_core::{FieldError, text_enum};
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-/// The request header with which `forward` identifies itself. Its value is that of [`origin`].
+/// The request header with which a forwarder opens its stream. Its value is the target's
+/// [`origin`].
 pub const TARGET_HEADER: &str = "x-hooks-forward";
-/// The response header of such a stream. Its value is a [`Wanted`].
+/// The response header that tells a forwarder what to report. Its value is a [`WantedReports`].
 pub const WANTED_HEADER: &str = "x-hooks-reports";
 
-/// The most bytes of a report as JSON.
+/// The maximum size of a report as JSON.
 pub const MAX_REPORT_BYTES: usize = 64 << 10;
-/// The most results in a report.
+/// The maximum number of results in a report.
 pub const MAX_RESULTS: usize = 100;
-/// The most bytes of a response's text, as for `push.record_error_responses`.
+/// The maximum size of a response's text, which is the same as for `push.record_error_responses`.
 pub const MAX_RESPONSE_BYTES: usize = 1024;
-/// A host name has at most 253 characters.
+/// Enough for a scheme, a port and the longest host name, which has 253 characters.
 const MAX_ORIGIN_BYTES: usize = 300;
 
 text_enum! {
-    /// What a subscribe service wants to be told.
+    /// What subscribe wants a forwarder to report.
     Wanted {
         /// The status or the error of each request.
         Results = "results",
@@ -29,7 +31,8 @@ text_enum! {
 }
 
 text_enum! {
-    /// Why there is no response. An error is never reported as text, which could quote the URL.
+    /// Why the target gave no response. A forwarder reports only this code, because the text of an
+    /// error could quote the URL.
     ForwardError {
         /// The target has refused the connection.
         NotListening = "not_listening",
@@ -59,14 +62,14 @@ pub struct Report {
     pub results: Vec<ForwardResult>,
 }
 
-/// One request of `forward`.
+/// The result of forwarding one event to the target.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ForwardResult {
     /// Number of the event within its source.
     pub sequence: i64,
-    /// Whether somebody has requested the event again.
+    /// Whether the event was sent as a replay.
     pub is_replay: bool,
-    /// Whether `forward` has made a new signature.
+    /// Whether the forwarder gave the request a new signature.
     pub is_signed: bool,
     /// From connecting to the end of the response.
     pub duration_ms: i32,

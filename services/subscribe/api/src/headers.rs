@@ -1,4 +1,4 @@
-//! The two forms in which an event has its headers.
+//! The two JSON forms of an event's headers: an object for convenience, and an exact list.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

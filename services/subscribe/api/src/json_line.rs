@@ -21,7 +21,7 @@ pub fn escape_line_breaks(json: String) -> String {
 /// Escapes everything outside ASCII in serialised JSON, for server-sent events.
 ///
 /// Python's `requests` decodes `text/event-stream` as Latin-1. The last byte of `✅` then becomes
-/// U+0085.
+/// U+0085, at which it ends the line.
 ///
 /// ```
 /// let json = r#""✅🎉""#.to_owned();
@@ -31,9 +31,9 @@ pub fn escape_non_ascii(json: String) -> String {
     escape(json, |character| !character.is_ascii())
 }
 
-/// Replaces the selected characters with `\u` escapes. They must be outside ASCII.
-///
-/// Characters outside ASCII occur only in strings, where an escape has the same meaning.
+/// Replaces the selected characters with `\u` escapes. `needs_escape` must select only characters
+/// outside ASCII, because in JSON those occur only in strings, where an escape has the same
+/// meaning.
 fn escape(json: String, needs_escape: impl Fn(char) -> bool) -> String {
     if json.is_ascii() || !json.contains(&needs_escape) {
         return json;

@@ -1,6 +1,6 @@
 //! What subscribe offers to the inspector and hooksctl: its section of hooks.yaml, the formats of
-//! streams, lists and exports, and two look-ups in the log (ADR 9).
-//! `shared/docs/reference/stream.md` is the contract.
+//! streams, lists and exports, and a few queries on the event log (ADR 9).
+//! `shared/docs/reference/stream.md` specifies the formats for clients.
 //!
 //! ```
 //! use hooks_subscribe_api::{Comment, ListQuery, Order};

@@ -1,5 +1,5 @@
-//! Query parameters. Empty values count as absent, and of a repeated parameter the last value
-//! counts.
+//! The query parameters of subscribe's routes. An empty value counts as absent, and if a parameter
+//! is repeated, its last value wins.
 
 use hooks_core::timing::timestamp;
 use hooks_core::{FieldError, Timestamp, text_enum};
@@ -63,9 +63,9 @@ pub struct ListQuery {
 }
 
 impl ListQuery {
-    /// The default number of events per page. The description of `limit` repeats it.
+    /// The default number of events per page. Keep the documentation of `limit` in step with it.
     pub const DEFAULT_LIMIT: i64 = 50;
-    /// The maximum number of events per page. The attributes of `limit` repeat it.
+    /// The maximum number of events per page. Keep the `#[param]` of `limit` in step with it.
     pub const MAX_LIMIT: i64 = 500;
 
     /// The number of events per page, with the default applied.
@@ -147,12 +147,12 @@ pub struct MultiStreamQuery {
 }
 
 impl MultiStreamQuery {
-    /// The maximum number of sources per stream. Each has a listener, and a cursor in every
-    /// message. The description of `source` repeats the number.
+    /// The maximum number of sources per stream, because each source needs a listener, and adds a
+    /// cursor to every message. Keep the documentation of `sources` in step with it.
     pub const MAX_SOURCES: usize = 32;
 }
 
-/// Parses the last value of a parameter that is not empty.
+/// Parses the last non-empty value of a parameter.
 fn parameter<'de, D: Deserializer<'de>, T>(
     deserializer: D,
     parse: impl FnOnce(&str) -> Result<T, FieldError>,

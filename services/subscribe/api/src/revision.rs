@@ -1,4 +1,4 @@
-//! Says whether events that a service keeps in memory are still those in the database.
+//! Lets a service check whether the events that it keeps in memory still match the database.
 
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::query;
@@ -10,9 +10,10 @@ hooks_core::statements! {
              hooks_relay.log_version() as log_version";
 }
 
-/// Changes with every erasure (ADR 25), and whenever the log may have lost events (ADR 17).
+/// The revision of the event log. It changes with every erasure (ADR 25), and whenever the log may
+/// have lost events (ADR 17).
 ///
-/// Read it before the events, and use them only for as long as it stays the same.
+/// Read the revision before you read events, and keep those events only while it stays the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, FromRow)]
 pub struct LogRevision {
     last_erasure: Option<Uuid>,

@@ -1,5 +1,6 @@
-//! What a stream reports about itself: comments for all clients, and notices for those that request
-//! them.
+//! What a stream reports about itself, such as skipped events. All clients get this as SSE
+//! comments. Some APIs hide comments, so clients can also request *notices*, which are ordinary
+//! messages.
 
 use hooks_core::text_enum;
 use serde::{Deserialize, Serialize};
@@ -22,7 +23,7 @@ pub struct MissedEvents {
 }
 
 impl MissedEvents {
-    /// Counts an event that comes after all others.
+    /// Adds a missed event. Call this in ascending order of sequence.
     pub fn add(&mut self, sequence: i64) {
         if self.count == 0 {
             self.first = sequence;
@@ -45,7 +46,7 @@ impl MissedEvents {
 /// A comment line of the stream. It displays as the text after `: `.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, derive_more::Display)]
 pub enum Comment {
-    /// Comes at the announced interval, also on busy streams.
+    /// Sent at the interval that the header `X-Hooks-Keepalive` announces, even on busy streams.
     #[display("keepalive")]
     Keepalive,
     /// The initial backfill skipped these events as stale.

@@ -10,8 +10,8 @@ use hooks_core::server::admission::{self, RequestKind};
 /// Returns the token of the request if it may read all of `sources`.
 ///
 /// # Errors
-/// 401 without a valid token, 403 if it lacks a source, 503 if the database is unavailable or the
-/// process is full.
+/// 401 without a valid token, 403 if the token may not read one of the sources, and 503 if the
+/// database is unavailable, or the client or the process has too many connections.
 pub(super) async fn authorize(
     context: &RequestContext,
     sources: &[String],
@@ -31,7 +31,8 @@ pub(super) async fn authorize(
     Ok(token)
 }
 
-/// Returns the token of the request if it is valid, whatever its scopes, and admits the request.
+/// Returns the token of the request if it is valid, whatever its scopes. Also counts the request
+/// against its client's limit of connections.
 pub(super) async fn valid_token(
     context: &RequestContext,
     kind: RequestKind,

@@ -97,8 +97,8 @@ pub(super) async fn export(
     Ok(JsonLines(response.body(download(length, chunks))))
 }
 
-/// Reads a page of an export as soon as there is memory for it. It keeps no database connection
-/// while it waits.
+/// Reads a page of an export as soon as there is memory for it. It holds no database connection
+/// while it waits for that memory.
 async fn read_export(
     context: &RequestContext,
     token: &Token,
@@ -166,7 +166,7 @@ async fn reserve_memory(
     reserved.ok_or(RequestError::TooManyDownloads)
 }
 
-/// Responds with JSON that counts as a download until the client has read it.
+/// Responds with JSON, which counts against the client's memory for downloads until it is sent.
 fn large_json<T: Serialize>(
     context: &RequestContext,
     token: &Token,
@@ -362,7 +362,7 @@ async fn authorized_token(context: &RequestContext, source: &str) -> Result<Toke
         return authorization;
     }
 
-    // Only its readers learn that a removed source has existed.
+    // Only tokens that may read a removed source should learn that it has existed.
     let token = authorization.map_err(|error| match error {
         RequestError::Unauthorized | RequestError::Forbidden => RequestError::UnknownSource,
         other => other,

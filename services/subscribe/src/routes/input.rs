@@ -1,5 +1,5 @@
-//! What handlers take. Each type reads a part of the request and describes that part in the OpenAPI
-//! document.
+//! The arguments of handlers. Each type reads a part of the request and describes that part in the
+//! OpenAPI document.
 
 use super::Service;
 use crate::cursor::CursorError;
@@ -20,7 +20,7 @@ use utoipa::{IntoParams, PartialSchema as _};
 pub const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 pub const WHERE: HeaderName = HeaderName::from_static("x-hooks-where");
 
-/// An argument of a handler, or all of them.
+/// An argument of a handler, or the tuple of all its arguments.
 pub trait Input: FromRequest {
     /// Describes the parameters that it reads, for the OpenAPI document.
     fn parameters() -> Vec<Parameter> {
@@ -83,10 +83,8 @@ pub struct EventPath {
 }
 
 impl EventPath {
-    /// Parses the sequence. It is extracted as text, so that an invalid one is an unknown event.
-    ///
-    /// # Errors
-    /// No event can have this sequence.
+    /// Parses the sequence. It is extracted as text, so that an invalid sequence gets the same
+    /// response as an unknown event.
     pub fn sequence(&self) -> Result<i64, RequestError> {
         match self.sequence.parse() {
             Ok(sequence) if sequence > 0 => Ok(sequence),
@@ -101,8 +99,8 @@ impl<T: DeserializeOwned + IntoParams> Input for web::Path<T> {
     }
 }
 
-/// The query string. The handler reports an error in it, because the token is checked first
-/// (stream.md, "Access").
+/// The parsed query string, or its error. Extraction never fails, because the handler must check
+/// the token before it reports an invalid query (stream.md, "Access").
 pub struct Query<T>(pub Result<T, FieldError>);
 
 impl<T: DeserializeOwned> Query<T> {
@@ -185,16 +183,13 @@ impl LastEventId {
     /// The value is not ASCII.
     pub fn text(&self) -> Result<Option<&str>, CursorError> {
         let text = self.0.as_ref().map(HeaderValue::to_str).transpose();
-        // The error quotes the value. The replacement character stands for an unreadable one.
+        // The error normally quotes the value, but this value is unreadable, so it quotes U+FFFD.
         text.map_err(|_| CursorError::LastEventId("\u{fffd}".to_owned()))
     }
 }
 
 impl FilterHeader {
-    /// Compiles the filter of the request: the one in its query, else the one in this header.
-    ///
-    /// # Errors
-    /// The filter is invalid.
+    /// Compiles the request's filter. A filter in the query takes precedence over this header.
     pub fn compile(&self, in_query: Option<&str>) -> Result<Option<Filter>, RequestError> {
         if let Some(text) = in_query {
             return Ok(Some(Filter::read(text)?));

@@ -47,7 +47,7 @@ pub struct Service {
     pub shutdown: CancellationToken,
 }
 
-/// The event routes.
+/// The routes that the OpenAPI document describes.
 pub fn table() -> [Route; 7] {
     [
         Route::get("/subscribe", stream::subscribe_several, "streamSources").about(
@@ -144,7 +144,8 @@ impl Route {
 
 /// Adds the routes. All of them accept only GET, except the one for the reports of `forward`.
 pub fn routes(config: &mut web::ServiceConfig) {
-    // The second is for `hooksctl doctor` behind a proxy. No source's name begins with `_`.
+    // `/subscribe/_healthz` lets `hooksctl doctor` check the service through a proxy. It can't hide
+    // a source, because no source's name begins with `_`.
     for path in ["/healthz", "/subscribe/_healthz"] {
         config.service(only_get(
             path,
@@ -156,7 +157,7 @@ pub fn routes(config: &mut web::ServiceConfig) {
         config.service(only_get(route.path, route.handler));
     }
 
-    // Only hooksctl uses it, so it is not in the OpenAPI document.
+    // Only hooksctl uses this route, so it is not in the OpenAPI document.
     config.service(
         web::resource("/subscribe/{source}/results")
             .guard(actix_web::guard::Post())

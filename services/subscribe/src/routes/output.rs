@@ -37,7 +37,8 @@ impl<T: Serialize + ToSchema> Output for web::Json<T> {
     }
 }
 
-/// JSON of the type `T` that can be large, and so is sent like a download.
+/// A JSON response that can be large, and so counts against the client's memory for downloads. `T`
+/// is only used to describe it in the OpenAPI document.
 pub struct LargeJson<T>(pub HttpResponse, pub PhantomData<T>);
 
 impl<T> Responder for LargeJson<T> {

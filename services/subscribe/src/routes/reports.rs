@@ -1,5 +1,5 @@
-//! `POST /subscribe/{source}/results`: what the target of a `hooksctl forward` has responded. This is
-//! the only body that the service reads (ADR 59).
+//! `POST /subscribe/{source}/results`, with which a forwarder reports how its target has responded.
+//! This is the only route that reads a request body (ADR 59).
 
 use super::auth;
 use super::input::{RequestContext, SourcePath};
@@ -21,18 +21,18 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
-/// How long a report may take to arrive.
+/// How long to wait for the body of a report, and then for the permit to store it.
 const BODY_TIME: Duration = Duration::from_secs(10);
-/// How many reports a client may send in a second. One `forward` sends up to four.
+/// How many reports a client may send in a second. One forwarder sends up to four.
 const MAX_REPORTS_PER_SECOND: u32 = 20;
 
-/// The settings and limits of reports.
+/// Decides what forwarders should report, and limits the load that their reports cause.
 #[derive(Debug)]
 pub struct Reports {
     stores_responses: AtomicBool,
     /// When the current second began, and how many reports each client has sent in it.
     recent: Mutex<(Instant, HashMap<Uuid, u32>)>,
-    /// Reports take one connection at most, so that they never delay a stream.
+    /// Reports use at most one database connection, so that they never delay a stream.
     connection: Semaphore,
 }
 
@@ -58,12 +58,13 @@ impl Reports {
         }
     }
 
-    /// Tells a forwarder in the head of its stream what to report.
+    /// Adds the response header that tells a forwarder what to report, when it opens its stream.
     pub(super) fn invite(&self, headers: &mut HeaderMap) {
         let wanted = HeaderValue::from_static(self.wanted().as_str());
         headers.insert(HeaderName::from_static(WANTED_HEADER), wanted);
     }
 
+    /// Counts a report, and fails if the client has exceeded its limit for this second.
     fn count(&self, client: Uuid) -> Result<(), RequestError> {
         let (began, counts) = &mut *self.recent.lock();
         if began.elapsed() >= Duration::from_secs(1) {
@@ -136,7 +137,7 @@ async fn read(body: Payload) -> Result<Report, RequestError> {
         Ok(Ok(Err(_))) | Err(_) => return Err(invalid("the body did not arrive in time")),
     };
 
-    // The parser's message can quote a value, so only its place is repeated.
+    // The parser's message can quote a value, so report only the position of the error.
     let report: Report = serde_json::from_slice(&bytes).map_err(|error| {
         invalid(&format!(
             "unexpected JSON in line {}, column {}",

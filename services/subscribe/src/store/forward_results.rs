@@ -12,7 +12,7 @@ hooks_core::statements! {
         "select from hooks_relay.record_forward_results($token_id, $source, $target, $results)";
 }
 
-/// Stores those results of a report whose events are stored.
+/// Stores the results of a report, except those for unknown or erased events.
 pub async fn record_forward_results(
     connection: &Connection,
     token_id: Uuid,

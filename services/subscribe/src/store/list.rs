@@ -68,7 +68,8 @@ pub struct ListPage {
     pub next_cursor: Option<i64>,
 }
 
-/// Reads the page of events that match the query, without applying its filter.
+/// Reads a page of the events that match the query. It ignores `filter` and `q`, which need the
+/// content of events (see `search.rs`).
 pub async fn list(
     connection: &Connection,
     source: &str,
@@ -107,7 +108,8 @@ pub async fn list(
     })
 }
 
-/// Lists the days to search. One more than [`MAX_DAYS`] shows that further days follow.
+/// Lists the days to search. It returns up to one more than [`MAX_DAYS`], so that the caller can
+/// tell whether further days follow.
 async fn days(
     connection: &Connection,
     source: &str,
@@ -170,8 +172,8 @@ async fn list_day(
     let after = query.after.unwrap_or(0);
     let before = query.before.unwrap_or(i64::MAX);
 
-    // Clients see the event id as the provider id where the provider sent none. It has no index, so
-    // search for it only if the text looks like one.
+    // If the provider sent no id, clients see our event id as `provider_id`, and may search for it.
+    // `event_id` has no index, so compare it only if the value looks like an event id.
     let event_id = query.provider_id.as_deref().filter(|id| is_event_id(id));
 
     match query.order() {

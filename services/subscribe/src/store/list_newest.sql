@@ -1,7 +1,8 @@
 -- Lists a source's events between two sequences, newest first. Reads one partition and no bodies.
 --
 -- $provider_id, $event_id and $event_type are optional filters, which null switches off. $event_id
--- matches where the provider sent no id. The index on `provider_id` is used only while it is null.
+-- matches only events without a provider's id. The index on `provider_id` is used only if $event_id
+-- is null.
 select sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method, target,
     body_sha256, octet_length(body)::bigint as body_bytes, host(remote_addr) as remote_addr,
     octet_length(headers)::bigint as header_bytes
@@ -14,11 +15,11 @@ where source = $source
         or provider_id = $provider_id
         or ($event_id::text is not null and provider_id is null and event_id = $event_id))
     and ($event_type::text is null or event_type = $event_type or exists (
-        -- A batch has several types, and the filter can have several patterns.
+        -- An event that is a batch lists several types, and the filter can list several patterns.
         select
         from string_to_table(event_type, ', ') as listed_type,
             string_to_table($event_type, ',') as pattern
-        -- Escapes the wildcards of `like`, and then turns each star into one.
+        -- Escapes the wildcards of `like`, and then turns each `*` into `%`.
         where listed_type
             like replace(regexp_replace(trim(pattern), '[\\%_]', '\\\&', 'g'), '*', '%')))
 order by sequence desc

@@ -11,11 +11,11 @@ where source = $source
         or provider_id = $provider_id
         or ($event_id::text is not null and provider_id is null and event_id = $event_id))
     and ($event_type::text is null or event_type = $event_type or exists (
-        -- A batch has several types, and the filter can have several patterns.
+        -- An event that is a batch lists several types, and the filter can list several patterns.
         select
         from string_to_table(event_type, ', ') as listed_type,
             string_to_table($event_type, ',') as pattern
-        -- Escapes the wildcards of `like`, and then turns each star into one.
+        -- Escapes the wildcards of `like`, and then turns each `*` into `%`.
         where listed_type
             like replace(regexp_replace(trim(pattern), '[\\%_]', '\\\&', 'g'), '*', '%')))
 order by sequence

@@ -14,9 +14,9 @@ use time::OffsetDateTime;
 use tokio_postgres::{Error, Row};
 
 hooks_core::statements! {
-    /// The newest sequence of each source in `$sources` (text[]), its arrival time, and whether
-    /// this server is a standby: a pinned connection to a demoted primary keeps working otherwise.
-    /// Reads at most two rows per source by primary key; no locks.
+    /// The newest sequence of each source in `$sources` (text[]), and its arrival time. Also says
+    /// whether this server is a standby, because a long-lived connection to a demoted primary would
+    /// otherwise keep working unnoticed. Reads at most two rows per source, and locks none.
     HEADS =
         "select source, last_sequence, last_received_at, pg_is_in_recovery() as standby,
             (select hooks_relay.log_version()) as log_version,
@@ -44,12 +44,13 @@ hooks_core::statements! {
          order by sequence
          limit 1";
 
-    /// The locations that the verifiers of source `$source` have used.
+    /// Every location, such as a header, in which the verifiers of `$source` have had a credential,
+    /// and the headers that they have read or signed.
     LOCATIONS = "select credentials, scheme_headers from hooks_relay.sources where name = $source";
 
     USED_SOURCES = "select source from hooks_relay.source_heads where last_sequence > 0";
 
-    /// Those of some events of one day that are stored, and not erased.
+    /// Which of the events `$sequences` are stored on one day, and not erased.
     STORED_AMONG =
         "select sequence, received_at from hooks_relay.events
          where source = $source and sequence = any($sequences)
@@ -85,7 +86,8 @@ pub struct SourceHead {
     pub received_at: OffsetDateTime,
     /// Changes when the log may have lost events. 0 if it is not known.
     pub log_version: i64,
-    /// In how many locations the source has had credentials. It grows with a new scheme.
+    /// In how many locations, such as headers, the source has had credentials. When this grows,
+    /// cached messages may show a credential that must now be masked.
     pub credential_locations: i32,
 }
 
@@ -117,7 +119,7 @@ pub struct HeadRow {
     pub is_standby: bool,
 }
 
-/// Reads the heads of those sources that have one.
+/// Reads the heads of these sources. A source without a row in `source_heads` is left out.
 pub async fn heads(connection: &Connection, sources: &[String]) -> Result<Vec<HeadRow>, Error> {
     let rows = connection.rows(query!(HEADS { sources })).await?;
     rows.iter().map(head_row).collect()
@@ -137,8 +139,8 @@ fn head_row(row: &Row) -> Result<HeadRow, Error> {
     })
 }
 
-/// Counts the events that once were between two sequences. Returns `None` if a restore or a
-/// failover has skipped all these numbers.
+/// Counts the events that a source has had between two sequences, including deleted events. Returns
+/// `None` if no event had such a number, because a restore or a failover skipped them all.
 pub async fn count_between(
     connection: &Connection,
     source: &str,
@@ -162,9 +164,9 @@ pub async fn count_between(
     }))
 }
 
-/// How many events are stored after a sequence. It counts numbers from the first stored event on,
-/// so the result is too high while retention keeps an expired event for a delivery and has deleted
-/// later ones.
+/// How many events are stored after a sequence. It counts sequences from the first stored event on,
+/// so the result is too high if retention has kept an old event for a delivery but deleted later
+/// events.
 pub async fn count_after(connection: &Connection, source: &str, after: i64) -> Result<i64, Error> {
     let Some(first) = first_after(connection, source, after).await? else {
         return Ok(0);
@@ -216,7 +218,7 @@ pub struct EventKey {
     pub received_at: OffsetDateTime,
 }
 
-/// Returns those of the events that were erased, deleted, or lost in a failover or a restore.
+/// Returns which of these events were erased, deleted, or lost in a failover or a restore.
 pub async fn gone_among(
     connection: &Connection,
     source: &str,
@@ -243,7 +245,7 @@ pub async fn gone_among(
     Ok(events)
 }
 
-/// Returns those of the sequences whose events were erased.
+/// Returns which of these sequences belong to erased events.
 pub async fn erased_among(
     connection: &Connection,
     source: &str,
@@ -258,7 +260,7 @@ pub async fn erased_among(
     rows.iter().map(|row| row.try_get("sequence")).collect()
 }
 
-/// Reads where a source has or had its credentials.
+/// Reads the locations, such as headers, in which a source's requests have or had credentials.
 pub async fn locations(connection: &Connection, source: &str) -> Result<Locations, Error> {
     let Some(row) = connection.row(query!(LOCATIONS { source })).await? else {
         return Ok(Locations::default());
@@ -290,9 +292,11 @@ pub struct DayQuery<'a> {
     pub max_body_bytes: i64,
 }
 
-/// An event from the log and the length of its body. The event's body is empty if it is longer than
-/// the reader requested. Reusable credentials in its path and headers, their copies, and the
-/// secrets of proxies are masked.
+/// An event from the log, with the real length of its body. `event.body` is empty if the body is
+/// longer than the caller's `max_body_bytes`.
+///
+/// The path and the headers are masked: they show no reusable credential, no copy of a credential,
+/// and no secret that a proxy has added.
 #[derive(Debug, Clone)]
 pub struct StoredEvent {
     pub event: Event,
@@ -301,12 +305,14 @@ pub struct StoredEvent {
     pub scheme_headers: Vec<String>,
     /// The headers that hold the source's credential.
     pub credential_headers: Vec<String>,
-    /// The headers with their reusable credentials. None if the event has none.
+    /// The headers with their reusable credentials unmasked. None if they contain no such
+    /// credential.
     pub unmasked_headers: Option<Vec<Header>>,
 }
 
 impl StoredEvent {
-    /// The event for tokens with the scope `credentials`. None if it is the same for all tokens.
+    /// The unmasked event, for tokens with the scope `credentials`. None if it would be no
+    /// different.
     pub fn with_credentials(&self) -> Option<Self> {
         let headers = self.unmasked_headers.clone()?;
         Some(Self {
@@ -319,12 +325,12 @@ impl StoredEvent {
     }
 }
 
-/// An event of a page. A stale one has neither headers nor body.
+/// An event in a page of results. A stale event is read without its headers and body.
 #[derive(Debug)]
 pub struct PageRow {
     pub stored: StoredEvent,
     pub stale: bool,
-    /// Pages include erased events, because a missing number would look like retention.
+    /// Pages include erased events, because a missing sequence would look like an expired event.
     pub is_erased: bool,
 }
 
@@ -345,7 +351,8 @@ pub async fn page(connection: &Connection, query: &DayQuery<'_>) -> Result<Vec<P
     rows.iter().map(page_row).collect()
 }
 
-/// Reads the newest events up to and including `query.after`, oldest first. Ignores `fresh_from`.
+/// Reads the newest events of a day, oldest first. Unlike in [`page`], `query.after` is the *last*
+/// sequence to read, and `query.fresh_from` is ignored.
 pub async fn newest(connection: &Connection, query: &DayQuery<'_>) -> Result<Vec<PageRow>, Error> {
     let rows = connection
         .rows(query!(NEWEST {

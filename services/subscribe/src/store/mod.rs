@@ -44,8 +44,9 @@ pub fn statements() -> Vec<Sql> {
     .concat()
 }
 
-/// The primary's pool and the standby, together with the runtime that owns their connections.
-/// Statements run there and not on the runtimes of the HTTP workers, which end before the pools do.
+/// The connections to the primary and the standby, together with the Tokio runtime that owns them.
+/// Statements run on that runtime, because the runtimes of the HTTP workers end before the pools
+/// do.
 #[derive(Debug, Clone)]
 pub struct Database {
     pool: Pool,
@@ -91,8 +92,8 @@ impl Database {
             .map_err(|_| StoreError::Unusable("the work was interrupted".to_owned()))?
     }
 
-    /// Like [`Self::run`], for statements that only read events. They run on the standby if there
-    /// is one and it has everything that the primary has. If they fail there, they run again on the
+    /// Like [`Self::run`], for statements that only read events. They run on the standby, if one is
+    /// configured and has caught up with the primary. If they fail there, they run again on the
     /// primary.
     pub async fn read<T, F, Fut>(&self, work: F) -> Result<T, StoreError>
     where

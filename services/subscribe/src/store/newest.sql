@@ -7,7 +7,7 @@ select (select credentials from hooks_relay.sources where name = $source),
     case when body_bytes > $max_body_bytes::bigint then ''::bytea else body end as body,
     body_sha256, body_bytes, false as stale, erased_at is not null as is_erased
 from (
-    -- Adds to each event the weight of all newer ones.
+    -- `weight_before` is the total weight of all newer events.
     select candidates.*,
         sum(weight) over (order by sequence desc rows unbounded preceding) - weight as weight_before
     from (

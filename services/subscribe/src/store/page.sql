@@ -13,12 +13,12 @@ select (select credentials from hooks_relay.sources where name = $source),
     case when stale or body_bytes > $max_body_bytes::bigint then ''::bytea else body end as body,
     body_sha256, body_bytes, stale, erased_at is not null as is_erased
 from (
-    -- Adds to each event the weight of all earlier ones.
+    -- `weight_before` is the total weight of all earlier events.
     select candidates.*,
         sum(weight) over (order by sequence rows unbounded preceding) - weight as weight_before
     from (
-        -- The next events. `weight` estimates the bytes of each one's message, which has the
-        -- headers twice and as JSON.
+        -- The next events. `weight` estimates the bytes of each event's message. Headers count
+        -- three times, because a message contains them twice, and JSON adds to their size.
         select source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp,
             method, target, headers, exact, remote_addr, body, body_sha256, erased_at,
             octet_length(body)::bigint as body_bytes,

@@ -1,5 +1,5 @@
 //! Replay requests: an operator asks to send an event again to all current listeners, or a user
-//! asks to send it to their own `forward`.
+//! asks to send it to their own forwarder.
 
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::query;
@@ -29,7 +29,7 @@ pub struct ReplayRow {
     pub sequence: i64,
     /// When the event arrived.
     pub received_at: OffsetDateTime,
-    /// The only listener that gets it. None for all.
+    /// The only listener that gets the replay. None if all listeners get it.
     pub listener_id: Option<Uuid>,
 }
 
@@ -43,7 +43,8 @@ pub async fn replay_head(connection: &Connection) -> Result<i64, Error> {
 
 /// Reads the next requests after `number`, in order, at most 100.
 pub async fn replays(connection: &Connection, number: i64) -> Result<Vec<ReplayRow>, Error> {
-    // Usually there are none. Reading the head is cheaper: without parameters, it keeps its plan.
+    // Usually there are no new requests, so check the newest number first. That statement is
+    // cheaper, because it has no parameters and so is not planned again each time.
     if replay_head(connection).await? <= number {
         return Ok(Vec::new());
     }

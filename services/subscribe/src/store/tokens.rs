@@ -14,7 +14,7 @@ hooks_core::statements! {
          from hooks_relay.token_rights
          where secret_hash = $hash";
 
-    /// Those of the tokens `$ids` (uuid[]) that are valid.
+    /// The valid tokens among `$ids` (uuid[]).
     VALID_TOKENS =
         "select id, client_id, reads, reads_credentials, true as is_use_recorded
          from hooks_relay.token_rights
@@ -27,7 +27,7 @@ hooks_core::statements! {
 #[derive(Debug, Clone, FromRow)]
 pub struct Token {
     pub id: Uuid,
-    /// Whose quotas it uses: its own id, or its owner's.
+    /// The client whose quotas the token uses: either the token's own id, or its owner's.
     pub client_id: Uuid,
     /// The sources that it may read. None means all sources.
     reads: Option<Vec<String>>,
@@ -51,7 +51,7 @@ pub async fn find_token(connection: &Connection, hash: &[u8]) -> Result<Option<T
     connection.find(query!(FIND_TOKEN { hash })).await
 }
 
-/// Returns those of the tokens that are still valid.
+/// Returns the tokens among `ids` that are still valid.
 pub async fn valid_tokens(connection: &Connection, ids: &[Uuid]) -> Result<Vec<Token>, Error> {
     connection.list(query!(VALID_TOKENS { ids })).await
 }

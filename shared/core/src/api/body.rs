@@ -1,5 +1,6 @@
-//! Reads the JSON bodies of requests. Every error names the member and says what it must be. An
-//! error for a wrong type never quotes the value, which may be a secret.
+//! Reads the JSON bodies of requests. Every error names the member (a key of a JSON object) and
+//! says what its value must be. An error for a wrong type never quotes the value, which may be a
+//! secret.
 
 use crate::FieldError;
 use serde::de::DeserializeOwned;
@@ -8,12 +9,12 @@ use serde_json::{Map, Value};
 /// How much of an unknown member's name an error repeats.
 const MAX_QUOTED_NAME_CHARS: usize = 40;
 
-/// Reads a whole body. An empty one counts as `{}`.
+/// Reads a whole body. An empty body counts as `{}`.
 ///
 /// # Errors
 /// The body is not a JSON object, or a member is unknown, missing or invalid.
 pub fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, FieldError> {
-    // serde would accept a list as the members in order, which nobody intends.
+    // serde would also read a struct from a list of its fields' values, which no client means.
     if body.trim_ascii_start().starts_with(b"[") {
         return Err("the body must be a JSON object, not a list".into());
     }
@@ -112,7 +113,7 @@ fn describe_unknown_member(path: &str, message: &str) -> Option<FieldError> {
         .rsplit_once("`, expected ")
         .or_else(|| rest.rsplit_once("`, there are no"))?;
 
-    // Every second piece is a valid name; names contain no backticks. The rest is punctuation.
+    // `choices` lists the valid names in backticks, so every second piece is a name.
     let valid_names: Vec<&str> = choices.split('`').skip(1).step_by(2).collect();
     let parent = path
         .strip_suffix(name)
@@ -121,7 +122,7 @@ fn describe_unknown_member(path: &str, message: &str) -> Option<FieldError> {
     Some(within(unknown(name, &valid_names), parent))
 }
 
-/// Prepends `parent` to the error's path, unless it is the top of the body.
+/// Prepends `parent` to the error's path. `parent` is empty at the top level of the body.
 fn within(error: FieldError, parent: &str) -> FieldError {
     if parent.is_empty() {
         error

@@ -1,5 +1,5 @@
-//! What APIs and settings are made of: errors for invalid input, enums that are text, names and
-//! pages.
+//! Building blocks for the APIs and for settings: errors for invalid input, JSON bodies, enums that
+//! are stored as text, checks for names, and pagination.
 
 pub mod body;
 mod error;

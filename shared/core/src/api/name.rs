@@ -1,5 +1,5 @@
-//! Checks names that users choose for tokens, people and subscriptions. Others see them in
-//! lists.
+//! Checks the names that users choose for tokens, people and subscriptions. Other users see these
+//! names in lists, so a name must not contain invisible characters.
 
 use crate::FieldError;
 

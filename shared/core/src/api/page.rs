@@ -1,4 +1,4 @@
-//! The one form in which both APIs return lists.
+//! Pagination. Both subscribe's and the inspector's API return lists in this form.
 
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -6,8 +6,8 @@ use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, Schema, Type};
 use utoipa::openapi::{Ref, RefOr};
 use utoipa::{PartialSchema, ToSchema};
 
-/// The most rows that a page of the inspector's API has. It bounds the work and the size of one
-/// response.
+/// The maximum number of rows in a page of the inspector's API. It limits the size of one response,
+/// and the work to produce it.
 pub const MAX_PAGE_SIZE: i64 = 500;
 
 /// A part of a list. Follow `next` until it is missing: a page may be empty and still have a next
@@ -80,7 +80,7 @@ pub struct SearchPage<T> {
     /// The rows, and the link to the next page.
     #[serde(flatten)]
     pub page: Page<T>,
-    /// Only the first page has any, and only if it is empty.
+    /// Why the search may have found nothing. Only an empty first page has hints.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hints: Vec<SearchHint>,
 }
@@ -97,7 +97,7 @@ impl<T: ToSchema> PartialSchema for SearchPage<T> {
     }
 }
 
-/// It has the name of a [`Page`], which generated clients use.
+/// Uses the same schema name as [`Page`], because generated clients depend on that name.
 impl<T: ToSchema> ToSchema for SearchPage<T> {
     fn name() -> Cow<'static, str> {
         Page::<T>::name()

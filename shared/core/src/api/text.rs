@@ -96,7 +96,7 @@ macro_rules! text_enum {
     };
 }
 
-// For the macros, so that the crates which use them need not depend on these.
+// Re-exported for the macros, so that crates which use the macros need not depend on these crates.
 #[doc(hidden)]
 pub use {bytes::BytesMut, tokio_postgres::types as sql};
 

@@ -1,5 +1,7 @@
-//! Reads the settings of a managed source with the reader of `hooks.yaml`. They come from the API,
-//! so they can refer to neither variables nor files: the body of an `ack` could otherwise publish
+//! Reads the settings of a managed source, which is stored in the database instead of `hooks.yaml`.
+//!
+//! The same code reads both kinds of source. But managed settings come from the API, so they may
+//! not refer to environment variables or files. Otherwise a custom response (`ack`) could reveal
 //! ingest's environment.
 
 use super::table::{Errors, Table};
@@ -8,8 +10,8 @@ use crate::FieldError;
 use serde_json::{Map, Value};
 use std::path::Path;
 
-/// The limit of a source's settings as JSON, in bytes. Every service keeps those of all sources in
-/// memory.
+/// The maximum size of a source's settings as JSON. It is small because every service keeps the
+/// settings of all sources in memory.
 const MAX_SETTINGS_BYTES: usize = 16 * 1024;
 /// Keys that need a file, or would store a secret without encryption.
 const FILE_KEYS: [&str; 2] = ["secret_file", "secrets"];
@@ -101,7 +103,7 @@ fn reject_keys(settings: &Map<String, Value>, verifier: &Value, errors: &Errors)
     }
 
     visit("verifier", verifier, &mut |path, key, _| {
-        // As `api_url`, `key_set_url` chooses where ingest sends requests.
+        // Like `api_url`, `key_set_url` would choose where ingest sends requests.
         if FILE_KEYS_OF_VERIFIER.contains(&key) || key == "key_set_url" {
             errors.add(path, USE_THE_FILE);
         }

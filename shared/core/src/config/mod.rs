@@ -36,7 +36,7 @@ pub const SYSTEM_SOURCE: &str = "hooks.system";
 /// Default of `body_size_limit`, in bytes.
 pub const DEFAULT_BODY_LIMIT: u64 = 1 << 20;
 
-/// The program that reads the configuration. It decides which keys are resolved.
+/// The program that reads the configuration. Which keys are resolved depends on the program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Service {
     /// Receives and stores webhooks.
@@ -47,7 +47,7 @@ pub enum Service {
     PushWorker,
     /// Serves the web interface and its API.
     Inspector,
-    /// The command line, when it needs secrets or the database.
+    /// hooksctl, when it needs secrets or the database.
     Hooksctl,
     /// hooksctl, when it needs neither secrets nor a database.
     Reader,
@@ -116,14 +116,15 @@ pub enum Listen {
 /// The sections that belong to services. A program ignores those that it does not read.
 const SECTIONS: [&str; 4] = ["ingest", "subscribe", "push", "inspector"];
 
-/// The error for the section `outboxes`. Whoever just deletes it would strand the outbox's events.
+/// The error for the removed section `outboxes`. It explains the upgrade, because just deleting the
+/// section would leave events behind in the outbox.
 const OUTBOX_REMOVED: &str = "hooks no longer has an outbox. Switch your application to publishing \
     over HTTP, let 1.2.0 drain the outbox, and then drop the schema `hooks` in that database and \
     remove this section. The upgrade guide has the steps";
 
-/// The keys of hooks.yaml that one program reads: the common ones, and those of some sections.
+/// The part of hooks.yaml that one program reads: the common keys, and the sections that it needs.
 pub trait ReadConfig {
-    /// Reads the sections from the top of the file. `root` collects the errors.
+    /// Reads the program's sections from `root`, the top-level mapping, which also collects errors.
     fn read(common: Config, root: &Table<'_>) -> Self;
 }
 
@@ -148,8 +149,8 @@ pub struct Config {
     pub ingest_url: Option<String>,
     /// The proxies whose `X-Forwarded-For` is believed.
     pub trusted_proxies: Vec<IpNet>,
-    /// The sources of the file. They are private, so that nobody overlooks the managed sources by
-    /// mistake.
+    /// The sources in the file. This field is private, so that nobody takes it for all sources and
+    /// overlooks the managed sources.
     sources: BTreeMap<String, Source>,
     /// Whether the sources in the database are served, and new ones can be created.
     pub managed_sources: bool,
@@ -167,8 +168,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// The sources of the file. Services use a [`crate::sources::Snapshot`], which also has the
-    /// managed ones.
+    /// The sources in the file. Services use a [`crate::sources::SourcesSnapshot`] instead, which
+    /// also has the managed sources.
     pub fn file_sources(&self) -> &BTreeMap<String, Source> {
         &self.sources
     }
@@ -209,7 +210,7 @@ impl fmt::Display for ConfigError {
 impl std::error::Error for ConfigError {}
 
 impl ConfigError {
-    /// Finds the lines of errors in a file that could be read.
+    /// Adds line numbers to errors that were found after the file at `path` was parsed.
     pub fn in_file(path: &Path, errors: Vec<FieldError>) -> Self {
         let text = std::fs::read_to_string(path).unwrap_or_default();
         Self::with_lines(&path.display().to_string(), &text, errors)
@@ -232,7 +233,7 @@ pub fn load<T: ReadConfig>(path: &Path, service: Service) -> Result<T, ConfigErr
     load_with(path, service, &|name| std::env::var(name).ok())
 }
 
-/// Like [`load`], with other variables than those of the process.
+/// Like [`load`], but looks up environment variables in `env`.
 ///
 /// # Errors
 /// As [`load`].
@@ -257,7 +258,7 @@ pub fn load_with<T: ReadConfig>(
     parse(&file, &text, &folder, service, env)
 }
 
-/// The limit of [`parse_yaml`], in bytes. A verifier has a few hundred.
+/// The longest text that [`parse_yaml`] accepts. A typical verifier has a few hundred bytes.
 const MAX_SNIPPET_BYTES: usize = 256 * 1024;
 
 /// Parses a part of a configuration, such as one verifier.
@@ -282,7 +283,7 @@ pub fn parse_yaml(text: &str) -> Result<serde_json::Value, FieldError> {
     })
 }
 
-/// Reads a configuration. Relative `secret_file` paths start in `folder`.
+/// Reads a configuration from `text`. A relative `secret_file` is resolved against `folder`.
 ///
 /// # Errors
 /// All invalid keys together, each with its line if that is known.

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 pub(super) struct Reader<'a> {
     pub service: Service,
-    /// Relative paths start here.
+    /// The folder against which relative paths are resolved.
     pub folder: PathBuf,
     pub errors: &'a Errors,
 }

@@ -5,7 +5,7 @@ use crate::{FieldError, Secret};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// The default of `every`, and the values that it can have.
+/// The default and the allowed range of the setting `every`.
 const DEFAULT_INTERVAL: Duration = Duration::from_mins(5);
 const INTERVALS: RangeInclusive<Duration> = Duration::from_mins(1)..=Duration::from_hours(24);
 
@@ -57,7 +57,7 @@ impl Provider {
 }
 
 impl Recover {
-    /// Which member of the mapping `recover` has the credential.
+    /// Which member of `recover` has the credential. For a mapping that is not parsed yet.
     pub fn credential_name(recover: &serde_json::Value) -> &'static str {
         if recover["with"] == "github" && recover["app"].is_null() {
             "token"
@@ -136,7 +136,7 @@ fn read_credential(table: &Table<'_>, provider: &Provider) -> Option<Secret> {
     Some(Secret::from(text))
 }
 
-/// Reads where a webhook is on GitHub.
+/// Reads which GitHub webhook to ask about. It belongs to a repository, an organization or an app.
 fn github(table: &Table<'_>) -> Option<Provider> {
     let owner_keys = ["repository", "organization", "app"];
     if owner_keys.iter().filter(|key| table.has(key)).count() != 1 {
@@ -178,7 +178,7 @@ fn github(table: &Table<'_>) -> Option<Provider> {
     })
 }
 
-/// Checks a name on GitHub that has this many `parts`, separated by slashes.
+/// Checks that a GitHub name has `parts` segments. For example, `acme/shop` has two.
 fn name(text: &str, parts: usize) -> Result<String, FieldError> {
     if text.split('/').count() == parts && text.split('/').all(is_plain_segment) {
         return Ok(text.to_owned());

@@ -12,10 +12,10 @@ use uuid::Uuid;
 
 /// The longest name of a source, in bytes.
 const MAX_NAME_BYTES: usize = 63;
-/// The keys that set a source's signing secrets. It can have only one of them.
+/// The keys that set a source's signing secrets. A source may use only one of these keys.
 const SECRET_KEYS: [&str; 3] = ["secret", "secrets", "secret_file"];
 
-/// How long events are stored. A longer retention is the greater one.
+/// How long events are stored. Values are ordered by length, so `Forever` is the greatest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Retention {
     /// Events are deleted once they are this old.
@@ -41,7 +41,7 @@ impl std::fmt::Display for Retention {
 }
 
 impl Retention {
-    /// The top-level key, under which ingest records its value.
+    /// The setting's key in hooks.yaml, and the name under which ingest records it in the database.
     pub const KEY: &str = "retention";
 
     /// The retention in seconds, as the database stores it. None means forever.
@@ -90,8 +90,8 @@ pub enum DedupeWindow {
 impl DedupeWindow {
     /// The window of a source for which nothing is configured.
     pub const DEFAULT: DedupeWindow = DedupeWindow::For(Duration::from_hours(24));
-    /// The default with recovery from Stripe, which does not know that an event was recovered and
-    /// retries for three days.
+    /// The default for a source that recovers events from Stripe. Stripe does not know that an
+    /// event was recovered, so it keeps retrying the event for three days.
     const STRIPE_RETRIES: DedupeWindow = DedupeWindow::For(Duration::from_hours(72));
     /// The longest window. `erase_events()` keeps the key of an erased event for this long.
     const MAX: Duration = Duration::from_hours(72);
@@ -121,7 +121,7 @@ impl DedupeWindow {
 pub struct ManagedState {
     /// A value that changes with the settings and the secrets. Nil if the source is not stored yet.
     pub version: Uuid,
-    /// How many secrets are valid, without one from a handshake.
+    /// How many signing secrets are valid, not counting a secret captured in a handshake.
     pub secrets: usize,
     /// When the last of the replaced secrets expires.
     pub previous_secret_until: Option<OffsetDateTime>,
@@ -134,7 +134,7 @@ pub struct ManagedState {
 pub struct Source {
     /// The unique name, which is also part of the source's path.
     pub name: String,
-    /// More about a managed source. None for a source of the file.
+    /// The state of a managed source. None for a source in `hooks.yaml`.
     pub managed: Option<ManagedState>,
     /// The name of a preset, a mapping, or a list of mappings.
     pub verifier: Value,
@@ -168,7 +168,7 @@ pub struct Source {
     pub paused: bool,
     /// Whether push-workers and hooksctl may renew the provider's signatures.
     pub renew_signatures: bool,
-    /// A longer time without an event is reported as the problem `silent`.
+    /// If no event arrives for this long, the inspector reports the problem `silent`.
     pub expect_every: Option<Duration>,
     /// Whether published data is stored inside `{"type", "timestamp", "data"}`.
     pub envelope: bool,
@@ -178,11 +178,12 @@ pub struct Source {
     pub reject: Option<Value>,
     /// Whether rejected requests are recorded for the inspector.
     pub record_rejected: bool,
-    /// How to recover missed events. For a source of the file, `None` in services that do not
-    /// verify signatures.
+    /// How to recover missed events. For a source in `hooks.yaml`, this is always `None` in
+    /// services that do not verify signatures.
     pub recover: Option<Recover>,
-    /// Whether `recover` is set. Every service knows this.
+    /// Whether the setting `recover` is present. Unlike `recover`, this is right in every service.
     pub has_recover: bool,
+    /// Whether the source has `skew_window: 0`, which causes a warning.
     pub(super) skew_window_is_zero: bool,
 }
 
@@ -241,7 +242,7 @@ pub(super) struct Defaults {
 pub(super) struct SourceReader<'a> {
     pub name: &'a str,
     pub defaults: &'a Defaults,
-    /// Where a relative `secret_file` starts.
+    /// The folder against which a relative `secret_file` is resolved.
     pub folder: &'a Path,
     pub with_secrets: bool,
     /// Whether to read `recover` with its token or key.
@@ -422,9 +423,9 @@ impl SourceReader<'_> {
 /// none is a secret.
 const PUBLIC_KEYS: [&str; 3] = ["preset", "type", "timestamp"];
 
-/// A verifier for services that may not see secrets: replaces variables only in a preset's name and
-/// below [`PUBLIC_KEYS`]. A variable that is not set stays as written, because it may be meant for
-/// ingest alone.
+/// Resolves a verifier for services that may not see secrets. Variables are replaced only in a
+/// preset's name and below [`PUBLIC_KEYS`]. A variable that is not set stays as written, because it
+/// may be set only for ingest.
 fn with_public_variables(verifier: &Value, table: &Table<'_>) -> Value {
     let resolved = |value: &Value| table.resolve(value).unwrap_or_else(|_| value.clone());
     match verifier {
@@ -488,10 +489,11 @@ fn methods(table: &Table<'_>, verifier: &Value) -> Vec<String> {
 /// Checks the name of a source.
 ///
 /// # Errors
-/// Unless it has 1 to 63 lower-case letters, digits, `_` and `-`, begins with a letter or digit,
-/// and is not a scope with another meaning.
+/// Unless the name has 1 to 63 lower-case letters, digits, `_` and `-`, begins with a letter or
+/// digit, and is not a reserved token scope such as `admin`.
 pub fn check_name(name: &str) -> Result<(), FieldError> {
-    // A token for such a source would have the rights of that scope.
+    // A source's name is also a token scope, so a token for a source named `admin` would have an
+    // administrator's rights.
     if crate::secrets::token::is_special(name) {
         return Err(
             format!("`{name}` is reserved for a scope of tokens: choose another name").into(),

@@ -27,8 +27,8 @@ impl Errors {
 
 /// A mapping of the configuration, with its path.
 ///
-/// Methods that read a key mark it as known. They return None if it is missing, null or invalid,
-/// and record an error if it is invalid.
+/// Methods that read a key mark the key as known. They return None if its value is missing, null or
+/// invalid, and also record an error if the value is invalid.
 #[derive(derive_more::Debug)]
 #[debug("Table({path})")]
 pub struct Table<'a> {
@@ -74,7 +74,7 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// A table without variables.
+    /// Creates a table in which `${…}` is ordinary text, not an environment variable.
     pub(super) fn literal(value: &'a Value, errors: &'a Errors) -> Self {
         Self {
             is_literal: true,
@@ -220,7 +220,7 @@ impl<'a> Table<'a> {
         Some(texts)
     }
 
-    /// Reads a nested mapping. A missing one is empty.
+    /// Reads a nested mapping. A missing mapping counts as empty.
     pub fn table(&self, key: &'static str) -> Table<'a> {
         Table {
             is_literal: self.is_literal,
@@ -228,7 +228,7 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// A mapping further down, whose name the user has chosen. `key` is its path from this table.
+    /// Wraps a nested mapping whose name the user has chosen. `key` is its path from this table.
     pub fn entry(&self, key: &str, value: &'a Value) -> Table<'a> {
         Table {
             is_literal: self.is_literal,
@@ -327,8 +327,8 @@ fn prepend_step(step: String, error: FieldError) -> FieldError {
 /// Keys whose values are secrets, at any depth.
 const SECRET_KEYS: [&str; 3] = ["secret", "secrets", "verify_token"];
 
-/// Reports secrets that are not strings. YAML changes those that it reads as numbers: `0x12ab`
-/// becomes 4779, `123.10` becomes 123.1.
+/// Reports secrets that are not strings, because YAML changes a secret that looks like a number:
+/// `0x12ab` becomes 4779, and `123.10` becomes 123.1.
 fn reject_unquoted_secrets(path: &str, value: &Value, errors: &Errors) {
     let Value::Object(map) = value else {
         return;

@@ -66,7 +66,8 @@ fn resolve_reference(inner: &str, env: Env<'_>) -> Result<String, FieldError> {
         );
     }
 
-    // hooksctl reads the file of the current folder, which may have come with a repository.
+    // hooksctl reads the hooks.yaml in the current folder, which may come from a stranger's
+    // repository. Such a file must not be able to read the user's token.
     if name == "HOOKS_TOKEN" {
         return Err(
             "HOOKS_TOKEN is the token of hooksctl, which a file cannot use: use another variable"

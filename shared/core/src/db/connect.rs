@@ -1,6 +1,6 @@
-//! Finds the server that works, and opens a connection to it. Each host and each of its addresses
-//! gets its own time limit, for the socket, TLS, the login and the session's settings together (ADR
-//! 27).
+//! Opens a database connection, trying the URL's hosts one after another. Each address of each host
+//! gets its own time limit, which covers the socket, TLS, the login and the session's settings
+//! together (ADR 27).
 
 use super::connection::Access;
 use super::hosts::Server;
@@ -26,12 +26,12 @@ const ACCESS: &str = "select case when pg_catalog.pg_is_in_recovery() then 'stan
 /// The payloads of notifications. Unbounded, because the connection must never wait for its reader.
 pub type Notifications = mpsc::UnboundedReceiver<String>;
 
-/// Opens a connection outside of a pool. A single host is accepted even if it is read-only, so that
-/// the caller can report that.
+/// Opens a connection outside of a pool. If the URL has only one host, that host is accepted even
+/// if it is read-only, so that the caller can report the problem.
 ///
 /// # Errors
-/// If no host accepts the connection in time, or has the right role. The error has the reason for
-/// each.
+/// If no host with the right role accepts the connection in time. The error has the reason for each
+/// host.
 pub async fn connect(
     target: &Target,
     options: &ConnectionOptions,
@@ -40,8 +40,8 @@ pub async fn connect(
     Ok(connection)
 }
 
-/// Like [`connect`], but also accepts a read-only primary among several hosts, if none accepts
-/// writes. Only for callers that report this state, and connect again soon: another host may be
+/// Like [`connect`], but if none of several hosts accepts writes, falls back to a read-only
+/// primary. Use this only to report that state, and connect again soon, because another host may be
 /// about to take over.
 ///
 /// # Errors
@@ -181,8 +181,9 @@ async fn drive(
             Ok(AsyncMessage::Notification(notification)) => {
                 let _ = notify.send(notification.payload().to_owned());
             }
-            // Somebody has cancelled the wait for the standby. Close the connection before the
-            // server reports the commit as a success.
+            // Somebody has cancelled a commit's wait for the synchronous standby. The server is
+            // about to report success although no standby has the commit, so close the connection
+            // first.
             Ok(AsyncMessage::Notice(notice)) if notice.routine() == Some("SyncRepWaitForLSN") => {
                 log::warn!(
                     "a commit was not replicated, so it does not count: {}",

@@ -1,5 +1,5 @@
-//! A database connection with its prepared statements. Every request passes its [`Watchdog`], so
-//! none waits for ever for a server that is frozen.
+//! A database connection with its prepared statements. A [`Watchdog`] watches every request, so
+//! that no request waits for ever for a frozen server.
 
 use super::silence::Watchdog;
 use super::sql::{DaySql, Sql, with_name};
@@ -13,15 +13,15 @@ use std::time::{Duration, Instant};
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Error, Row, Statement, ToStatement};
 
-/// The shortest time between two plannings. Planning is slow itself, so on a busy server each would
-/// cause the next.
+/// The shortest time between two calls of `discard plans`. Planning makes a statement slower, so on
+/// a busy server each replanning would otherwise trigger the next.
 const REPLAN_INTERVAL: Duration = Duration::from_secs(3);
 /// A statement that takes longer than this may have a bad plan.
 const SLOW_STATEMENT: Duration = Duration::from_millis(100);
 
-/// A connection that has carried a larger row or batch is replaced, because the client library
-/// never shrinks its buffers. At this size, connecting again costs about as much as the transfer
-/// did.
+/// A connection is replaced once it has transferred a row or batch larger than this, because the
+/// client library never shrinks its buffers. At this size, connecting again costs about as much as
+/// the transfer did.
 pub const MAX_KEPT_BUFFER_BYTES: usize = 4 << 20;
 
 /// A connection that caches its prepared statements.
@@ -53,7 +53,7 @@ impl std::fmt::Debug for Connection {
     }
 }
 
-/// More time for the requests of a connection, until this is dropped.
+/// A guard that extends the time limit of a connection's requests until it is dropped.
 #[derive(Debug)]
 #[must_use]
 pub struct ExtraTime<'a>(&'a Watchdog);
@@ -95,7 +95,8 @@ impl Connection {
         self.watchdog.watch(self.client.execute(sql, params)).await
     }
 
-    /// Runs a statement and returns its rows. Text that is not prepared must number its parameters.
+    /// Runs a statement and returns its rows. If `sql` is plain text, its parameters must be
+    /// numbered (`$1`), not named.
     ///
     /// # Errors
     /// If the database rejects the statement or the connection is lost.
@@ -159,8 +160,9 @@ impl Connection {
 
     /// Returns the prepared statement. Prepares it on first use.
     ///
-    /// Call this before you send several requests at once: [`Self::rows`] and its siblings send a
-    /// prepared statement when they are first polled, so it keeps its place.
+    /// Call this before you pipeline several requests. [`Self::rows`] and similar methods send a
+    /// request at their first poll only if its statement is already prepared. Otherwise later
+    /// requests would overtake it.
     ///
     /// # Errors
     /// If the database rejects the statement or the connection is lost.
@@ -207,10 +209,11 @@ impl Connection {
         Ok(statement)
     }
 
-    /// Plans all statements again if the last one, which took `elapsed`, was slow.
+    /// Discards the connection's cached plans if the last statement, which took `elapsed`, was
+    /// slow.
     ///
-    /// This is for statements that are planned only once: a plan that was made while a table was
-    /// almost empty can read all of it.
+    /// This is for statements that are planned only once. A plan that was made while a table was
+    /// almost empty may scan the whole table, which becomes slow as the table grows.
     pub async fn replan_after(&self, elapsed: Duration) {
         let replanned_at = *self.replanned_at.lock();
         let has_recent_plans = replanned_at.is_some_and(|at| at.elapsed() < REPLAN_INTERVAL);
@@ -287,7 +290,7 @@ impl Connection {
         self.execute(&statement, query.parameters).await
     }
 
-    /// Records that the connection carries this many bytes in one piece. See
+    /// Records the size of one row or batch, so that the connection is replaced if the size exceeds
     /// [`MAX_KEPT_BUFFER_BYTES`].
     pub(super) fn record_transfer(&self, bytes: usize) {
         if bytes > MAX_KEPT_BUFFER_BYTES {
@@ -321,8 +324,9 @@ impl Connection {
         self.watchdog.has_given_up()
     }
 
-    /// Whether an idle connection is worth using again. After another one was given up, a new
-    /// connection costs less than finding out that this one is dead too.
+    /// Whether an idle connection is worth using again. If another connection to the database was
+    /// given up, this connection is probably dead too, and reconnecting is quicker than finding
+    /// out.
     pub(super) fn is_reusable(&self) -> bool {
         !self.is_broken() && !self.has_large_buffers() && !self.watchdog.is_suspect()
     }
@@ -332,7 +336,7 @@ impl Connection {
         self.access != Access::Writable
     }
 
-    /// Waits `time` longer for responses, until the result is dropped.
+    /// Extends the time limit for responses by `time`, until the returned guard is dropped.
     ///
     /// Use it for statements that raise `statement_timeout`, or whose parameters take long to send.
     pub fn allow_extra(&self, time: Duration) -> ExtraTime<'_> {
@@ -340,8 +344,8 @@ impl Connection {
         ExtraTime(&self.watchdog)
     }
 
-    /// Runs `work` with the client library's own type, for other libraries. It counts as one
-    /// request.
+    /// Runs `work` with the underlying [`Client`], for libraries that need that type. The watchdog
+    /// treats all of `work` as one request.
     pub async fn with_client<T>(&mut self, work: impl AsyncFnOnce(&mut Client) -> T) -> T {
         self.watchdog.watch(work(&mut self.client)).await
     }

@@ -9,10 +9,12 @@ use std::time::Duration;
 use tokio_postgres::Error;
 use tokio_postgres::error::{DbError, SqlState};
 
-/// How much of a server's message is shown. The owner of an application's database can raise any.
+/// How much of a server's message is shown. A function in the database can raise a message of any
+/// length.
 const MAX_MESSAGE_CHARS: usize = 1000;
 
-/// The cause of errors about prepared statements, which the relay itself never loses or names twice.
+/// The message for errors about prepared statements. The relay never loses a statement or uses a
+/// name twice, so the cause must be a pooler.
 const POOLER_ADVICE: &str = "a connection pooler has mixed up prepared statements. In transaction \
     mode, PgBouncer needs version 1.21 or later, and max_prepared_statements above 0";
 
@@ -28,7 +30,7 @@ mod class {
     pub const OPERATOR_INTERVENTION: &str = "57";
 }
 
-/// Why work in the database was not done.
+/// Why a database operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// No host accepted a connection.
@@ -56,13 +58,13 @@ pub enum StoreError {
     Unusable(String),
 }
 
-/// Why one host gave no connection.
+/// Why connecting to one host failed.
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
-    /// Looking up its name failed or timed out.
+    /// Looking up the host's name failed or timed out.
     #[error("cannot resolve the name: {0}")]
     Unresolved(std::io::Error),
-    /// It did not respond within this time, the `connect_timeout`.
+    /// The host did not respond within this time, the `connect_timeout`.
     #[error(
         "no response within {} s; check that the server is running and that the URL is right",
         .0.as_secs()
@@ -71,18 +73,18 @@ pub enum HostError {
     /// The socket, TLS, the login or the session's settings failed.
     #[error("{}", describe(.0))]
     Rejected(Error),
-    /// It is a primary that does not accept writes.
+    /// The host is a primary that does not accept writes.
     #[error("the server is read-only (default_transaction_read_only is on)")]
     ReadOnly,
-    /// It is a standby, but the primary is needed.
+    /// The host is a standby, but the primary is needed.
     #[error("the server is a standby")]
     Standby,
-    /// It accepts writes, but a standby is needed.
+    /// The host accepts writes, but a standby is needed.
     #[error("the server is not a standby")]
     NotStandby,
 }
 
-/// Why no host gave a connection: each host with its reason. Cheap to clone.
+/// Why connecting failed, with the reason for each host. Cheap to clone.
 #[derive(Debug, Clone, thiserror::Error)]
 pub struct ConnectError(Arc<[(String, HostError)]>);
 
@@ -107,8 +109,8 @@ impl ConnectError {
         self.rejections().any(|error| error.code() == code)
     }
 
-    /// Whether a server has rejected the role, its password or the database. Waiting does not help
-    /// then.
+    /// Whether a server has rejected the role, its password or the database. Unlike an outage, this
+    /// does not end by itself.
     pub fn is_login_rejected(&self) -> bool {
         self.rejections().any(|error| match error.code() {
             &SqlState::INVALID_CATALOG_NAME | &SqlState::INSUFFICIENT_PRIVILEGE => true,
@@ -156,11 +158,11 @@ impl StoreError {
         }
     }
 
-    /// Whether a value was rejected for what it is, such as a text with a NUL or one that is too
-    /// long for an index.
+    /// Whether the database rejected a value that a client could have sent, such as a text that
+    /// contains NUL or is too long for an index.
     ///
-    /// Other bad values are the relay's fault, not that of whoever sent them. A duplicate key is
-    /// one of those.
+    /// Other errors of the kind [`FailureKind::BadValue`], such as a duplicate key, are the relay's
+    /// fault and not the client's.
     pub fn is_invalid_input(&self) -> bool {
         let StoreError::Query(error) = self else {
             return false;
@@ -175,8 +177,8 @@ impl StoreError {
                 false
             }
             Some(&SqlState::CHECK_VIOLATION | &SqlState::STATEMENT_TOO_COMPLEX) => true,
-            // A server that is about to run out of transaction ids uses this code too, but names no
-            // index.
+            // This code with the name of an index means that a value is too long for it. Without a
+            // name, it can mean that the server is running out of transaction ids.
             Some(&SqlState::PROGRAM_LIMIT_EXCEEDED) => violated_constraint(error).is_some(),
             Some(code) => code.code().starts_with(class::DATA_EXCEPTION),
         }
@@ -187,8 +189,8 @@ impl StoreError {
         matches!(self, StoreError::Query(error) if is_about_prepared_statement(error))
     }
 
-    /// Replaces the error with an explanation. An outage explains itself, and so does the error of
-    /// a pooler, so they stay as they are.
+    /// Replaces the error with the text from `explain`, unless an outage or a pooler has caused it.
+    /// Those errors already say what is wrong.
     pub fn unless_outage(self, explain: impl FnOnce(&Self) -> String) -> Self {
         if self.is_outage() || self.is_caused_by_pooler() {
             self
@@ -197,8 +199,8 @@ impl StoreError {
         }
     }
 
-    /// Whether this can end without a change to the relay's settings, rights or schema, as it does
-    /// in a failover.
+    /// Whether the error can end by itself, as in a failover, without a change to the relay's
+    /// settings, privileges or schema.
     pub fn is_outage(&self) -> bool {
         match self {
             StoreError::Connect(error) => !error.is_login_rejected(),
@@ -254,8 +256,8 @@ pub fn failure_kind(error: &Error) -> FailureKind {
         // Without a constraint, this means that the row has no partition. The schema is wrong, not
         // the row.
         &SqlState::CHECK_VIOLATION if violated_constraint(error).is_none() => FailureKind::Other,
-        // Two transactions opened the same day of a source at the same time. A retry sees the row
-        // of the other one.
+        // Two transactions inserted the same source and day into `event_days` at once. A retry sees
+        // the other transaction's row.
         &SqlState::UNIQUE_VIOLATION if violated_constraint(error) == Some("event_days_pkey") => {
             FailureKind::Contended
         }
@@ -275,8 +277,7 @@ fn violated_constraint(error: &Error) -> Option<&str> {
     error.as_db_error()?.constraint()
 }
 
-/// Whether the session lacks a statement that this connection has prepared, or already has one of
-/// the name that it is preparing.
+/// Whether the server says that a prepared statement does not exist, or that its name is taken.
 fn is_about_prepared_statement(error: &Error) -> bool {
     matches!(
         error.code(),

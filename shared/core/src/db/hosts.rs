@@ -18,7 +18,7 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// Whether this is `entry` itself, or one of the addresses that its name resolves to.
+    /// Whether this server is `entry` itself, or one of the addresses that `entry` resolves to.
     fn belongs_to(&self, entry: &Self) -> bool {
         let matches_address = entry.address.is_none() || entry.address == self.address;
         self.host == entry.host && self.port == entry.port && matches_address
@@ -36,8 +36,8 @@ impl fmt::Display for Server {
     }
 }
 
-/// The hosts of a [`Target`](super::Target). All its connections share them, so that only one waits
-/// for a host that is down.
+/// The hosts of a [`DatabaseTarget`](super::DatabaseTarget). All connections to the target share
+/// this state, so once a host has timed out, later connections try the other hosts first.
 #[derive(Debug)]
 pub(super) struct Hosts {
     pub entries: Vec<Server>,
@@ -78,8 +78,8 @@ impl Hosts {
         self.sort_by_priority(self.entries.clone())
     }
 
-    /// The addresses of an entry, in the order in which to try them. Resolves its name each time,
-    /// because a failover may have changed it.
+    /// The addresses of an entry, in the order in which to try them. The name is resolved each
+    /// time, because it may point to another address after a failover.
     pub async fn resolve(&self, entry: &Server, limit: Duration) -> std::io::Result<Vec<Server>> {
         let name = match &entry.host {
             Host::Tcp(name) if entry.address.is_none() => name,
@@ -103,7 +103,8 @@ impl Hosts {
         Ok(self.sort_by_priority(servers.collect()))
     }
 
-    /// Puts the last good server first and a silent one last. The others keep their order.
+    /// Puts the server that last worked first, and the server that last timed out last. The other
+    /// servers keep their order.
     fn sort_by_priority(&self, mut servers: Vec<Server>) -> Vec<Server> {
         if self.is_shuffled {
             servers.shuffle(&mut rand::rng());

@@ -1,5 +1,5 @@
-//! The LISTEN connection of a process. Notifications are only hints to read the tables: a lost one
-//! delays events, but does not lose them (migrations/README.md, "Channel").
+//! The LISTEN connection of a process. A notification is only a hint to read the tables, so losing
+//! it delays events but loses none (migrations/README.md, "Channel").
 
 use super::{ConnectionOptions, StoreError, Target, connect_and_listen};
 use crate::tasks::restarting;
@@ -14,8 +14,7 @@ use tokio::sync::mpsc;
 pub enum Hint {
     /// These sources have new events.
     Sources(Vec<String>),
-    /// Anything may have changed. This is the content of `*`, and also follows every new
-    /// connection.
+    /// Anything may have changed. Sent for the payload `*`, and after every new connection.
     Everything,
     /// An operator requested a replay to listeners.
     Replay,
@@ -73,13 +72,15 @@ impl ListenState {
     }
 }
 
-/// How often to test the connection, which is otherwise silent when its server is gone.
+/// How often to test the connection. A connection that only listens would not notice that its
+/// server is gone.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
-/// How many hints can wait for the receiver.
+/// How many hints the channel buffers.
 const QUEUE_CAPACITY: usize = 256;
 
-/// Listens until the receiver is dropped, and reconnects after every failure. If the receiver is
-/// too slow, a single [`Hint::Everything`] replaces the hints that do not fit into the queue.
+/// Returns a channel of hints. A task listens until the channel is dropped, and reconnects after
+/// every failure. If the channel is full, a single [`ChangeHint::Everything`] replaces the hints
+/// that do not fit.
 pub fn listen(
     target: Target,
     application_name: &'static str,
@@ -128,12 +129,12 @@ async fn forward_hints(
     backoff: &mut ReconnectBackoff,
 ) -> Result<(), StoreError> {
     let options = ConnectionOptions::service(application_name);
-    // The loop below empties this queue into one that has a limit.
+    // `incoming` is unbounded, but the loop below moves its hints into the bounded channel.
     let (connection, mut incoming) = connect_and_listen(target, &options).await?;
     state.set_healthy(true);
     backoff.reset();
 
-    // Notifications from before LISTEN are lost. Reading everything finds their events.
+    // Notifications sent before LISTEN are lost, so tell the service to check everything.
     let mut next = Some(Hint::Everything);
     let mut check =
         tokio::time::interval_at(tokio::time::Instant::now() + CHECK_EVERY, CHECK_EVERY);
@@ -142,7 +143,7 @@ async fn forward_hints(
         if let Some(hint) = next.take()
             && let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(hint)
         {
-            // The receiver is behind. One hint to read everything replaces all others.
+            // The channel is full. Drop this hint, because `Everything` covers it.
             let _ = sender.send(Hint::Everything).await;
         }
 

@@ -1,9 +1,9 @@
 //! Named parameters in SQL, such as `$source` (ADR 46).
 //!
-//! PostgreSQL knows only numbered parameters. A name's number is its rank by first appearance in
-//! the statement. [`number_parameters`] applies that rule to the text, and
-//! [`query!`](crate::query) to the values. The macro's checks run in the compiler, so they use
-//! loops instead of iterators.
+//! PostgreSQL knows only numbered parameters, so names are numbered in the order in which they
+//! first appear in the statement. [`number_parameters`] applies that rule to the text, and
+//! [`query!`](crate::query) to the values. The macro's checks run at compile time, where iterators
+//! are not available, so they use loops.
 
 use super::Sql;
 use std::fmt::Debug;
@@ -136,7 +136,7 @@ const fn index_of_required_name(name: &str, names: &[&str]) -> usize {
 
 /// A statement, split around the name of a parameter.
 struct Occurrence<'a> {
-    /// Ends with the dollar sign.
+    /// The text before the name, including the dollar sign.
     before: &'a str,
     name: &'a str,
     after: &'a str,
@@ -144,8 +144,8 @@ struct Occurrence<'a> {
 
 /// Finds the first named parameter outside `--` comments and quotes.
 ///
-/// Block comments and dollar quotes are not recognised. Neither may contain a dollar sign before a
-/// letter.
+/// Block comments and dollar quotes are not recognised, so a dollar sign before a letter in them
+/// would be taken for a parameter.
 const fn next_parameter(sql: &str) -> Option<Occurrence<'_>> {
     let mut rest = sql.as_bytes();
     loop {

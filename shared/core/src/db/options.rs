@@ -29,9 +29,10 @@ pub struct ConnectionOptions {
     pub idle_in_transaction_timeout: Duration,
     /// Whether the server plans each statement only once.
     ///
-    /// If false, the server plans with the actual values, so that it locks only the partitions that
-    /// it needs. If true, it plans only once, and always uses indexes, because it knows neither the
-    /// values nor the tables' later sizes. This suits statements with large values.
+    /// If false, the server plans each run with the actual values, so that it locks only the
+    /// partitions that it needs. If true, the server knows neither the values nor the tables' later
+    /// sizes when it plans, so the session makes it use indexes. This suits statements with large
+    /// values.
     pub generic_plans: bool,
 }
 
@@ -62,13 +63,14 @@ impl ConnectionOptions {
     /// The server also sends keepalives. Otherwise, if a client disappears during a pipelined
     /// transaction, the server keeps its locks for two hours, the default of TCP.
     ///
-    /// Statements name their schema. The fixed `search_path` keeps the owner of a database from
-    /// replacing PostgreSQL's functions with its own.
+    /// Our statements qualify names with their schema, so `search_path` can be fixed. That keeps
+    /// the owner of a database from replacing PostgreSQL's functions with their own.
     ///
-    /// Just-in-time compilation is off. It once took 4 s for a statement that runs for 10 ms.
+    /// Just-in-time compilation is off, because it once took 4 s for a statement that runs in 10
+    /// ms.
     ///
-    /// The isolation level and `synchronous_commit` are only defaults, which a transaction pooler
-    /// loses. The transactions that depend on them set them again (ADR 52).
+    /// The isolation level and `synchronous_commit` are only session defaults, which a transaction
+    /// pooler loses. Transactions that depend on these settings therefore set them again (ADR 52).
     pub(super) fn settings(&self) -> String {
         let millis = |limit: Duration| limit.as_millis().to_string();
         let plan_cache_mode = if self.generic_plans {

@@ -1,13 +1,15 @@
-//! The parameters of a connection string, with the meaning that libpq gives them. Each is honoured
-//! or rejected. This module takes those that the client library lacks, reads differently, or would
-//! let us overwrite.
+//! Reads the parameters of a connection string, with the meaning that libpq gives them. Every
+//! parameter is either honoured or rejected, never ignored.
+//!
+//! This module handles a parameter if the client library does not know it, reads it differently
+//! from libpq, or if our own settings would overwrite it. The library gets all the others.
 
 use crate::FieldError;
 use percent_encoding::percent_decode_str;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// What the parameters ask for. `None` leaves the choice to us.
+/// The parameters that this module handles. `None` means that our default applies.
 #[derive(Debug, Default)]
 pub(super) struct Parameters {
     pub ssl_mode: Option<String>,
@@ -18,7 +20,7 @@ pub(super) struct Parameters {
     pub connect_timeout: Option<Duration>,
     pub session_attributes: Option<String>,
     pub fallback_name: Option<String>,
-    /// For these four, zero means the default of the operating system.
+    /// For this field and the next three, zero means the default of the operating system.
     pub user_timeout: Option<Duration>,
     pub keepalives_idle: Option<Duration>,
     pub keepalives_interval: Option<Duration>,
@@ -83,8 +85,8 @@ fn take_from_pairs(text: &str, parameters: &mut Parameters) -> Result<String, Fi
     Ok(library_pairs.join(" "))
 }
 
-/// Whether a part of the password could be taken for the host, the database or a parameter, which
-/// messages show.
+/// Whether an unescaped `@` could make a part of the password count as the host, the database or a
+/// parameter. Messages show those parts, so they would leak the password.
 ///
 /// The client library ends the password at the first `@`, wherever that is.
 fn has_ambiguous_at_sign(url: &str) -> bool {
@@ -97,7 +99,7 @@ fn has_ambiguous_at_sign(url: &str) -> bool {
         return true;
     }
 
-    // Only the value of a parameter may have another one, as in
+    // A second `@` is allowed only in the value of a parameter, as in
     // `ada@host/database?application_name=a@b`.
     let Some((between, _)) = after.split_once('@') else {
         return false;
@@ -119,8 +121,8 @@ struct Pair<'a> {
 
 fn first_pair(text: &str) -> Option<Pair<'_>> {
     let (key, after) = text.split_once('=')?;
-    // Errors name unknown keys. This one is the start of a URL with a wrong scheme, including its
-    // password.
+    // Such a key is really the start of a URL with a wrong scheme, and may contain a password.
+    // Reject it here, because the error for an unknown key would quote it.
     if key.contains([':', '@']) {
         return None;
     }
@@ -182,7 +184,7 @@ impl Parameters {
             ("keepalives_count" | "keepalives_retries", _) => {
                 self.keepalives_count = Some(parse_number(key, value, "")?);
             }
-            // These values ask for nothing that we lack.
+            // These values are accepted, because they require neither GSSAPI nor compression.
             ("gssencmode", "disable" | "prefer") | ("sslcompression", "0") => {}
             ("gssencmode", _) => {
                 return Err(invalid("must be disable or prefer: use sslmode to encrypt"));

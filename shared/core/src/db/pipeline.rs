@@ -1,23 +1,23 @@
-//! Transactions that are sent at once, with time limits that grow with their data.
+//! Sends a whole transaction in one round trip, with time limits that grow with its data.
 
 use super::{BEGIN, Connection, ConnectionOptions};
 use futures_util::future::join3;
 use std::time::Duration;
 use tokio_postgres::Error;
 
-/// Each time limit grows by a second for this many bytes, so that the largest bodies also pass a
-/// slow network or server.
+/// Each time limit grows by one second per this many bytes, so that even the largest bodies can be
+/// transferred over a slow network or by a slow server.
 pub const BYTES_PER_SECOND: usize = 1 << 20;
 
 /// Sends BEGIN, `statements` and COMMIT without waiting in between. `bytes` is how much they write
 /// or read.
 ///
-/// `statements` must send all its requests when it is first polled, so prepare them before.
-/// `connection` must have the limits of [`ConnectionOptions::service`].
+/// `statements` must send all its requests when it is first polled, so prepare the statements
+/// beforehand. `connection` must have the limits of [`ConnectionOptions::service`].
 ///
 /// # Errors
-/// The first error of the three. `statements` must return every failure: PostgreSQL reports the
-/// COMMIT of a failed transaction as a success, after rolling it back.
+/// The first error of BEGIN, `statements` and COMMIT. `statements` must not swallow an error,
+/// because PostgreSQL rolls a failed transaction back and still reports its COMMIT as a success.
 pub async fn pipeline<T>(
     connection: &Connection,
     bytes: usize,
@@ -45,9 +45,9 @@ pub async fn pipeline<T>(
 
 /// The statements that begin a transaction whose time limits are longer by `extra`.
 ///
-/// The server counts receiving parameters as idle time, and sending results as the statement's
-/// time. The limits are set even without `extra`: a transaction pooler loses those of the session,
-/// and a process that froze would then keep its sources locked.
+/// Both limits grow, because the server counts receiving parameters as idle time, and sending
+/// results as statement time. The limits are set even if `extra` is zero, because a transaction
+/// pooler loses the session's limits. A frozen process would then keep its sources locked.
 fn begin(extra: Duration) -> String {
     let defaults = ConnectionOptions::service("");
     format!(

@@ -1,28 +1,28 @@
-//! Polls: statements that a timer repeats, and that mostly find nothing. Planning one takes about
-//! ten times as long as running it, so they keep their plans.
+//! Runs polls, which are statements that a timer repeats and that mostly find nothing. Planning a
+//! poll takes about ten times as long as running it, so polls reuse their plans.
 
 use super::{Connection, FromRow, Query};
 use futures_util::future::join3;
 use std::time::Instant;
 use tokio_postgres::Error;
 
-/// The settings end with the transaction, so that they reach neither the session's other statements
-/// (ADR 4) nor a pooler's next client.
+/// Begins the transaction of a poll. Its settings are local, so that they affect neither the
+/// session's other statements (ADR 4) nor a pooler's next client.
 ///
-/// Without sorting, `order by` follows an index even if the plan was made for an empty table. Other
-/// scans stay allowed, because some polls read all subscriptions in one pass.
+/// With `enable_sort = off`, `order by` uses an index even if the plan was made for an empty table.
+/// Sequential scans stay allowed, because some polls read all subscriptions.
 const BEGIN: &str = "start transaction; \
     set local plan_cache_mode = force_generic_plan; set local enable_sort = off";
-/// The same as `commit`. The other spelling tells polls from work, in statistics and in tests.
+/// A synonym of `commit`, so that statistics and tests can tell polls from other transactions.
 const COMMIT: &str = "end";
 
 impl Connection {
     /// As [`Self::list`], but plans the statement only once. It is planned again after PostgreSQL
     /// has analyzed one of its tables, and after a slow run.
     ///
-    /// This is a whole transaction, in one round trip, so the connection must not be in another, or
-    /// be shared between tasks. The statement must not read `events`, and must read large tables
-    /// with an `order by` that matches an index.
+    /// This runs a whole transaction in one round trip, so the connection must not be in a
+    /// transaction or be shared between tasks. The statement must not read `events`, and must read
+    /// large tables with an `order by` that matches an index.
     ///
     /// # Errors
     /// As [`Self::list`].
@@ -39,7 +39,7 @@ impl Connection {
         )
         .await;
 
-        // Also after a failure, because a bad plan may have caused a timeout.
+        // Do this even after a failure, because a bad plan may have caused a timeout.
         self.replan_after(started_at.elapsed()).await;
 
         begun?;

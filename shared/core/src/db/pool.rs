@@ -1,5 +1,5 @@
-//! A pool of connections. It does not reuse a connection whose server became read-only, or was
-//! promoted if the pool is one of standbys.
+//! A pool of connections that follows a failover. A connection is not reused if its primary has
+//! become read-only, or if its standby has been promoted.
 
 use super::connect::access;
 use super::url::Role;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// A connection from a [`Pool`]. Dropping it returns it.
+/// A connection from a [`Pool`]. It returns to the pool when it is dropped.
 pub type PooledConnection = bb8::PooledConnection<'static, Manager>;
 
 /// Connections that are not needed for this long are closed.
@@ -40,7 +40,7 @@ impl Pool {
     /// [read-only](Connection::is_read_only).
     ///
     /// # Errors
-    /// If there is none in time. The error says why.
+    /// If no connection is available in time. The error says why.
     pub async fn get(&self) -> Result<PooledConnection, StoreError> {
         let _slow_start_guard = self.queue_during_slow_start().await;
 
@@ -103,7 +103,7 @@ pub struct Manager {
     last_error: Arc<Mutex<Option<ConnectError>>>,
 }
 
-/// Marks a connection as broken if its check is cancelled. It must not return to the pool then:
+/// Marks a connection as broken if its check is cancelled. If the connection returned to the pool,
 /// callers that wait less than [`CHECK_LIMIT`] would check the same dead connection for ever.
 struct BreakOnDrop<'a>(&'a Connection);
 
@@ -145,8 +145,8 @@ impl bb8::ManageConnection for Manager {
             return Err(());
         }
 
-        // The caller may still read. The next one gets a new connection, in case the name leads
-        // elsewhere by then.
+        // This caller may still read from the connection. The next caller gets a new connection,
+        // because the host name may point to the new primary by then.
         if connection.is_read_only() && self.target.role != Role::Standby {
             connection.mark_broken();
         }
@@ -167,8 +167,8 @@ pub fn pool(target: &Target, options: ConnectionOptions, size: u32, wait: Durati
         .connection_timeout(wait)
         .idle_timeout(IDLE_LIMIT)
         .reaper_rate(IDLE_LIMIT / 3)
-        // Otherwise periodic checks would use every session in turn, and none would be idle for
-        // long.
+        // Reuse the most recent connection. Otherwise periodic checks would cycle through all
+        // connections, and none would be idle long enough to be closed.
         .queue_strategy(bb8::QueueStrategy::Lifo)
         .build_unchecked(Manager {
             target: target.clone(),

@@ -1,4 +1,5 @@
-//! What the newest probe has found out about a server. `silence.rs` runs the probes.
+//! The results of database probes. When a statement gets no response for a while, `silence.rs`
+//! *probes* its server by opening a new connection.
 
 use super::hosts::Server;
 use parking_lot::Mutex;
@@ -7,12 +8,13 @@ use tokio::time::Instant;
 /// What a new connection finds out about a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ServerState {
-    /// It does not respond within `connect_timeout`.
+    /// The server does not respond within `connect_timeout`.
     Silent,
-    /// Commits wait for a synchronous standby. Closing the connection would not end its session, so
-    /// each retry would leave one more behind, until the server has no connections left.
+    /// Commits are waiting for a synchronous standby. A waiting connection must stay open, because
+    /// closing it would not end its session on the server. Each retry would leave another session
+    /// behind, until the server has no connections left.
     WaitsForStandby,
-    /// It responds, perhaps with an error.
+    /// The server responds, perhaps with an error.
     Responds,
 }
 
@@ -24,7 +26,7 @@ pub(super) struct Probe {
     pub finished_at: Instant,
 }
 
-/// The newest probe of a target. One runs at a time, so probes need at most one connection.
+/// The newest probe of a database. Probes run one at a time, so they need only one connection.
 #[derive(Debug, Default)]
 pub(super) struct Probes {
     /// Locked while a probe runs.

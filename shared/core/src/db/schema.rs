@@ -6,8 +6,8 @@ use crate::query;
 /// The newest migration that this build knows.
 pub const SCHEMA_VERSION: i32 = 15;
 
-/// The claim protocol of this build (invariant "outdated workers do nothing" in
-/// services/push-worker/README.md).
+/// The version of the protocol with which this build's push-workers claim deliveries (invariant
+/// "outdated workers do nothing" in services/push-worker/README.md).
 pub const PROTOCOL_VERSION: i32 = 2;
 
 /// Whether the schema fits this build.
@@ -80,7 +80,8 @@ pub async fn check_schema(connection: &Connection) -> Result<SchemaState, tokio_
         return Ok(SchemaState::Missing);
     };
 
-    // A migration commits before the functions and the grants that belong to it.
+    // A migration commits before its functions and grants are installed, so only count migrations
+    // that are marked as completed.
     let completed: i32 = row.get("completed");
     if completed < SCHEMA_VERSION {
         return Ok(SchemaState::TooOld {

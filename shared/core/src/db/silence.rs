@@ -1,8 +1,10 @@
 //! Gives up a connection whose server does not respond (ADR 27). TCP cannot notice a frozen server,
-//! because its kernel still acknowledges every packet.
+//! because the server's kernel still acknowledges every packet. So while a statement waits, a
+//! watchdog *probes* the server by opening a new connection.
 //!
-//! Giving up means closing the socket. A cancel request would end the wait for a synchronous
-//! standby, and the server would report a commit that no standby has.
+//! Giving up means closing the socket. We never send a cancel request, because it would end a
+//! commit's wait for a synchronous standby, and the server would report success for a commit that
+//! no standby has.
 
 use super::hosts::Server;
 use super::probes::{Probe, ServerState};
@@ -18,8 +20,8 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_postgres::SimpleQueryMessage;
 
-/// While a statement waits, its server is probed this often. A result is shared for half of this
-/// time.
+/// While a statement waits, its server is probed this often. Other connections reuse a probe's
+/// result for half of this time.
 const PROBE_EVERY: Duration = Duration::from_secs(2);
 /// The time beyond `statement_timeout` in which the server's own error must arrive.
 const MARGIN: Duration = Duration::from_secs(1);
@@ -28,12 +30,12 @@ const MARGIN: Duration = Duration::from_secs(1);
 const MAX_IGNORED_PROBES: u32 = 3;
 /// The pause before each probe for a statement without a time limit.
 const UNHURRIED_PROBE_EVERY: Duration = Duration::from_secs(20);
-/// How long [`Target::waits_for_standby`] relies on a probe. Waiting statements repeat it much
-/// sooner.
+/// How long [`DatabaseTarget::waits_for_standby`] relies on a probe. As long as a statement waits,
+/// a new probe follows much sooner.
 const PROBE_LIFETIME: Duration = Duration::from_secs(6);
 
 /// Returns a row if a commit has waited a second for a standby, which is longer than replication
-/// normally takes. Every role sees what its own sessions wait for.
+/// normally takes. This needs no privilege, because every role sees what its own sessions wait for.
 const WAITS_FOR_STANDBY: &str = "select from pg_catalog.pg_stat_activity
     where wait_event = 'SyncRep' and query_start < pg_catalog.now() - interval '1 second' limit 1";
 
@@ -86,7 +88,7 @@ pub(super) struct Watchdog {
     target: Target,
     server: Server,
     opened_at: Instant,
-    /// How long a response may take from a server that is otherwise alive. None: for ever.
+    /// How long a response may take from a server that responds to probes. None means no limit.
     limit: Option<Duration>,
     /// Added to `limit` for the statements that follow.
     pub extra: Mutex<Duration>,
@@ -192,7 +194,7 @@ impl Watchdog {
         self.has_given_up.load(Ordering::Relaxed)
     }
 
-    /// Whether another connection of the target was given up since this one was opened.
+    /// Whether a connection to the same database was given up since this connection was opened.
     pub fn is_suspect(&self) -> bool {
         self.target.hosts.has_abandoned_since(self.opened_at)
     }

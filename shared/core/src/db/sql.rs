@@ -3,7 +3,7 @@
 /// A statement that connections prepare once and cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Sql {
-    /// Its module and its constant, such as `audit::LIST`. It is sent with the statement.
+    /// The statement's module and constant, such as `audit::LIST`. It is sent as an SQL comment.
     pub name: &'static str,
     /// The SQL, with named parameters.
     pub text: &'static str,
@@ -12,7 +12,7 @@ pub struct Sql {
 impl Sql {
     /// Names a statement after the last two segments of `path`, the full path of its constant.
     pub const fn new(path: &'static str, text: &'static str) -> Self {
-        // Walk back past one `::`, and stop at the next. Constants cannot use `rsplit`.
+        // Search backwards for the second `::` from the end. `rsplit` is not a `const fn`.
         let mut start = path.len();
         let mut colons = 0;
         while start > 0 {

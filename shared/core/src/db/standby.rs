@@ -1,6 +1,6 @@
 //! Reads from a standby (`read_database_url`). Such a read sees everything that the primary had
-//! committed when the read began, so callers do not need to know which server responds. Where the
-//! standby cannot promise that, they use the primary.
+//! committed when the read began, so callers do not need to know which server responds. If the
+//! standby cannot guarantee that, callers read from the primary.
 
 use super::{ConnectionOptions, FromRow, Pool, PooledConnection, StoreError, Target, pool};
 use crate::query;
@@ -14,22 +14,21 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_postgres::types::PgLsn;
 use tokio_util::sync::CancellationToken;
 
-/// How long a read waits for the standby to catch up, and how often it looks. Replication usually
+/// How long a read waits for the standby to catch up, and how often it checks. Replication usually
 /// takes a few milliseconds.
 const MAX_LAG: Duration = Duration::from_millis(500);
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 /// How long a read waits for a connection on the standby.
 const SESSION_WAIT: Duration = Duration::from_millis(500);
-/// How long a read waits for the choice of a server. The check in the background has no such limit,
-/// so that it can find another host.
+/// How long a read may take in total to decide between standby and primary. The background check
+/// has no such limit, so that it has time to find another host.
 const CHOICE_LIMIT: Duration = Duration::from_secs(2);
 /// The time between two background checks while the standby is used, and while it is not.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 crate::statements! {
-    /// How far the primary has written its WAL, on which timeline, and which cluster and database
-    /// it is.
+    /// The primary's WAL position and timeline, and the identity of its cluster and database.
     WRITTEN =
         "select pg_current_wal_flush_lsn() as position, hooks_relay.current_timeline() as timeline,
              (select system_identifier from pg_control_system()) as cluster,
@@ -37,8 +36,9 @@ crate::statements! {
 
     /// Compares this server with the primary's result of `WRITTEN`.
     ///
-    /// A standby that does not follow a new primary can have events that were lost in the failover.
-    /// Its log never gets the new timeline, which ingest writes before the first event.
+    /// `same_log` detects a standby that still follows the old primary after a failover, and so may
+    /// have events that the new primary lacks. Ingest writes the new timeline to `log_state` before
+    /// its first event, and such a standby never receives that change.
     REPLAYED =
         "select pg_is_in_recovery() as standby,
              coalesce(pg_last_wal_replay_lsn() >= $position, false) as caught_up,
@@ -103,7 +103,7 @@ crate::metrics! {
 
 impl Standby {
     /// Creates a pool of up to `sessions` connections, without opening one yet. Use
-    /// [`Target::standby`] for the target.
+    /// [`DatabaseTarget::standby`] for the target.
     pub fn new(target: &Target, options: ConnectionOptions, sessions: u32, primary: Pool) -> Self {
         let in_use = Gauge::default();
         in_use.set(1);
@@ -135,8 +135,8 @@ impl Standby {
         self
     }
 
-    /// Takes a connection on the standby that sees everything that the primary has committed. If
-    /// there is none, the caller must read from the primary.
+    /// Takes a connection to the standby, once the standby has everything that the primary has
+    /// committed. If this returns None, the caller must read from the primary.
     pub async fn connection(&self) -> Option<PooledConnection> {
         if self.in_use.get() == 0 {
             return None;

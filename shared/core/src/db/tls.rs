@@ -39,8 +39,8 @@ pub fn config(
         .with_no_client_auth())
 }
 
-/// Reads the trusted certificates again for every new connection, as libpq does. A new authority
-/// then needs no restart, in which ingest would lose the webhooks that it holds.
+/// Reads the trusted certificates again for every new connection, as libpq does. Changing the CA
+/// then needs no restart, which would lose the webhooks that ingest holds in memory.
 #[derive(Debug)]
 struct ReloadingVerifier {
     /// None for the system's trust store.

@@ -6,9 +6,9 @@ use tokio_postgres::Error;
 
 /// The statement that begins a transaction.
 ///
-/// Storing and claiming take a lock, and then must see what its previous holder has committed. At a
-/// higher isolation level they would not. The session's default is not enough, because a transaction
-/// pooler loses it.
+/// Transactions that store events or claim deliveries take a lock, and must then see what the
+/// lock's previous holder has committed. At a higher isolation level they would not. The level is
+/// set explicitly, because a transaction pooler loses the session's default.
 pub const BEGIN: &str = "begin isolation level read committed";
 
 /// An open transaction. If it is dropped before its end, its connection is not reused, and the
@@ -142,8 +142,8 @@ pub async fn with_short_lock_timeout<T, E: From<Error>>(
     .await
 }
 
-/// Reads a detail that the caller can do without. Returns the default value if its table is locked.
-/// `connection` must not be in a transaction.
+/// Runs a read whose result is optional for the caller. Returns the default value if a table is
+/// locked. `connection` must not be in a transaction.
 ///
 /// # Errors
 /// Any other error of `read`.
@@ -189,7 +189,7 @@ impl ReconnectingConnection {
         Ok(connection)
     }
 
-    /// Whether the next use can do without reconnecting.
+    /// Whether there is a usable connection, so that the next use need not reconnect.
     pub fn is_open(&self) -> bool {
         self.connection
             .as_ref()

@@ -1,4 +1,4 @@
-//! A connection string as a [`Target`].
+//! Parses a connection string into a [`DatabaseTarget`].
 
 use super::hosts::{Hosts, Server};
 use super::parameters::{self, Parameters};
@@ -14,8 +14,8 @@ use std::time::Duration;
 use tokio_postgres::config::{Host, LoadBalanceHosts, SslMode, SslNegotiation};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-/// The default of `connect_timeout`. libpq has none, and waits for a silent host as long as the
-/// operating system does.
+/// The default of `connect_timeout`. libpq has no default, so it waits for a silent host as long as
+/// the operating system does.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// PostgreSQL's standard port.
 const DEFAULT_PORT: u16 = 5432;
@@ -30,7 +30,7 @@ const KEEPALIVES_COUNT: u32 = 3;
 /// hosts. `Debug` does not show the password.
 #[derive(Clone)]
 pub struct Target {
-    /// Everything but the hosts.
+    /// All connection settings except the hosts.
     base: Arc<tokio_postgres::Config>,
     pub(super) tls: MakeRustlsConnect,
     password_file: Option<PathBuf>,
@@ -61,8 +61,8 @@ impl std::fmt::Debug for Target {
 }
 
 impl Target {
-    /// Parses `postgres://…` or `key=value …`. If there are several hosts, connects to the one that
-    /// accepts writes. Errors never contain the text itself, because it can contain a password.
+    /// Parses `postgres://…` or `key=value …`. With several hosts, connections go to the host that
+    /// accepts writes. Errors never quote the text, because it can contain a password.
     ///
     /// # Errors
     /// If the URL is invalid or has no host, has a parameter that cannot be honoured, or names a
@@ -241,8 +241,8 @@ fn read_password(path: &Path) -> Result<Secret, FieldError> {
 
 /// Explains why the client library rejects `url`.
 ///
-/// The library's message quotes unknown options. An unescaped `&` or space turns the rest of a
-/// password into such an option, so a URL that may have one gets general advice instead.
+/// The library's message quotes unknown options, and an unescaped `&` or space turns the rest of a
+/// password into such an option. If that may have happened, this returns general advice instead.
 fn explain_rejection(url: &str, error: &tokio_postgres::Error) -> String {
     use std::error::Error as _;
 
@@ -258,7 +258,8 @@ fn explain_rejection(url: &str, error: &tokio_postgres::Error) -> String {
 
 impl Role {
     /// Checks that `target_session_attrs` agrees with this role, and returns the role to connect
-    /// with. A primary's only host may be read-only, unless the attributes forbid that.
+    /// with. If the primary's URL has only one host, that host may be read-only, unless the
+    /// attributes forbid that.
     fn apply_session_attributes(
         self,
         attributes: Option<&str>,
@@ -320,7 +321,7 @@ fn servers(parsed: &tokio_postgres::Config) -> Result<Vec<Server>, FieldError> {
     Ok(servers.collect())
 }
 
-/// Copies all settings except the hosts, which the client library cannot remove.
+/// Copies all settings except the hosts, because the client library has no way to remove hosts.
 fn without_hosts(
     parsed: &tokio_postgres::Config,
     mode: SslMode,

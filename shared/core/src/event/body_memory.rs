@@ -9,12 +9,13 @@ use tokio::sync::{Mutex, MutexGuard, Semaphore};
 use tokio::time::timeout;
 use uuid::Uuid;
 
-/// A response is sent in chunks of this size, because actix copies each chunk. A multiple of three,
-/// so that the base64 of a chunk needs no padding.
+/// A response is sent in chunks of this size, because actix copies each chunk. The size is a
+/// multiple of three, so that the base64 of a chunk needs no padding.
 pub const CHUNK_BYTES: usize = 48 << 10;
-/// How long a download waits for memory before it gets 503. Clients time out later.
+/// How long a download waits for memory before it gets 503. This is shorter than clients' timeouts.
 const DOWNLOAD_WAIT: Duration = Duration::from_secs(5);
-/// A download up to this size never waits. It takes about as much as the buffers of its socket.
+/// A download up to this size is not counted and never waits, because it takes no more memory than
+/// the buffers of its socket.
 const UNCOUNTED_DOWNLOAD_BYTES: usize = 256 << 10;
 
 /// The memory for the bodies of deliveries. Cheap to clone.
@@ -56,7 +57,7 @@ impl DownloadMemory {
     }
 
     /// Reserves memory for a body that is not loaded yet. Returns `None` if other downloads keep
-    /// the memory for too long. Never keep a database connection meanwhile.
+    /// the memory for too long. This can wait for seconds, so don't hold a database connection.
     pub async fn reserve(&self, client: Uuid, bytes: usize) -> Option<ReservedMemory> {
         if bytes <= UNCOUNTED_DOWNLOAD_BYTES {
             return Some(ReservedMemory::default());
@@ -122,8 +123,9 @@ pub fn chunks(body: Bytes) -> impl Iterator<Item = Bytes> {
     starts.map(move |start| body.slice(start..body.len().min(start + CHUNK_BYTES)))
 }
 
-/// Waits until nothing else in this process examines bodies that may be large. Reading and parsing
-/// one takes several times its size. Never keep the guard while waiting for a client.
+/// Waits for the process's only permit to examine bodies that may be large. There is only one,
+/// because reading and parsing a body takes several times its size in memory. Never hold the permit
+/// while waiting for a client.
 pub async fn permit() -> MutexGuard<'static, ()> {
     static LOCK: Mutex<()> = Mutex::const_new(());
     LOCK.lock().await

@@ -5,7 +5,7 @@ use crate::text_enum;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Defines an id. Any text is accepted, because an id that nothing has is simply not found.
+/// Defines an id type. It accepts any text, because looking up a malformed id simply finds nothing.
 macro_rules! id {
     ($(#[$($about:tt)*])* $name:ident) => {
         $(#[$($about)*])*

@@ -4,7 +4,7 @@
 use time::OffsetDateTime;
 use ulid::Ulid;
 
-/// The longest `X-Request-Id` that is adopted. It is repeated in logs.
+/// The longest `X-Request-Id` that is accepted from a client. The limit keeps log lines short.
 const MAX_REQUEST_ID_BYTES: usize = 128;
 
 /// Generates the id of an event, `evt_…`. It is the same for every attempt and replay, so receivers
@@ -33,8 +33,7 @@ fn request_id(now: OffsetDateTime) -> String {
     with_prefix("req_", now)
 }
 
-/// The id of a request: the client's `X-Request-Id` if it is short and printable, otherwise a new
-/// one.
+/// The id of a request: the client's `X-Request-Id` if it is short and printable, or else a new id.
 pub fn request_id_or_new(header: Option<&[u8]>, now: OffsetDateTime) -> String {
     if let Some(bytes) = header
         && (1..=MAX_REQUEST_ID_BYTES).contains(&bytes.len())

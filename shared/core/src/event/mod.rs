@@ -13,9 +13,10 @@ use std::net::IpAddr;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
-/// Marks a sample of `hooksctl send`, which says nothing about the source's provider.
+/// Marks a sample event from `hooksctl send`. Such an event is no evidence that the source's
+/// provider is sending.
 ///
-/// No signature covers it, so it must never affect verification, duplicates or delivery.
+/// No signature covers this header, so it must never affect verification, duplicates or delivery.
 pub const SAMPLE_HEADER: &str = "x-hooks-sample";
 
 /// One stored webhook.
@@ -41,8 +42,8 @@ pub struct Event {
     pub target: Vec<u8>,
     /// The headers, including the sender's credentials.
     pub headers: Vec<Header>,
-    /// Whether the headers have their original order and spelling. If the raw head was not
-    /// available, they are as the HTTP library parsed them.
+    /// Whether the headers have their original order and spelling. False if the request's raw bytes
+    /// were not available, in which case the headers are as the HTTP library parsed them.
     pub has_raw_headers: bool,
     /// The sender's address, if it is known.
     pub remote_addr: Option<IpAddr>,

@@ -1,4 +1,4 @@
-//! Loads the body of one event, with enough time for its size.
+//! Loads the body of one event, with longer time limits if the body is large.
 
 use crate::db::{BYTES_PER_SECOND, Connection, FromRow, pipeline};
 use crate::query;
@@ -56,7 +56,7 @@ pub async fn load(
         small_or_missing => return Ok(small_or_missing),
     };
 
-    // Read a large one again, with time limits for its size.
+    // The first query left the large body out. Read it now, with time limits for its size.
     let query = query!(BODY {
         source,
         sequence,
@@ -76,7 +76,7 @@ pub async fn load(
     }))
 }
 
-/// A row of [`BODY`]. A large body stays in it, because a copy would double its memory.
+/// A row of [`BODY`]. A large body stays in its row, because copying it would double the memory.
 struct BodyInRow(Row);
 
 impl AsRef<[u8]> for BodyInRow {

@@ -2,7 +2,7 @@
 
 use url::{ParseError, Url};
 
-/// The default limit of nginx and Apache for a request line, so no working URL is longer.
+/// The longest URL that is parsed. nginx and Apache reject longer request lines by default.
 pub const MAX_BYTES: usize = 8 << 10;
 
 /// Parses an absolute URL, unless it is longer than [`MAX_BYTES`].

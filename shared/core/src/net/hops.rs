@@ -1,8 +1,8 @@
-//! Ends loops between relays.
+//! Counts how many relays an event has passed, so that relays that push to each other do not loop.
 
 use hooks_verify::Header;
 
-/// The header that counts how often relays have sent an event on, so that a loop ends.
+/// The header with the number of times that relays have sent the event on.
 pub const HOPS: &str = "X-Hooks-Hops";
 
 /// The highest value of [`HOPS`] in a request, or 0.

@@ -13,7 +13,8 @@ use std::sync::Arc;
 use x509_cert::der::{self, Decode as _, Encode as _, EncodeValue as _};
 use x509_cert::{Certificate, TbsCertificate};
 
-/// What to check in a certificate that is listed, or signed by a trusted authority.
+/// What to check in a certificate that a trusted authority has signed, or that is itself in
+/// [`TrustedCertificates::listed`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Checks {
     /// The dates.
@@ -115,8 +116,8 @@ impl ServerCertVerifier for LenientVerifier {
             return verify_tls12_signature(message, certificate, signature, &self.algorithms);
         }
 
-        // For TLS 1.2, rustls has no function that takes a bare key. These are its steps for a
-        // certificate.
+        // rustls cannot parse this certificate, and for TLS 1.2 it has no function that takes a
+        // bare key. So extract the key, and repeat the steps that rustls takes for a certificate.
         let key = content(certificate)?.subject_public_key_info;
         let key_bytes = key
             .subject_public_key
@@ -164,8 +165,8 @@ impl ServerCertVerifier for LenientVerifier {
     }
 }
 
-/// Parses the signed part of a certificate. It also reads what rustls cannot, such as the version 1
-/// certificates of `openssl x509 -req`.
+/// Parses the signed part of a certificate. This also works for certificates that rustls cannot
+/// read, such as the version 1 certificates of `openssl x509 -req`.
 fn content(certificate: &CertificateDer<'_>) -> Result<TbsCertificate, CertificateError> {
     Ok(Certificate::from_der(certificate)
         .map_err(bad_encoding)?
@@ -187,7 +188,7 @@ fn check_dates(certificate: &CertificateDer<'_>, now: UnixTime) -> Result<(), Ce
     Ok(())
 }
 
-/// The cryptography of all TLS connections.
+/// The rustls crypto provider for all TLS connections.
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

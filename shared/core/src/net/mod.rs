@@ -1,5 +1,4 @@
-//! What all connections to other machines share: addresses, certificates, and the words for their
-//! failures.
+//! Helpers for talking to other machines: addresses, URLs, certificates and error messages.
 
 pub mod foreign_url;
 pub mod hops;

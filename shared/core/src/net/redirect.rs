@@ -24,7 +24,8 @@ pub fn origin(location: &str) -> String {
     }
 }
 
-/// The words that follow a status in a log or an alert. Empty unless the response is a redirect.
+/// Text to append to a status in a log or an alert, such as " and redirects to
+/// `https://a.example`". Empty unless the response is a redirect.
 pub fn note(status: u16, location: Option<impl AsRef<[u8]>>) -> String {
     if (300..400).contains(&status)
         && let Some(location) = location

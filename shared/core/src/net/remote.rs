@@ -1,4 +1,5 @@
-//! The other end of a request: its sender behind trusted proxies, and whether it is this machine.
+//! Identifies the other end of a request: who has sent an incoming request through trusted proxies,
+//! and whether an outgoing request stays on this machine.
 
 use ipnet::IpNet;
 use std::net::IpAddr;
@@ -12,8 +13,8 @@ pub fn is_localhost(name: &str) -> bool {
         .is_some_and(|last| last.eq_ignore_ascii_case("localhost"))
 }
 
-/// Whether only this machine can respond. Such requests never use a proxy, which would see their
-/// credentials.
+/// Whether the URL points to this machine. Requests to such a URL never use a proxy, because the
+/// proxy would see their credentials.
 pub fn is_loopback(url: &url::Url) -> bool {
     let is_local =
         |address: IpAddr| address.to_canonical().is_loopback() || address.is_unspecified();
@@ -50,7 +51,8 @@ pub fn sender<'a>(
     Some(sender)
 }
 
-/// The sender to whom a limit per sender applies. None for a trusted proxy, which stands for many.
+/// The address that per-sender limits count a request against. None for a trusted proxy, because
+/// many senders share its address.
 pub fn accountable(sender: Option<IpAddr>, trusted: &[IpNet]) -> Option<IpAddr> {
     let sender = sender?.to_canonical();
     if trusted.iter().any(|net| net.contains(&sender)) {

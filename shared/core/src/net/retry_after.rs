@@ -3,8 +3,8 @@
 use std::time::Duration;
 use time::OffsetDateTime;
 
-/// The value that names the wait: seconds or a date. `header` looks up a header by its name in
-/// lower case.
+/// Returns the header value that says how long to wait, in seconds or as a date. `header` looks up
+/// a header by its name in lower case.
 ///
 /// Discord can send `Retry-After` in milliseconds, but its `X-RateLimit-Reset-After` is always in
 /// seconds.

@@ -12,7 +12,7 @@ const RENEGOTIATION: &str = "the server asks for a TLS renegotiation, which is n
     it needs a client certificate, make it ask in the first handshake, for the whole host instead \
     of one path";
 const SUPPORTED_KEYS: &str = "RSA (2048 bits or more), P-256, P-384 or Ed25519";
-/// The object identifier of the curve, 1.3.132.0.35.
+/// The object identifier of the curve P-521, 1.3.132.0.35.
 const P521: &[u8] = &[0x2b, 0x81, 0x04, 0x00, 0x23];
 /// The first bytes of a Java keystore.
 const JKS_MAGIC: &[u8] = &[0xfe, 0xed, 0xfe, 0xed];
@@ -22,7 +22,7 @@ const JKS_MAGIC: &[u8] = &[0xfe, 0xed, 0xfe, 0xed];
 #[error("{RENEGOTIATION}")]
 pub struct Renegotiation;
 
-/// The server's certificate has another problem than [`Untrusted`].
+/// The server's certificate was rejected for a reason other than [`Untrusted`].
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 struct BadCertificate(String);
@@ -67,8 +67,8 @@ pub fn rustls_error<'a>(error: &'a (dyn StdError + 'static)) -> Option<&'a Error
     causes(error).find_map(|cause| cause.downcast_ref())
 }
 
-/// Why a request of another HTTP client failed. Its outer errors say little, and can repeat a
-/// secret URL.
+/// Why a request failed in an HTTP library such as reqwest. Only the innermost cause is used,
+/// because the outer errors say little and can quote a secret URL.
 pub fn root_cause(error: &(dyn StdError + 'static), url: Option<&Url>) -> String {
     match rustls_error(error) {
         Some(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
@@ -97,8 +97,8 @@ pub fn failed_request(error: &(dyn StdError + 'static), url: Option<&Url>) -> St
     cause
 }
 
-/// The sentence for an error, if the server has rejected the client's certificate or the lack of
-/// one. With TLS 1.3, that happens after the handshake has returned, as an error of the request.
+/// Explains an error if the server has rejected the client certificate, or requires one. With TLS
+/// 1.3, that error does not occur in the handshake, but in the request that follows.
 pub fn client_certificate_problem(error: &io::Error) -> Option<&'static str> {
     if error.get_ref()?.is::<Renegotiation>() {
         return Some(RENEGOTIATION);
@@ -165,7 +165,7 @@ pub fn tls_problem(error: &Error, host: &str) -> String {
             format!("the server has no certificate for {host}; check the host name")
         }
         Error::AlertReceived(AlertDescription::NoApplicationProtocol) => ONLY_HTTP2.to_owned(),
-        // Servers send this one alert for all of these.
+        // Servers send the same alert for all the causes that this message lists.
         Error::AlertReceived(AlertDescription::HandshakeFailure) => format!(
             "the server ended the handshake without a reason; check whether it requires a client \
              certificate, that its key for {host} is {SUPPORTED_KEYS}, and that it offers ECDHE \

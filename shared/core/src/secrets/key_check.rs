@@ -1,8 +1,8 @@
-//! Checks that a new process has the keys of the secrets that it needs from the database.
+//! Checks that a new process has the right keys to decrypt the stored secrets that it needs.
 //!
-//! Without this check, a process with a wrong key would be ready, and a rolling update would
-//! replace all healthy processes. One secret that decrypts is enough, so that a damaged secret
-//! cannot stop the others. Once the check has passed, it is never repeated.
+//! Without this check, a process with a wrong key would report that it is ready, and a rolling
+//! update would replace all healthy processes. The check passes as soon as one secret decrypts, so
+//! that a single damaged secret cannot stop the service. Once it has passed, it is never repeated.
 
 use super::sealed::{KEYS_VARIABLE, Keyring, Location, OpenError};
 use crate::config::{Config, Env};
@@ -71,7 +71,7 @@ impl NeededSecrets {
 )]
 pub struct WrongKeys {
     owners: &'static str,
-    /// The keys that the secrets name, as in "key `k1`".
+    /// The keys with which the secrets were encrypted, as text for the message, such as "key `k1`".
     keys: String,
 }
 
@@ -104,7 +104,7 @@ pub fn accepts_new_key(env: Env<'_>) -> Result<bool, FieldError> {
     }
 }
 
-/// Decrypts the needed secrets. Returns None if there are none, or if one of them decrypts.
+/// Tries to decrypt the needed secrets. Returns None if at least one decrypts, or none is stored.
 ///
 /// # Errors
 /// If the database cannot be read.
@@ -153,6 +153,7 @@ pub async fn find_wrong_keys(
 #[derive(FromRow)]
 struct SourceSecrets {
     source: String,
+    /// The secret that the provider sent in a handshake.
     captured: Option<Vec<u8>>,
     /// None for a source of `hooks.yaml`, whose other secrets are in that file.
     verifier: Option<String>,
@@ -189,7 +190,7 @@ enum Verdict {
     Passed,
 }
 
-/// The check of a running service. Cheap to clone.
+/// The key check of a running service. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct KeyCheck {
     verdict: watch::Sender<Verdict>,
@@ -198,8 +199,8 @@ pub struct KeyCheck {
 }
 
 impl KeyCheck {
-    /// Repeats the check in the background until it passes. Until then, the condition
-    /// [`SECRET_KEYS`] fails, which `runtime` must have been started with.
+    /// Repeats the check in the background until it passes. Until then, the readiness condition
+    /// [`SECRET_KEYS`] fails. `runtime` must have been started with that condition.
     ///
     /// # Errors
     /// As [`accepts_new_key`].
@@ -270,7 +271,7 @@ impl KeyCheck {
 
         async move {
             let mut changes = verdict.subscribe();
-            // Waiting cannot fail, because `verdict` is a sender.
+            // Waiting cannot fail, because `verdict` keeps the channel open.
             let passed = async { drop(changes.wait_for(|now| *now == Verdict::Passed).await) };
             if shutdown.run_until_cancelled(passed).await.is_some() {
                 task.await;

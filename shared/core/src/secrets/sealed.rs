@@ -1,11 +1,11 @@
-//! Encrypts secrets in the database with AES-256-GCM. The keys are in the environment, not in the
-//! database. Each encrypted value is bound to its row and column, so a copy in another place cannot
-//! be decrypted.
+//! Encrypts (*seals*) and decrypts (*opens*) the secrets in the database with AES-256-GCM. The keys
+//! are in the environment, not in the database. Each encrypted value is bound to its row and
+//! column, so it cannot be decrypted if it is copied elsewhere.
 //!
 //! `HOOKS_SECRET_KEYS`, or the file in `HOOKS_SECRET_KEYS_FILE`, contains `id:base64` pairs,
 //! separated by commas or line breaks. Each key has 32 bytes. The first key encrypts, and all keys
 //! can decrypt. To rotate, insert a new pair at the beginning, run `hooksctl admin reencrypt`, and
-//! remove the old pair. Random text without colons and spaces can take the place of a pair.
+//! remove the old pair. Instead of a pair, a key can also be random text without colons and spaces.
 
 use crate::config::Env;
 use crate::{ExposeSecret as _, FieldError, Secret};
@@ -25,12 +25,12 @@ pub const KEYS_VARIABLE: &str = "HOOKS_SECRET_KEYS";
 /// The environment variable that names a file with the keys.
 pub const KEYS_FILE_VARIABLE: &str = "HOOKS_SECRET_KEYS_FILE";
 
-/// The first byte of every encrypted value, in case the layout changes.
+/// The version of the format, which is the first byte of every encrypted value.
 const LAYOUT: u8 = 1;
 /// The sizes of a key and of a nonce in AES-256-GCM.
 const KEY_BYTES: usize = 32;
 const NONCE_BYTES: usize = 12;
-/// The longest id of a key. Every encrypted value contains one.
+/// The longest id of a key. It is short because every encrypted value contains its key's id.
 const MAX_ID_BYTES: usize = 32;
 /// The shortest random text that serves as a key: 128 bits in hexadecimal.
 const MIN_TEXT_BYTES: usize = 32;
@@ -129,7 +129,8 @@ pub struct Location<'a> {
     pub column: &'a str,
 }
 
-/// Enough of an encrypted value to recognize its secret, but not to decrypt it.
+/// A digest of an encrypted value. It is enough to check whether the value contains a given secret
+/// ([`Keyring::matches`]), but not to decrypt the value.
 #[derive(Debug)]
 pub struct SealedDigest {
     /// Everything before the ciphertext: the layout, the key's id and the nonce.
@@ -156,7 +157,7 @@ pub enum OpenError {
 }
 
 impl OpenError {
-    /// The id of the key that the value names.
+    /// The id of the key with which the value was encrypted.
     pub fn key_id(&self) -> Option<&str> {
         match self {
             Self::UnknownKey(id) | Self::Unauthentic(id) => Some(id),
@@ -237,7 +238,7 @@ impl Keyring {
         Ok(Self(Arc::new(keys)))
     }
 
-    /// A ring for a process without keys. It can't encrypt, and fails to decrypt every value.
+    /// A keyring for a process without keys. It can't encrypt, and fails to decrypt every value.
     pub(super) fn empty() -> Self {
         Self(Arc::default())
     }
@@ -290,8 +291,8 @@ impl Keyring {
 
     /// Whether the value with this digest contains `secret`. False if its key is not in the ring.
     ///
-    /// This encrypts with the value's nonce again. That is safe only because the result never
-    /// leaves this function.
+    /// This encrypts `secret` with the value's nonce and compares the hashes. Reusing a nonce is
+    /// safe only because the ciphertext never leaves this function.
     pub fn matches(&self, digest: &SealedDigest, secret: &Secret, location: Location<'_>) -> bool {
         let Some((id, nonce)) = split(&digest.header) else {
             return false;
@@ -311,7 +312,7 @@ impl Keyring {
         hash[..] == digest.sha256[..]
     }
 
-    /// Whether a value was encrypted with another key than the first.
+    /// Whether a value was encrypted with a key other than the first, and so needs re-encrypting.
     pub fn is_outdated(&self, sealed: &[u8]) -> bool {
         match split(sealed) {
             Some((id, _)) => id != self.first_key().id,
@@ -339,7 +340,7 @@ fn split(sealed: &[u8]) -> Option<(&str, &[u8])> {
 }
 
 impl<'a> Location<'a> {
-    /// The place of the secret that a provider sent in a handshake.
+    /// The location of the secret that a provider sent in a handshake.
     pub fn captured(source: &'a str) -> Self {
         Self {
             row: source,

@@ -1,5 +1,5 @@
--- The encrypted secrets with which ingest verifies requests. The file overrides a managed source of
--- the same name. Only ingest and the tables' owner may run this.
+-- The encrypted secrets with which ingest verifies requests. A source in hooks.yaml overrides a
+-- managed source of the same name. Only ingest and the tables' owner may run this.
 select secrets.source, secrets.captured, secrets.verify_token, managed.verifier,
     managed.settings -> 'recover' as recover,
     array(

@@ -11,7 +11,7 @@ use std::time::Duration;
 /// The scope for everything that only administrators may do.
 pub const ADMIN_SCOPE: &str = "admin";
 
-/// With this scope, a personal token is an operator for the sources that it reads (ADR 39).
+/// With this scope, a personal token has an operator's rights for the sources it can read (ADR 39).
 pub const OPERATOR_SCOPE: &str = "operator";
 
 /// With this scope, a token acts as its owner: it sees the same sources and can change the account.
@@ -21,7 +21,7 @@ pub const ACCOUNT_SCOPE: &str = "account";
 /// includes it.
 pub const CREDENTIALS_SCOPE: &str = "credentials";
 
-/// Whether a scope is not the name of a source.
+/// Whether a scope is one of the four above. Any other scope is the name of a source.
 pub fn is_special(scope: &str) -> bool {
     [
         ADMIN_SCOPE,
@@ -35,7 +35,7 @@ pub fn is_special(scope: &str) -> bool {
 /// The longest validity of a token that expires.
 pub const MAX_LIFETIME: Duration = Duration::from_hours(365 * 24);
 
-/// The longest text that is looked up as a token. Real ones have 46 bytes.
+/// The longest text that is looked up as a token. Real tokens have 46 bytes.
 const MAX_TOKEN_BYTES: usize = 512;
 
 /// Generates a token.

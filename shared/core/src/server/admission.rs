@@ -1,7 +1,8 @@
 //! Limits the open requests of authenticated clients in subscribe and the inspector.
 //!
-//! Such requests are never displaced, and can last for hours. Without a limit they would take all
-//! connections of the port, and new ones would get no response.
+//! The server never closes such a request to make room for others, and the request can last for
+//! hours. Without a limit, these requests could take all connections of the port, and new clients
+//! would get no response.
 
 use super::connection::Connection;
 use super::quota::Quota;
@@ -13,15 +14,17 @@ use uuid::Uuid;
 
 /// The media type of server-sent events.
 pub const EVENT_STREAM: &str = "text/event-stream";
-/// One in this many connections of a port is for requests other than streams.
+/// A quarter of a port's connections is for requests other than streams.
 const OTHER_REQUEST_RATIO: usize = 4;
-/// The most such requests. Each can keep 256 KiB that no quota of memory counts.
+/// The most non-stream requests, because each can hold 256 KiB that no memory quota counts.
 const MAX_OTHER_REQUESTS: usize = 512;
-/// How long such a request waits for room. Most end within milliseconds, so a fleet's burst passes.
-/// A waiting request can still be displaced, so the port never fills.
+/// How long a non-stream request waits for room. Most requests end within milliseconds, so this
+/// absorbs a burst from many clients. Waiting requests cannot fill the port, because the server may
+/// still close them to make room.
 const OTHER_REQUEST_WAIT: Duration = Duration::from_secs(2);
 
-/// Which limit a request counts against. A client with too many streams can still do the rest.
+/// Which limit a request counts against. The limits are separate, so that a client with too many
+/// streams can still make other requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RequestKind {
     /// A stream of server-sent events.
@@ -43,7 +46,8 @@ pub(super) struct RequestQuotas {
 }
 
 impl RequestQuotas {
-    /// Divides the connections below `crowding_threshold`. The rest stays free for new ones.
+    /// Divides `crowding_threshold` connections between streams and other requests. The port's
+    /// remaining connections stay free for new clients.
     pub(super) fn new(max_connections: usize, crowding_threshold: usize) -> Self {
         let others = (max_connections / OTHER_REQUEST_RATIO).min(MAX_OTHER_REQUESTS);
         Self {
@@ -53,8 +57,8 @@ impl RequestQuotas {
     }
 }
 
-/// Like [`trust`](super::trust), but counts the request for `client` until its response is sent.
-/// A second call for the same request does nothing.
+/// Like [`trust`](super::trust), but also counts the request against the quota of `client` until
+/// its response is sent. A second call for the same request does nothing.
 ///
 /// # Errors
 /// The client has reached its limit, or the port is full. Both are logged.
@@ -81,8 +85,8 @@ pub async fn admit(request: &HttpRequest, client: Uuid, kind: RequestKind) -> Re
     Ok(())
 }
 
-/// Whether the request accepts an event stream, as that of an `EventSource` does. Such a client
-/// reconnects after a stream has ended, but never after a 503.
+/// Whether the request accepts an event stream, as a request from an `EventSource` does. Such a
+/// client reconnects after a stream has ended, but never after a 503.
 pub fn is_event_source(request: &HttpRequest) -> bool {
     let accepted = request
         .headers()
@@ -93,8 +97,9 @@ pub fn is_event_source(request: &HttpRequest) -> bool {
         .any(|kind| kind.trim().eq_ignore_ascii_case(EVENT_STREAM))
 }
 
-/// Says that the request is for a stream. If it is displaced before it is admitted, an
-/// `EventSource` then gets a stream that breaks off, instead of a 503.
+/// Marks the request as one for a stream. If the server closes the connection to make room before
+/// [`admit`] is called, an `EventSource` then gets a stream that breaks off instead of a 503, so
+/// that it reconnects.
 pub fn announce_stream(request: &HttpRequest) {
     if is_event_source(request)
         && let Some(connection) = request.conn_data::<Connection>()

@@ -1,10 +1,11 @@
 //! Limits the memory that unauthenticated clients can take.
 //!
-//! Anybody can send a body, so an unverified one keeps its memory only while no other needs it.
-//! When memory runs short, the oldest unverified body is *cut*: its reader is aborted.
+//! Anybody can send a body, so a body that is not verified yet keeps its memory only as long as no
+//! other body needs it. When memory runs short, the oldest unverified body is *displaced*, which
+//! aborts the future that reads it. A *protected* body, such as a verified one, is never displaced.
 //!
-//! Ingest has one budget for bodies. Every port also has one for its connections, to which all that
-//! is said here about bodies applies too.
+//! Ingest has one budget for bodies. Every port also has a budget for its connections, and there
+//! "body" means a connection.
 
 use futures_util::future::{AbortHandle, AbortRegistration};
 use parking_lot::{Mutex, MutexGuard};
@@ -12,11 +13,11 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// When memory runs short, a sender whose unverified bodies use more than 1/`SENDER_SHARE` of what
-/// is in use is cut first.
+/// A sender is *greedy* if its unverified bodies take more than 1/`SENDER_SHARE` of the memory in
+/// use. When memory runs short, a greedy sender's bodies are displaced first.
 const SENDER_SHARE: u64 = 4;
 
-/// The memory budget of a process. Cheap to clone.
+/// A limit on the memory that bodies take together. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Budget(Arc<Mutex<Usage>>);
 
@@ -46,11 +47,11 @@ struct UnverifiedBody {
 pub struct Reservation {
     budget: Budget,
     id: u64,
-    /// Bytes that can no longer be cut; 0 until [`Reservation::protect`].
+    /// Bytes that can no longer be displaced; 0 until [`Reservation::protect`].
     protected_bytes: u64,
 }
 
-/// The body was cut. The request gets a 503.
+/// The body was displaced, or there is no memory for it. The request gets a 503.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Cut;
 
@@ -64,8 +65,8 @@ impl Budget {
     }
 
     /// Registers a new body. The caller must read it inside an `Abortable` with the returned
-    /// registration, because the budget counts the memory of a cut body as free. `sender` is `None`
-    /// if it is unknown.
+    /// registration, because the budget counts the memory of a displaced body as free. `sender` is
+    /// `None` if it is unknown.
     pub fn register(&self, sender: Option<IpAddr>) -> (Reservation, AbortRegistration) {
         let (cut, registration) = AbortHandle::new_pair();
 
@@ -89,7 +90,7 @@ impl Budget {
         (reservation, registration)
     }
 
-    /// Reserves memory that cannot be cut. If there is not enough, unverified bodies are cut.
+    /// Reserves protected memory. If there is not enough, unverified bodies are displaced.
     ///
     /// # Errors
     /// Protected bodies leave too little memory.
@@ -100,7 +101,7 @@ impl Budget {
         Ok(memory)
     }
 
-    /// Cuts the body that would be next, if there is an unverified one.
+    /// Displaces one unverified body, if there is any, even if memory is not short.
     pub fn cut_one(&self) {
         let mut usage = self.lock();
         if let Some(next) = usage.next_to_cut() {
@@ -132,11 +133,11 @@ fn network(address: IpAddr) -> IpAddr {
 }
 
 impl Reservation {
-    /// Raises the reservation to `bytes` in all, unless it is larger already. If that exceeds the
-    /// budget, other bodies are cut first.
+    /// Raises the reservation to a total of `bytes`, unless it is larger already. If that exceeds
+    /// the budget, unverified bodies are displaced, possibly including this body.
     ///
     /// # Errors
-    /// This body was cut, now or earlier.
+    /// This body was displaced, now or earlier.
     pub fn grow_to(&self, bytes: u64) -> Result<(), Cut> {
         let mut usage = self.budget.lock();
         usage.grow_to(self.id, bytes)?;
@@ -149,10 +150,10 @@ impl Reservation {
         }
     }
 
-    /// Protects the body from being cut until this is dropped.
+    /// Protects the body from being displaced until the reservation is dropped.
     ///
     /// # Errors
-    /// The body was already cut.
+    /// The body was already displaced.
     pub fn protect(&mut self) -> Result<(), Cut> {
         let body = self.budget.lock().remove(self.id).ok_or(Cut)?;
         self.protected_bytes = body.bytes;
@@ -213,7 +214,7 @@ impl Usage {
         self.used.min(self.limit) / SENDER_SHARE
     }
 
-    /// The id of a greedy sender's oldest unverified body, or else of the oldest of all.
+    /// The id of the greedy sender's oldest unverified body, or else of the oldest of all senders.
     fn next_to_cut(&self) -> Option<u64> {
         self.oldest_of_greedy_sender()
             .or_else(|| self.unverified.keys().next().copied())
@@ -239,7 +240,7 @@ impl Usage {
         }
     }
 
-    /// Removes a body from those that can be cut. Its bytes still count as `used`.
+    /// Removes a body from `unverified`, so that it can't be displaced. Its bytes stay in `used`.
     fn remove(&mut self, id: u64) -> Option<UnverifiedBody> {
         let body = self.unverified.remove(&id)?;
         if let Some(sender) = body.sender

@@ -1,15 +1,15 @@
 //! Divides the file descriptors of a process between a port's threads and its connections.
 
-/// Descriptors for everything but one port: the database, files, other ports.
+/// Descriptors that are kept for everything else: the database, files and other ports.
 const RESERVED_DESCRIPTORS: usize = 92;
-/// Each thread has a runtime of its own, which needs these to poll, to wake up and for signals.
+/// Each thread has its own runtime, which needs descriptors for polling, wake-ups and signals.
 const DESCRIPTORS_PER_WORKER: usize = 4;
 /// Subscribe keeps a duplicate of each socket.
 const DESCRIPTORS_PER_CONNECTION: usize = 2;
-/// A port gets one thread for so many descriptors. A small container then takes as many connections
-/// on a large host as on a small one.
+/// A port gets at most one thread per this many descriptors. Otherwise, on a host with many cores,
+/// threads would use up a small container's descriptors and leave fewer for connections.
 const LIMIT_PER_WORKER: usize = 512;
-/// So many threads and connections are allowed, however low the limit of descriptors is.
+/// The minimum numbers of threads and connections, however low the limit of descriptors is.
 const MIN_WORKERS: usize = 2;
 const MIN_CONNECTIONS: usize = 64;
 /// actix panics if it has more threads.

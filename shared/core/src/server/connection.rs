@@ -1,5 +1,9 @@
 //! Tracks one connection: its phase, the time limit of that phase, and the memory that it takes
 //! while its client is unauthenticated.
+//!
+//! That memory counts against the port's budget, which may *displace* (close) the connection to
+//! make room for newer connections. A request is *trusted* once its handler has authenticated it,
+//! and is then never displaced. The *head* of a request is its request line and headers.
 
 use super::malformed::HeadError;
 use super::quota::Share;
@@ -22,18 +26,18 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-/// How long a connection may wait for a request. A proxy must close it first, or it could send a
-/// request into a closing one. nginx does so after 60 s, Traefik after 90 and Caddy after 120.
+/// How long an idle connection stays open. This must be longer than a proxy's idle timeout, or the
+/// proxy could send a request just as we close. nginx waits 60 s, Traefik 90 s and Caddy 120 s.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(130);
 /// How long a head may take from its first byte.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
 /// The memory of a connection that has sent nothing: actix's two buffers of 8 KiB, and the task.
 const BASE_BYTES: usize = 24 << 10;
-/// How many copies of a head exist: two in actix's buffer, which grows by doubling, one in the tap,
-/// and one in the handler.
+/// How many copies of a head exist: two in actix's buffer, which grows by doubling, one in the
+/// [`HeadTap`], and one in the handler.
 const HEAD_COPIES: usize = 4;
-/// How much of a body actix gets before its handler asks for more. It would read 128 KiB ahead,
-/// into a buffer twice as large.
+/// How much of a body actix may read before the handler asks for more. Without this limit, actix
+/// would read 128 KiB ahead, into a buffer twice as large.
 const BODY_STEP_BYTES: usize = 16 << 10;
 /// The memory for each chunk of a body that actix has queued.
 const BYTES_PER_CHUNK: usize = 64;
@@ -90,8 +94,8 @@ enum CloseReason {
     Cut,
 }
 
-/// A client's socket with its state. It is shared by actix, which reads and writes it, by the
-/// request, and by [`Self::watch`]. All run in one task.
+/// A client's socket with its state. actix (which reads and writes the socket), the request and
+/// [`Self::watch`] share it. They all run in one task, so it needs no lock.
 #[derive(Debug, Clone)]
 pub(super) struct Connection(Rc<RefCell<State>>);
 
@@ -100,13 +104,13 @@ struct State {
     socket: TcpStream,
     /// The address of the socket's other end. None for a trusted proxy.
     peer: Option<IpAddr>,
-    /// Whose share of the budget the connection uses: the sender of its request, or the peer until
-    /// that is known.
+    /// The address that the connection's memory is charged to: the sender of the current request,
+    /// or `peer` until that sender is known.
     sender: Option<IpAddr>,
     was_cut: bool,
     tap: HeadTap,
-    /// The beginning of a pipelined request. actix gets one request at a time: it would parse all
-    /// that it has read, and 128 KiB of short requests take many megabytes.
+    /// Bytes that have arrived for later, pipelined requests. They are held back because actix
+    /// parses all that it reads, and 128 KiB of short requests take many megabytes when parsed.
     pipelined: Bytes,
     phase: Phase,
     /// The bytes of the current request so far.
@@ -115,17 +119,18 @@ struct State {
     body_credit: usize,
     /// Whether the handler has read the body to its end.
     was_body_read: bool,
-    /// The most memory that a request, and a response, have needed. actix keeps its buffers.
+    /// The most memory that any request and any response on this connection have needed. The peaks
+    /// count because actix keeps its buffers.
     peak_read_bytes: usize,
     peak_write_bytes: usize,
-    /// All that was written while the client was unauthenticated.
+    /// The bytes that were written while the client was unauthenticated.
     untrusted_bytes_written: usize,
     budget: Budget,
-    /// None while the request is trusted, so that the connection cannot be cut.
+    /// None while the request is trusted, so that the connection cannot be displaced.
     budget_entry: Option<BudgetEntry>,
-    /// Counts an admitted request until its response is sent.
+    /// The request's share of its client's quota (`admission.rs`), held until the response is sent.
     slot: Option<Share>,
-    /// Whether the request is that of an `EventSource` for a stream.
+    /// Whether an `EventSource` is requesting a stream.
     is_event_source: bool,
 }
 
@@ -133,7 +138,7 @@ struct State {
 #[derive(Debug)]
 struct BudgetEntry {
     memory: Reservation,
-    /// Completes when the budget cuts the connection.
+    /// Completes when the budget displaces the connection.
     cut: Abortable<Pending<()>>,
 }
 
@@ -185,8 +190,8 @@ impl Connection {
 
     /// Whether the request has arrived completely, and actix has accepted its framing.
     ///
-    /// actix rejects some chunked bodies that the tap accepts, such as those with trailers. That
-    /// shows only when the handler reads them.
+    /// actix rejects some chunked bodies that [`HeadTap`] accepts, such as bodies with trailers. We
+    /// only find that out when the handler reads the body.
     pub(super) fn has_whole_request(&self) -> bool {
         let state = self.0.borrow();
         state.tap.is_complete() && (state.was_body_read || !state.tap.is_chunked)
@@ -332,7 +337,7 @@ impl Drop for ResponseGuard {
 }
 
 impl State {
-    /// Makes this connection the last that is cut.
+    /// Registers the connection as the budget's newest entry, so that it is displaced last.
     fn become_newest(&mut self) {
         self.budget_entry = None;
         let (memory, cut) = self.budget.register(self.sender);
@@ -357,7 +362,7 @@ impl State {
         };
         let total = BASE_BYTES + self.peak_read_bytes + send_bytes + pipelined_bytes;
 
-        // `watch` notices if this cuts the connection itself.
+        // `watch` notices if this displaces the connection itself.
         let _ = entry.memory.grow_to(total as u64);
     }
 
@@ -510,7 +515,7 @@ impl AsyncWrite for Connection {
             state.phase = Phase::Rejected(error);
         }
         if matches!(state.phase, Phase::Rejected(_)) {
-            // `watch` sends ours instead and ends the task, so this needs no wake-up.
+            // `watch` sends our own response instead and ends the task, so this needs no wake-up.
             return Poll::Pending;
         }
 
@@ -534,7 +539,8 @@ impl AsyncWrite for Connection {
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut state = self.0.borrow_mut();
         if state.phase == Phase::Flushing {
-            // A proxy reuses the connection for others, so it must not be cut for its last sender.
+            // A proxy reuses the connection for other senders, so stop charging it to this
+            // request's sender.
             if state.tap.is_complete() {
                 state.sender = state.peer;
             }

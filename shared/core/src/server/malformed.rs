@@ -1,7 +1,7 @@
-//! Tells a client why actix has rejected the head of its request.
+//! Tells a client why actix has rejected the head of its request (the request line and headers).
 //!
-//! No handler sees such a request. The response is often all that the sender's operator has to go
-//! on, and actix's own has no body.
+//! No handler sees such a request, and actix's own response has no body. We send a response with an
+//! explanation, because it is often the only clue that the sender's operator gets.
 
 use super::MAX_HEADERS;
 use crate::telemetry::log_limit::LogLimit;
@@ -14,11 +14,11 @@ const MAX_AGENT_CHARACTERS: usize = 100;
 /// What is wrong with a head.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HeadError {
-    /// It has too many headers, or too many bytes.
+    /// The head has too many headers, or too many bytes.
     TooLarge,
-    /// It has more than one `Content-Type` header.
+    /// The head has more than one `Content-Type` header.
     RepeatedContentType,
-    /// It is not valid HTTP/1.1 for another reason.
+    /// The head is not valid HTTP/1.1 for another reason.
     Other,
 }
 
@@ -39,7 +39,7 @@ impl HeadError {
             return Self::Other;
         }
 
-        // A genuine sender can make this mistake, and then loses all its webhooks.
+        // Log this case, because a genuine sender can make this mistake and lose all its webhooks.
         let agent = values(&request, "user-agent").next().unwrap_or_default();
         let user_agent = printable(&String::from_utf8_lossy(agent), MAX_AGENT_CHARACTERS);
         static LINES: LogLimit = LogLimit::new("requests with two content types", Level::Warn);
@@ -48,8 +48,8 @@ impl HeadError {
         Self::RepeatedContentType
     }
 
-    /// The response that replaces actix's own. actix closes the connection afterwards, but says so
-    /// only in the first response of a connection.
+    /// The response that replaces actix's own. It always has `connection: close`. actix closes the
+    /// connection too, but announces that only in the first response of a connection.
     pub(super) fn response(self) -> String {
         let status = match self {
             Self::TooLarge => "431 Request Header Fields Too Large",

@@ -1,12 +1,13 @@
 //! The HTTP server of every port. It bounds what a client can cost before it has proved who it is
 //! (ADR 30):
-//! - every head has a time limit;
+//! - the *head* of a request (its request line and headers) must arrive within a time limit;
 //! - a connection handles one request at a time;
-//! - connections share a memory budget. At its limit, or at that of file descriptors, the oldest
-//!   one is closed, unless a handler has called [`trust`].
+//! - connections share a memory budget. When memory or file descriptors run short, the oldest
+//!   connection is *displaced* (closed), unless its handler has called [`trust`].
 //!
-//! A proxy sends the requests of many clients over one connection. So a response has
-//! `Connection: close` unless the connection is certain to take another request.
+//! A proxy sends the requests of many clients over one connection, and must know whether it can
+//! send another. So a response has `Connection: close` unless the connection is certain to be
+//! reusable.
 
 pub mod admission;
 pub mod budget;
@@ -48,13 +49,14 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 
-/// The queue of connections that wait to be accepted. After a deploy all clients reconnect at once.
+/// How many connections can wait to be accepted. It is large because all clients reconnect at once
+/// after a deployment.
 const BACKLOG: i32 = 4096;
 /// How long a client may go on sending after a response that closes the connection. Otherwise it
 /// would get a reset instead of the response.
 const LINGER: Duration = Duration::from_secs(5);
-/// How long a client may read nothing of a response, whose memory others may need. The default
-/// `send_timeout` of nginx.
+/// How long a client may stop reading a response before it is disconnected, because others may need
+/// the response's memory. This is the default `send_timeout` of nginx.
 #[cfg(target_os = "linux")]
 const UNREAD_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -76,8 +78,8 @@ crate::metrics! {
 /// Prepares a new connection. Handlers find what it inserts with [`HttpRequest::conn_data`].
 pub type OnConnect = Arc<dyn Fn(&TcpStream, &mut Extensions) + Send + Sync>;
 
-/// Learns of a request that no handler sees, with as much of its head as has arrived. Anybody can
-/// send such requests, so it must be cheap and must not wait.
+/// A callback for a malformed request, which no handler sees. It gets as much of the head as has
+/// arrived. Anybody can send such requests, so the callback must be cheap and must not block.
 pub type OnMalformed = Arc<dyn Fn(HeadError, &[u8]) + Send + Sync>;
 
 /// How a port is served.
@@ -85,10 +87,10 @@ pub type OnMalformed = Arc<dyn Fn(HeadError, &[u8]) + Send + Sync>;
 pub struct ServerOptions {
     /// The number of threads, if the limit of file descriptors allows that many.
     pub workers: usize,
-    /// The memory for all connections that have no trusted request, in bytes. An idle one takes 24
-    /// KiB, and an upload about 60.
+    /// The memory for all connections that have no trusted request, in bytes. An idle connection
+    /// takes 24 KiB, and an upload about 60 KiB.
     pub unauthenticated_bytes: u64,
-    /// A connection from one of these counts against the sender that its request names.
+    /// A connection from one of these proxies is charged to the sender in `X-Forwarded-For`.
     pub trusted_proxies: Vec<IpNet>,
     /// The most connections, if the limit of file descriptors allows that many.
     pub max_connections: usize,
@@ -96,8 +98,8 @@ pub struct ServerOptions {
     pub drain_seconds: u64,
     /// Whether a request goes on after the client has closed its side of the connection.
     pub allows_half_closed: bool,
-    /// Whether the port serves pages, and sets their security headers itself. Otherwise browsers
-    /// may run nothing that it returns.
+    /// Whether the port serves pages, and sets their security headers itself. If false, every
+    /// response gets headers that keep browsers from running it (`sandbox.rs`).
     pub serves_pages: bool,
     /// A function that is called for each new connection.
     #[debug(skip)]
@@ -308,15 +310,17 @@ impl Server {
 struct Port {
     trusted_proxies: Arc<RwLock<Vec<IpNet>>>,
     budget: Budget,
-    /// From this number of connections on, each new one closes an old one. It is below actix's
-    /// limit, at which new connections would wait behind those of unauthenticated clients.
+    /// Above this number of connections, each new connection displaces an unauthenticated one. The
+    /// number is below actix's own limit, at which new clients would have to wait until a
+    /// connection closes.
     crowding_threshold: usize,
     stopping: CancellationToken,
     options: ServerOptions,
 }
 
 impl Port {
-    /// Prepares a connection that is counted already, and makes room for it if the port is crowded.
+    /// Prepares a new connection, which `metrics.connections` must already include. If the port is
+    /// crowded, displaces another connection.
     fn admit(&self, socket: TcpStream, peer: Option<IpAddr>) -> Connection {
         let _ = socket.set_nodelay(true);
         #[cfg(target_os = "linux")]
@@ -366,7 +370,8 @@ impl ActiveRequest {
         if let Some(connection) = &connection {
             connection.begin_handling();
             if connection.has_no_body() {
-                // After an offer of WebSocket, actix would wait for a body that has no end.
+                // If the request asks for a WebSocket upgrade, actix would wait for an endless
+                // body.
                 request.set_payload(Payload::None);
             } else if !connection.has_whole_request() {
                 read_body_on_demand(request, connection.clone());
@@ -404,7 +409,8 @@ impl ActiveRequest {
             return false;
         }
 
-        // For the client, the response ends with its head. actix waits for the end of the stream.
+        // A response to HEAD ends with its headers, so the client could send the next request while
+        // actix still waits for the end of the stream.
         if self.is_head && response_size == BodySize::Stream {
             return false;
         }
@@ -416,8 +422,8 @@ impl ActiveRequest {
     }
 }
 
-/// Makes the request's body tell its connection whenever the handler waits for more of it, and
-/// when it ends.
+/// Wraps the request's body, so that the connection learns when the handler wants more of the body,
+/// and when the body has ended.
 fn read_body_on_demand(request: &mut ServiceRequest, connection: Connection) {
     let mut body = request.take_payload();
     let metered_body = stream::poll_fn(move |cx| {
@@ -456,7 +462,7 @@ impl MessageBody for WatchedBody {
     }
 }
 
-/// Says that the request has a valid signature, token or session. Until its response is sent, its
+/// Marks the request as having a valid signature, token or session. Until its response is sent, its
 /// connection is not closed to make room for others.
 pub fn trust(request: &HttpRequest) {
     if let Some(connection) = request.conn_data::<Connection>() {

@@ -1,7 +1,8 @@
 //! Shares a limit among authenticated clients, so that none of them can use all of it (ADR 30).
 //!
-//! A client must leave as much free as it has already, but never more than the *reserve*. So one
-//! client can use everything but the reserve, a second one half of that, and so on.
+//! A client may take more only if it leaves as much free for others as it already uses, though it
+//! never has to leave more than a fixed *reserve*. So one client can use everything except the
+//! reserve, a second client half of the reserve, and so on.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -11,11 +12,12 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 use uuid::Uuid;
 
-/// The reserve of memory is one part in this many.
+/// A memory quota's reserve is a quarter of its limit.
 const MEMORY_RESERVE_RATIO: usize = 4;
-/// The reserve of requests is one part in this many.
+/// A request quota's reserve is an eighth of its limit.
 const REQUEST_RESERVE_RATIO: usize = 8;
-/// The largest reserve of requests, so that a fleet with one token can nearly fill a large process.
+/// The largest reserve of a request quota, so that many clients that share one token can nearly
+/// fill a large process.
 const MAX_REQUEST_RESERVE: usize = 64;
 /// A client is blocked when its queue has not moved for this long. Shorter waits are normal.
 const BLOCKED_AFTER: Duration = Duration::from_secs(1);
@@ -24,7 +26,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A limit that clients share. Cheap to clone.
 ///
-/// A client is a user's id, or the `client_id` of a token in the view `token_rights`.
+/// A client is identified by a user's id, or by a token's `client_id` in the view `token_rights`.
 #[derive(Debug, Clone)]
 pub struct Quota(Arc<Shared>);
 
@@ -47,7 +49,8 @@ struct Usage {
     warned_at: Option<Instant>,
 }
 
-/// The waiters of one client. Only the first is woken by a release, because there can be thousands.
+/// The waiting calls of one client. There can be thousands, so a release wakes only the first call,
+/// which holds `permit`.
 #[derive(Debug)]
 struct Queue {
     turn: tokio::sync::Mutex<()>,
@@ -84,7 +87,8 @@ impl Quota {
         }))
     }
 
-    /// Takes `amount` at once. Returns `None` if there is no room, or if the client waits already.
+    /// Takes `amount` without waiting. Returns `None` if there is no room, or if an earlier call of
+    /// this client is still waiting.
     pub fn try_take(&self, client: Uuid, amount: usize) -> Option<Share> {
         if self.0.usage.lock().queue(client).is_some() {
             return None;
@@ -206,7 +210,8 @@ impl Share {
         self.amount
     }
 
-    /// Corrects an estimate. This cannot fail, because the amount is in use already.
+    /// Replaces an estimated amount with the real amount. This cannot fail, even above the limit,
+    /// because the amount is already in use.
     pub fn resize(&mut self, amount: usize) {
         let Quota(shared) = &self.quota;
         shared.usage.lock().change(self.client, self.amount, amount);

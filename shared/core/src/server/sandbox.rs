@@ -1,7 +1,8 @@
 //! Keeps browsers from running a response.
 //!
-//! Behind a proxy, all services share the origin of the inspector's pages. A handshake echoes what
-//! an attacker has put into a link, and a script in it would act as the user who opens that link.
+//! Behind a proxy, all services share the origin of the inspector's pages. Some providers'
+//! handshakes make ingest echo a part of the URL. An attacker could put a script there, which would
+//! act as the user who opens the link.
 
 use actix_web::http::header::{
     CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderMap, HeaderValue, SET_COOKIE,

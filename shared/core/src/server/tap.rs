@@ -1,8 +1,10 @@
-//! Follows one request through the bytes of a connection: keeps its head, and finds its end. The
-//! tap accepts all framing that actix does. After anything else it takes no more bytes, and actix
-//! responds with 400 or the request times out.
+//! Watches the raw bytes of one request on their way to actix, to keep a copy of its *head* (the
+//! request line and headers) and to find where the request ends.
+//!
+//! The tap accepts all framing that actix accepts. After invalid framing it takes no more bytes, so
+//! actix responds with 400 or the request times out.
 
-/// The longest head to capture. Above actix's own limit of 128 KiB.
+/// The longest head to capture. It is above actix's own limit of 128 KiB.
 const MAX_HEAD_BYTES: usize = 160 * 1024;
 /// Room for an ordinary head, so that it is not copied as it grows.
 const TYPICAL_HEAD_BYTES: usize = 1024;

@@ -1,5 +1,5 @@
-//! Returns large blocks of memory to the kernel as soon as they are freed. Allocators keep them for
-//! reuse, which doubled what large bodies took (ADR 30).
+//! Returns large blocks of memory to the kernel as soon as they are freed. Allocators normally keep
+//! such blocks for reuse, which doubled the memory that large bodies took (ADR 30).
 
 use std::alloc::{GlobalAlloc, Layout, System};
 
@@ -19,8 +19,8 @@ pub(crate) fn configure_system() {
     }
 }
 
-/// Takes small blocks from another allocator, and large ones from the system's, which can grow them
-/// without a copy.
+/// An allocator that takes small blocks from `A`, and large blocks from the system's allocator,
+/// which can grow them without copying.
 #[derive(Debug)]
 pub struct ForSmallBlocks<A>(pub A);
 

@@ -20,8 +20,8 @@ pub fn in_compose() -> bool {
     std::env::var_os(COMPOSE_BIND).is_some()
 }
 
-/// The `.hooks` folder. None in production, whoever started the service, and if Compose lets other
-/// machines connect.
+/// The `.hooks` folder. None in production, no matter who started the service. Also None if Compose
+/// publishes the ports to other machines.
 pub fn folder(env: Env<'_>) -> Option<String> {
     if env(production::VARIABLE).is_some_and(|text| text == "production") {
         return None;
@@ -37,8 +37,8 @@ pub fn folder(env: Env<'_>) -> Option<String> {
     env(FOLDER).filter(|folder| !folder.is_empty())
 }
 
-/// Whether this is a developer's machine: `dev` started the process, or the environment says so, as
-/// in Compose.
+/// Whether this is a developer's machine: `hooksctl dev` has started the process, or
+/// `HOOKS_ENVIRONMENT` is `development`, as in Compose.
 pub fn is_development(env: Env<'_>) -> bool {
     folder(env).is_some() || env(production::VARIABLE).is_some_and(|text| text == "development")
 }

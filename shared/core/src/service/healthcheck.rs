@@ -30,7 +30,8 @@ impl Health {
     }
 }
 
-/// Sends a request to the admin port that was opened as `admin`. The error contains the response.
+/// Sends a request to the admin port, which listens on the address `admin`. If the check fails, the
+/// error contains the response.
 pub(super) fn query(admin: &str, health: Health) -> Result<(), StartError> {
     let address = local_address(admin)?;
     let response = get(address, health.path())

@@ -12,7 +12,8 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
-/// The pause after a failed heartbeat. The API waits five seconds for a revision.
+/// The pause after a failed heartbeat. It is short because, after a source has changed, the
+/// inspector's API waits only five seconds for the heartbeats to report the new revision.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 crate::statements! {
@@ -113,8 +114,8 @@ impl Instance {
                     .await;
 
                 let pause = match result {
-                    // Count from the start, because the row has the time at which its statement
-                    // began. After a long wait for a standby, it is already old.
+                    // Count from the start of the write, because `seen_at` is the time at which the
+                    // statement began. After a long wait for a standby, it is already old.
                     Ok(()) => HEARTBEAT_INTERVAL.saturating_sub(started_at.elapsed()),
                     Err(error) => {
                         log::debug!("cannot update service_instances: {error}");
@@ -130,7 +131,8 @@ impl Instance {
             }
 
             if let Ok(connection) = pool.get().await {
-                // After an outage, only a heartbeat shows that this process has not vanished.
+                // After a database outage, this process may be recorded as vanished. Only a
+                // heartbeat clears that record, so send one before removing the row.
                 let _ = connection.run(query!(LAST_HEARTBEAT { id: self.id })).await;
                 let _ = connection.run(query!(REMOVE { id: self.id })).await;
             }

@@ -87,13 +87,13 @@ impl Service {
 /// How a changed configuration was applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReloadOutcome {
-    /// The running service uses it.
+    /// The running service has applied the configuration.
     InPlace,
-    /// The service must be restarted to use it.
+    /// The service must be restarted to apply the configuration.
     NeedsStart,
 }
 
-/// Work that a program does instead of serving, if its flag is given.
+/// A job that a program runs instead of serving, if the job's flag is on the command line.
 #[derive(Debug, Clone, Copy)]
 pub struct Task {
     /// The long flag, without dashes.
@@ -115,7 +115,7 @@ impl Task {
     }
 }
 
-/// The line that a [`Task`] prints at its end, if any, or why it failed.
+/// The line that a [`OneOffTask`] prints at its end, if any, or why it failed.
 pub type TaskResult = Result<Option<String>, Box<dyn std::error::Error>>;
 
 /// A running service.
@@ -128,8 +128,8 @@ pub trait RunningService: Sized {
     /// What the program can do instead of serving.
     const TASKS: &[Task] = &[];
 
-    /// Rejects a configuration with which the service cannot start. A reload stops the running
-    /// service once this check has passed, so it must find every error that the start would find.
+    /// Rejects a configuration with which the service cannot start. Once this check has passed, a
+    /// reload may stop the running service, so the check must find every error that starting would.
     ///
     /// # Errors
     /// If the service could not start with this configuration.

@@ -7,7 +7,7 @@ use super::StartError;
 /// The environment variable that says `production` or `development`.
 pub const VARIABLE: &str = "HOOKS_ENVIRONMENT";
 
-/// Every default secret contains one of these: a fixed text, or the beginning of its base64 form.
+/// Every default secret contains the text `development-only`, either as it is or in base64.
 const MARKS: [&str; 2] = ["development-only", "ZGV2ZWxvcG1lbnQtb25s"];
 
 /// In production, rejects default secrets. The error contains the variables, but not their values.

@@ -65,8 +65,8 @@ pub struct ServiceRuntime {
 
 impl ServiceRuntime {
     /// Opens both ports, serves the admin port, and starts to check the database. Returns the
-    /// public port for the service to serve. The service is ready when the database, its schema and
-    /// all `conditions` are.
+    /// public port for the service to serve. The service is ready once the database is writable,
+    /// its schema fits, and all `conditions` are met.
     ///
     /// # Errors
     /// If a port cannot be opened.
@@ -111,8 +111,8 @@ impl ServiceRuntime {
     }
 
     /// Keeps `sources` up to date until shutdown. Calls `apply` with the current snapshot, again
-    /// after every change, and again after a failure. Once it succeeds, the process reports that it
-    /// serves the snapshot's revision.
+    /// after every change, and again after a failure. Once `apply` succeeds, the heartbeat reports
+    /// that this process serves the snapshot's revision.
     pub fn follow_sources<F>(
         &mut self,
         sources: &LiveSources,

@@ -11,7 +11,7 @@ pub trait ServiceConfig: ReadConfig + Deref<Target = Config> {
     /// How many connections to its database one process opens at most.
     fn max_connections(&self) -> u32;
 
-    /// The settings that the service records, so that maintenance can compare its own file with
-    /// them (ADR 44).
+    /// The retention settings that the service records in the database, so that maintenance can
+    /// compare them with its own hooks.yaml (ADR 44).
     fn retention_settings(&self) -> RetentionSettings;
 }

@@ -1,7 +1,9 @@
-//! Encrypts the secrets of a managed source, so that they work only with its name and its verifier.
-//! Otherwise somebody who may edit the verifier could make a handshake sign any text with a stored
-//! secret. Recovery signs what an API returns, so signing secrets also work only with the settings
-//! and the key of `recover`.
+//! Encrypts the secrets of a managed source so that they are *bound* to its name and its verifier:
+//! if either changes, the secrets no longer decrypt. Otherwise somebody who may edit the verifier
+//! could make a handshake sign any text with a stored secret.
+//!
+//! Recovery signs the events that a provider's API returns, so signing secrets are also bound to
+//! the setting `recover`, including its API key.
 
 use crate::secrets::sealed::{Keyring, Location, OpenError, SealedDigest};
 use crate::{ExposeSecret as _, Secret};
@@ -30,9 +32,9 @@ impl SecretField {
     }
 }
 
-/// Hashes the key of `recover`. The stored settings have this hash in place of the key. With it,
-/// the inspector binds a new signing secret to a key that it cannot read. Providers' keys are
-/// random, so the hash does not reveal them.
+/// Hashes the API key of `recover`. The stored settings contain this hash instead of the key, so
+/// the inspector can bind a new signing secret to the key without being able to read the key.
+/// Providers' keys are random, so the hash does not reveal them.
 pub fn fingerprint(key: &Secret) -> String {
     format!(
         "sha256:{}",

@@ -1,6 +1,7 @@
-//! Keeps a service's snapshot up to date. A poll reads one row. After a change it compares the
-//! versions of all managed sources, and reads and decrypts only those that differ. The last
-//! snapshot stays in use during an outage.
+//! Keeps a service's snapshot of the sources up to date. Each poll reads one row, the *revision*,
+//! which changes whenever a managed source does. After a change, the poll compares the versions of
+//! all managed sources, and reads and decrypts only the sources that differ. During a database
+//! outage, the last snapshot stays in use.
 
 use super::Snapshot;
 use super::record::{Inputs, Record};
@@ -33,8 +34,8 @@ pub struct LiveSources {
 }
 
 impl LiveSources {
-    /// Begins with the sources of the file. `ServiceRuntime::follow_sources` loads the others. Only
-    /// ingest decrypts their secrets, and hooksctl if it has `keys`.
+    /// Starts with the sources in `hooks.yaml`. `ServiceRuntime::follow_sources` loads the managed
+    /// sources. Their secrets are decrypted only in ingest, and in hooksctl if it has `keys`.
     pub fn new(config: &Config, pool: Pool, keys: Option<Keyring>) -> Self {
         Self {
             loader: Arc::new(Loader::new(config, keys)),
@@ -48,7 +49,7 @@ impl LiveSources {
         self.loader.current()
     }
 
-    /// Signals every later snapshot.
+    /// Returns a channel that receives every later snapshot.
     pub fn changes(&self) -> watch::Receiver<Arc<Snapshot>> {
         self.loader.published.subscribe()
     }
@@ -131,8 +132,8 @@ impl Snapshot {
     /// Reads the managed sources once. `keys` is used as in [`LiveSources::new`].
     ///
     /// # Errors
-    /// If the database cannot be read. An invalid row is an
-    /// [`Entry::Invalid`](super::Entry::Invalid), not an error.
+    /// If the database cannot be read. An invalid row is not an error, but becomes a
+    /// [`SourceEntry::Invalid`](super::SourceEntry::Invalid).
     pub async fn load(
         config: &Config,
         connection: &Connection,
@@ -195,7 +196,8 @@ impl Loader {
 
     /// Reads what has changed, and returns the resulting snapshot.
     ///
-    /// The revision is read before the rows, so they may be newer than it says, but never older.
+    /// The revision is read before the sources, so the sources may be newer than the revision, but
+    /// never older.
     pub async fn load(&self, connection: &Connection) -> Result<Arc<Snapshot>, StoreError> {
         let _loading = self.loading.lock().await;
         let revision: Revision = connection.one(query!(store::REVISION)).await?;
@@ -275,7 +277,7 @@ impl State {
         );
     }
 
-    /// Builds the entries of the selected records again. Returns whether there was one.
+    /// Rebuilds the entries of the records that `select` accepts. Returns whether it rebuilt any.
     fn rebuild(&mut self, select: impl Fn(&Record, OffsetDateTime) -> bool) -> bool {
         let Some(poll) = self.last_poll else {
             return false;

@@ -1,8 +1,8 @@
 //! The sources that a service serves: those of `hooks.yaml` and the managed ones in the database
 //! (ADR 24).
 //!
-//! A [`Snapshot`] has both kinds and never changes. [`LiveSources`] replaces it when the file or a
-//! row changes, or a secret expires.
+//! A [`SourcesSnapshot`] has both kinds and never changes. [`LiveSources`] replaces it when the
+//! file or a row changes, or a secret expires.
 
 mod binding;
 mod live;
@@ -17,8 +17,8 @@ pub use binding::{Binding, SecretField, fingerprint};
 pub use live::LiveSources;
 pub use snapshot::{Entry, Snapshot};
 
-/// How many secrets of a source can be valid at once. A wrong signature costs one comparison for
-/// each.
+/// How many secrets of a source can be valid at once. There is a limit because a wrong signature is
+/// compared with every secret.
 pub const MAX_SECRETS: usize = 10;
 /// The limit of one secret, in bytes. A certificate in PEM format fits.
 pub const MAX_SECRET_BYTES: usize = 8 * 1024;

@@ -1,5 +1,5 @@
-//! Turns the row of one managed source into its entry. Whatever is wrong with a row affects no
-//! other.
+//! Turns the database row of one managed source into a [`SourceEntry`]. An invalid row affects only
+//! its own source.
 
 use super::store::Definition;
 use super::{Binding, Entry, SecretField, fingerprint};
@@ -22,7 +22,8 @@ pub(super) struct Inputs<'a> {
     pub now: OffsetDateTime,
 }
 
-/// A managed source. It keeps its row, so that a new file or an expiry needs no query.
+/// A loaded managed source. It keeps its row, so that the entry can be rebuilt without a query when
+/// hooks.yaml changes or a secret expires.
 #[derive(Debug)]
 pub(super) struct Record {
     pub version: Uuid,

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use uuid::Uuid;
 
-/// What a name stands for.
+/// A source in a snapshot, which may be usable, invalid or deleted.
 #[derive(Debug, Clone)]
 pub enum Entry {
-    /// A source of the file, or a managed one. It keeps its `Arc` until it changes or the file is
-    /// read again.
+    /// A usable source, from the file or the database. Later snapshots share the same `Arc` until
+    /// the source changes or the file is read again.
     Defined(Arc<Source>),
     /// A managed source whose settings or secrets cannot be read.
     Invalid {
@@ -84,17 +84,18 @@ impl Snapshot {
         snapshot
     }
 
-    /// The file from which this snapshot was built.
+    /// The configuration from which this snapshot was built.
     pub fn config(&self) -> &Arc<Config> {
         &self.config
     }
 
-    /// The revision of the managed sources, or None until they were read. A restore can lower it.
+    /// A counter that grows with every change to the managed sources, or None until they have been
+    /// read. Restoring a backup can lower it.
     pub fn revision(&self) -> Option<i64> {
         self.revision
     }
 
-    /// Whether a name without an entry is known not to exist.
+    /// Whether the snapshot is complete. Until it is, a missing source may just not be loaded yet.
     pub fn is_loaded(&self) -> bool {
         self.revision.is_some() || !self.config.managed_sources
     }

@@ -13,7 +13,8 @@ const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// Runs `task` until it returns, and starts it again after each panic.
 ///
-/// Use this if the service can do without the task for a while, and without its unfinished work.
+/// Use this if the service can work without the task for a while, and may lose the task's
+/// unfinished work.
 pub async fn restarting(name: &'static str, mut task: impl AsyncFnMut()) {
     while AssertUnwindSafe(task()).catch_unwind().await.is_err() {
         log::error!("the task `{name}` has panicked and will restart; please report this bug");
@@ -23,7 +24,7 @@ pub async fn restarting(name: &'static str, mut task: impl AsyncFnMut()) {
 
 /// Watches the tasks without which a service cannot work. Cheap to clone.
 ///
-/// If one ends while the service runs, the service stops as after SIGTERM, and exits with 1.
+/// If such a task ends while the service runs, the service stops as after SIGTERM and exits with 1.
 #[derive(Debug, Clone, Default)]
 pub struct EssentialTasks {
     ended: watch::Sender<Option<&'static str>>,
@@ -39,11 +40,12 @@ impl EssentialTasks {
         tokio::spawn(self.clone().run(name, task))
     }
 
-    /// Like [`Self::spawn`], but runs the task in the caller's.
+    /// Like [`Self::spawn`], but runs `task` within the calling task.
     pub async fn run(self, name: &'static str, task: impl Future<Output = ()>) {
         let has_panicked = AssertUnwindSafe(task).catch_unwind().await.is_err();
 
-        // A panic closes the task's channels, so their readers may get here first. Name the cause.
+        // A panic closes the task's channels, so tasks that read them may end and get here first.
+        // The task that panicked is the cause, so its name replaces theirs.
         self.ended.send_modify(|ended| {
             if has_panicked || ended.is_none() {
                 *ended = Some(name);

@@ -68,7 +68,8 @@ macro_rules! metrics {
     };
 }
 
-/// Lets the test of [`metrics!`] find the names of labels, which only samples show.
+/// Only for the test that [`metrics!`] defines. A metric's labels appear in the output only once
+/// the metric has a sample, so the test adds one.
 pub trait Sample {
     /// Adds a sample if the metric starts without one.
     fn add_sample(&self) {}
@@ -92,13 +93,13 @@ pub struct Readiness(Arc<Mutex<Conditions>>);
 
 #[derive(Debug, Default)]
 struct Conditions {
-    /// Each condition, with a complaint if it fails.
+    /// Each condition, with the reason if it fails.
     required: BTreeMap<&'static str, Option<Complaint>>,
     notes: BTreeMap<&'static str, String>,
-    /// How long an outage leaves the service ready.
+    /// How long the service stays ready during an outage.
     tolerance: Duration,
     was_ready: bool,
-    /// Since when there has always been a condition that fails, after the service was ready.
+    /// Since when at least one condition has been failing. None if the service was never ready.
     failing_since: Option<Instant>,
 }
 
@@ -152,7 +153,7 @@ impl Readiness {
         self.0.lock().tolerance = time;
     }
 
-    /// Marks a condition as met. Logs this if the log said that it failed.
+    /// Marks a condition as met. Logs the recovery if the failure was logged.
     pub fn pass(&self, condition: &'static str) {
         let previous_reason = self.0.lock().set(condition, None);
         if previous_reason.is_some_and(|reason| reason != NOT_CHECKED) {
@@ -202,7 +203,8 @@ impl Readiness {
         }
     }
 
-    /// Reports that the service stops on purpose. This is no reason for a warning.
+    /// Marks the service as not ready because it is stopping. This is expected, so it is not
+    /// logged.
     pub fn stop(&self) {
         let complaint = Complaint {
             reason: "the service is stopping".to_owned(),

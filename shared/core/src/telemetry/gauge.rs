@@ -1,4 +1,4 @@
-//! A count of things in progress that a panic or a cancelled future cannot leak.
+//! Counts work in progress in a gauge, which stays correct after a panic or a cancelled future.
 
 use prometheus_client::metrics::gauge::Gauge;
 

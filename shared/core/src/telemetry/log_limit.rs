@@ -1,4 +1,4 @@
-//! Limits the lines that anybody can cause with a request, so that nobody can fill the disk.
+//! Limits the log lines that anybody can cause with a request, so that nobody can fill the disk.
 
 use log::Level;
 use parking_lot::Mutex;
@@ -40,8 +40,8 @@ impl LogLimit {
         self.level_for("")
     }
 
-    /// Like [`Self::level`], with a limit for each source. The source must exist, because its count
-    /// stays in memory.
+    /// Like [`Self::level`], with a separate limit for each source. Pass only names of existing
+    /// sources, because the count for each name stays in memory for ever.
     pub fn level_for(&self, source: &str) -> Level {
         let lines = self.count(source, Instant::now());
         if lines <= LINES_PER_PERIOD {
@@ -62,7 +62,7 @@ impl LogLimit {
         Level::Debug
     }
 
-    /// Returns how many lines the source's current period has with this one.
+    /// Counts a line, and returns the number of lines in the source's current period.
     fn count(&self, source: &str, now: Instant) -> u32 {
         let new_period = || Period {
             began_at: now,

@@ -13,8 +13,8 @@ use time::format_description::well_known::Rfc3339;
 /// The prefix of the log targets of the relay's own crates.
 const RELAY_TARGET: &str = "hooks";
 
-/// The targets of the records that `hooksctl dev` recognizes. It never reads their messages, whose
-/// wording may change.
+/// The log targets by which `hooksctl dev` recognizes records. It never matches their messages,
+/// because the wording may change.
 pub mod target {
     /// Ingest has received a duplicate. The record has `source` and `sequence`.
     pub const DUPLICATE: &str = "hooks_ingest::duplicate";
@@ -90,8 +90,8 @@ fn parse(text: &str) -> (Vec<(&str, LevelFilter)>, Vec<&str>) {
     (filters, invalid)
 }
 
-/// The first `limit` characters of a text from outside, with control characters as escapes that no
-/// terminal obeys.
+/// Returns the first `limit` characters of untrusted text, with control characters escaped so that
+/// they cannot affect a terminal.
 pub fn printable(text: &str, limit: usize) -> String {
     let mut escaped = String::new();
     for character in text.chars().take(limit) {

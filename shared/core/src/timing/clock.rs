@@ -15,7 +15,8 @@ impl Clock {
         Self(Arc::new(OffsetDateTime::now_utc))
     }
 
-    /// A clock for tests. It only changes when the test moves its hand.
+    /// A clock for tests. It stands still until the test sets it through the returned
+    /// [`ClockHand`].
     pub fn fixed(at: OffsetDateTime) -> (Self, ClockHand) {
         let hand = ClockHand(Arc::new(Mutex::new(at)));
         let shared_hand = hand.clone();

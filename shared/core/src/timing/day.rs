@@ -1,5 +1,5 @@
-//! UTC days. The log has one partition per day, and each statement on the log only reads one of
-//! them.
+//! UTC days. The event log has one partition per day, and each statement on the log reads only one
+//! partition.
 
 use std::error::Error;
 use time::{Date, OffsetDateTime, Time, UtcOffset};

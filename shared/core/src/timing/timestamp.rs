@@ -71,8 +71,8 @@ impl utoipa::ToSchema for Timestamp {
     }
 }
 
-/// Parses a time in the years that the log supports. Without an offset, as browsers send it from
-/// date fields, it is UTC.
+/// Parses a time in the years that the event log supports. A time without an offset, as a browser's
+/// date field sends it, is taken as UTC.
 ///
 /// # Errors
 /// If the text is no RFC 3339 time, or not in the years 1970 to 9999.

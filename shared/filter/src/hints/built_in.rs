@@ -1,5 +1,5 @@
-//! Hints about the built-in names, such as `type` and `method`. Each hides a field of the body that
-//! has the same name.
+//! Hints about the built-in names, such as `type` and `method`. Users can trip over them, because a
+//! built-in name takes precedence over a body field of the same name.
 
 use super::{Hint, MAX_CONDITIONS, RecentEvents, Sample, replace_name};
 use crate::field::Field;
@@ -9,9 +9,9 @@ use crate::short::{Search, Term, Test, write_value};
 
 /// How alike two types must be, from 0 to 1, for one to be suggested instead of the other.
 const MIN_LIKENESS: f64 = 0.6;
-/// The longest type that is compared with others, which takes the product of their lengths.
+/// Longer types are not compared, because a comparison costs the product of the two lengths.
 const MAX_TYPE_BYTES: usize = 100;
-/// How many types of events are compared with each missing one.
+/// How many recent event types are compared with each type that the filter asks for in vain.
 const MAX_TYPES: usize = 300;
 
 const NO_TYPES: &str = "These events have no type, because their source is not set to read one, so \
@@ -47,8 +47,8 @@ pub(super) fn type_hint(filter: &Filter, recent: &RecentEvents) -> Option<Hint> 
     })
 }
 
-/// Splits a type such as `issues.opened`. GitHub calls that event `issues`, and has the rest in the
-/// field `action`.
+/// Suggests `type=issues action=opened` for the type `issues.opened`. GitHub's event type is only
+/// `issues`, and the rest is in the body field `action`.
 fn action_hint(wanted: &str, recent: &RecentEvents) -> Option<Hint> {
     let (name, action) = wanted.split_once(['.', ' '])?;
     let with_any_action = Filter::read(&format!("type={} action?", write_value(name))).ok()?;

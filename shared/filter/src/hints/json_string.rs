@@ -1,5 +1,5 @@
-//! Finds a filter's path that leads into a string with JSON, such as the `Message` of Amazon SNS.
-//! Filters do not parse such a string, so the path matches nothing.
+//! The hint for a filter whose path leads into a string that contains JSON, such as the `Message`
+//! of Amazon SNS. Filters do not parse such a string, so the path matches nothing.
 
 use super::{Hint, Sample};
 use crate::condition::{Condition, Literal, Member, Test};
@@ -17,7 +17,8 @@ struct JsonString {
     value: Option<String>,
 }
 
-/// Advice on the first such path of a filter. It quotes only the filter and nothing of an event.
+/// Advice on the filter's first path that leads into a JSON string. The advice quotes only the
+/// filter, never an event's content.
 pub(super) fn hint(filter: &Filter, samples: &[Sample]) -> Option<Hint> {
     samples.iter().find_map(|sample| {
         let JsonString { path, value } = find(filter.condition(), sample.document.root(), &[])?;
@@ -54,7 +55,8 @@ fn find(condition: &Condition, value: Value<'_>, path: &[&str]) -> Option<JsonSt
             parts.iter().find_map(|part| find(part, value, path))
         }
         Condition::Not(inner) => {
-            // `*=` with an excluded value would select the opposite.
+            // The filter excludes this value, so don't suggest `*=` with it, which would select the
+            // opposite events.
             let found = find(inner, value, path)?;
             Some(JsonString {
                 value: None,
@@ -120,8 +122,8 @@ fn expected_by_test(test: &Test) -> Option<String> {
         Test::Equals(_) | Test::Order(..) | Test::StringOrArray => return None,
     };
 
-    // JSON escapes these characters, so the string would not contain the text as it is. A backtick
-    // would end the code in the advice.
+    // Don't suggest a text with characters that JSON escapes, because the string would not contain
+    // it literally. Backticks are excluded too, because they delimit code in the hint.
     let is_special = |c: char| c.is_control() || "\"\\`".contains(c);
     if text.is_empty() || text.contains(is_special) {
         return None;

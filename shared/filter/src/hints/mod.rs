@@ -1,5 +1,5 @@
-//! Explains why a search or a filter may have found nothing. Pages, APIs and commands all give these
-//! hints.
+//! Explains why a search or a filter may have found nothing, by comparing it with *samples*: recent
+//! events of the searched sources. The console, the APIs and `hooksctl` all show these hints.
 
 mod built_in;
 mod json_string;
@@ -15,9 +15,9 @@ use std::collections::BTreeSet;
 
 /// How many conditions of a search are checked. Each costs a pass over all samples.
 const MAX_CONDITIONS: usize = 4;
-/// How many events hints read.
+/// The maximum number of sample events.
 const MAX_SAMPLES: usize = 60;
-/// The total size of their bodies, after decompression.
+/// The maximum total size of the samples' bodies, after decompression.
 const MAX_SAMPLE_BYTES: usize = 2 << 20;
 
 /// Advice on a search or a filter that has found nothing.
@@ -38,7 +38,8 @@ impl Hint {
     }
 }
 
-/// What hints know about the searched sources. Without any events, they can only judge the text.
+/// The recent events of the searched sources, on which hints are based. If there are none, hints
+/// can only point out mistakes in the text of the search.
 #[derive(Debug, Default)]
 pub struct RecentEvents {
     encoding_advice: Option<&'static str>,
@@ -48,7 +49,8 @@ pub struct RecentEvents {
 }
 
 impl RecentEvents {
-    /// Starts without events. `encoding_advice` is what to say if the provider encodes its data.
+    /// Starts without events. `encoding_advice` is the hint to give if the provider encodes its
+    /// data so that searches can't read it.
     pub fn new(encoding_advice: Option<&'static str>) -> Self {
         Self {
             encoding_advice,
@@ -84,7 +86,7 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// Whether this path leads to a credential, or into one.
+    /// Whether the field at this path is a credential or lies inside one, so hints must ignore it.
     fn hides(&self, path: &[String]) -> bool {
         (self.is_credential)("") || path.iter().any(|name| (self.is_credential)(name))
     }
@@ -96,37 +98,42 @@ impl std::fmt::Debug for Sample {
     }
 }
 
-/// How a field of a sample relates to a part of the search. The first is the closest.
+/// How a field of a sample relates to a part of the search, from the closest relation to the most
+/// distant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Relation {
-    /// The field satisfies it, so that something else is the reason.
+    /// The field matches this part, so the search must have failed for another reason.
     Satisfies,
-    /// The field's path ends with the searched one, and it has the searched value.
+    /// The field has the searched value, and its path ends with the searched path, as `data.id`
+    /// does with `id`.
     HasValueAtLongerPath,
     /// The searched path leads to JSON in Base64, or into it.
     IsEncoded,
     /// The field is the searched one, but has another value.
     HasOtherValue,
+    /// The field's path ends with the searched path, but the field has another value.
     HasLongerPath,
     /// The field is a string with JSON, which may contain the value in other events.
     HoldsJson,
 }
 
 impl Filter {
-    /// Gives advice for the case that the filter matches no event, as for the same search.
+    /// Advice for a filter that has matched no event. It is the same as for a search with this
+    /// text.
     pub fn hints(&self, recent: &RecentEvents) -> Vec<Hint> {
         let search = EventSearch::parse(self.as_written()).unwrap_or_default();
         search.hints(recent)
     }
 
-    /// Points out a part that matches nothing, which is a mistake even if other parts find events.
+    /// Points out a condition that looks like a mistake even if the filter matches some events: an
+    /// event type that no recent event has, or a path into a string that contains JSON.
     pub fn unmatched_part(&self, recent: &RecentEvents) -> Option<Hint> {
         built_in::type_hint(self, recent).or_else(|| json_string::hint(self, &recent.samples))
     }
 }
 
 impl EventSearch {
-    /// Gives advice for the case that the search has found nothing.
+    /// Advice for a search that has found nothing.
     pub fn hints(&self, recent: &RecentEvents) -> Vec<Hint> {
         if let Some(mistake) = self.mistake() {
             return vec![Hint::plain(mistake)];
@@ -136,7 +143,8 @@ impl EventSearch {
         hints.extend(self.phrase_hint());
         hints.extend(self.value_hint(&recent.samples));
 
-        // Encoding can hide the type too, as in a wrapped message of Pub/Sub.
+        // If no event has a type, the encoding may be hiding that too, as in a wrapped Pub/Sub
+        // message.
         if self.needs_body() || recent.types.is_empty() {
             hints.extend(recent.encoding_advice.map(Hint::plain));
         }
@@ -194,7 +202,9 @@ impl EventSearch {
         })
     }
 
-    /// Suggests the whole path of a field of which the condition names only the end.
+    /// Explains why a condition on a body field finds nothing: the condition names only the end of
+    /// the field's path (`id` for `data.object.id`), the field is in Base64, or no sample has the
+    /// field.
     fn field_hint(&self, condition: &Term, recent: &RecentEvents) -> Option<Hint> {
         let Term::Field { name, path, test } = condition else {
             return None;
@@ -231,7 +241,8 @@ impl EventSearch {
             }
         });
 
-        // The provider's own advice explains a missing or encoded field better.
+        // If there is advice on this provider's encoding, it explains a missing or encoded field
+        // better.
         let has_advice = recent.encoding_advice.is_some();
         let Some((relation, field)) = closest else {
             if has_advice {
@@ -255,7 +266,8 @@ impl EventSearch {
         }
     }
 
-    /// Names the fields of which the bare values are, or may be, only a part.
+    /// Bare values must match a field's whole value, so this suggests `field*=text` for the fields
+    /// that contain the text, or that hold JSON which might contain it.
     fn value_hint(&self, samples: &[Sample]) -> Option<Hint> {
         let text = self.values().join(" ");
         if text.is_empty() {
@@ -278,7 +290,8 @@ impl EventSearch {
     }
 }
 
-/// Whether a path ends with these names, such as `.OBJECT.ID`, whose case is folded already.
+/// Whether a path has this ending, ignoring case. `ending` must already be in upper case and start
+/// with a dot, as in `.OBJECT.ID`.
 ///
 /// This runs for every value of every sample, so it reads no more of the path than it must.
 fn has_ending(path: &str, ending: &str) -> bool {
@@ -287,7 +300,8 @@ fn has_ending(path: &str, ending: &str) -> bool {
     ending.chars().rev().all(|c| backwards.next() == Some(c))
 }
 
-/// Adds a bare word to the value of the condition before it, if both are made of letters.
+/// Turns `name=Ada Lovelace` into `name="Ada Lovelace"`: joins a bare word to the value of the
+/// condition before it, if both consist of letters.
 fn continued_value(words: &[&str], word: &str) -> Option<String> {
     let at = words
         .iter()
@@ -308,7 +322,7 @@ fn continued_value(words: &[&str], word: &str) -> Option<String> {
     )
 }
 
-/// Finds the field of the samples that has the closest relation, and of those the shortest name.
+/// Finds the field in the samples with the closest [`Relation`]. The shortest name breaks a tie.
 ///
 /// `relate` gets the path of each field, and its value unless it is an object or a list.
 fn closest_field(
@@ -333,7 +347,8 @@ fn closest_field(
             true
         });
 
-        // The part that was not read may show that the search is right as it is.
+        // Ignore a sample that was only partly read, because the unread part might match the
+        // search.
         if !is_complete {
             continue;
         }
@@ -354,7 +369,8 @@ fn closest_field(
     closest
 }
 
-/// The name of the field at this path. None if the dots of the path belong to a member's name.
+/// The short-form name of the body field at this dotted path. None if the path can't be split at
+/// its dots, because a member's name contains a dot itself.
 fn name_in(document: &Document, path: &str) -> Option<String> {
     let members: Vec<&str> = path.split('.').collect();
     let name = Field::name_in_body(&members)?;
@@ -396,7 +412,8 @@ fn missing_field_hint(name: &str, path: &[String], samples: &[Sample]) -> Option
     Some(Hint::plain(text))
 }
 
-/// Whether the value begins as a JSON object does in Base64, with or without a line break.
+/// Whether the value looks like a JSON object in Base64, which starts with `{"` or, if it is
+/// indented, with `{` and a line break.
 fn is_encoded_json(value: &str) -> bool {
     value.starts_with("eyJ") || value.starts_with("ewog")
 }

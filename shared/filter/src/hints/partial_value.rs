@@ -1,4 +1,5 @@
-//! The hint for a text that is only a part of some values, such as a surname.
+//! The hint for a searched text that is only part of a field's value, such as a surname in a full
+//! name. A bare value must match the whole value, so the hint suggests `*=` (contains) instead.
 
 use super::{Hint, Sample, name_in};
 use crate::document::WalkLimits;
@@ -9,7 +10,8 @@ use std::collections::BTreeSet;
 /// How many conditions a suggestion has at most, so that it fits into the search box.
 const MAX_PARTS: usize = 8;
 
-/// A field that contains the text, and how it spells it. Unlike a bare value, `*=` minds the case.
+/// A field that contains the searched text, and the text's spelling in that field. The spelling
+/// matters because `*=` is case-sensitive, unlike a bare value.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Part {
     field: String,
@@ -22,8 +24,8 @@ impl Part {
     }
 }
 
-/// Suggests a search in every field of the samples that contains the text, and says that other
-/// fields are not covered. `others` has the conditions that the search has besides the text.
+/// Suggests a search in those fields of the samples that contain the text, and warns that it covers
+/// no other fields. `others` holds the remaining conditions of the original search.
 pub(super) fn hint(text: &str, others: Option<&Filter>, samples: &[Sample]) -> Option<Hint> {
     let parts = find_parts(text, samples);
     let search = search_for(&parts, others)?;
@@ -56,7 +58,7 @@ pub(super) fn hint(text: &str, others: Option<&Filter>, samples: &[Sample]) -> O
     })
 }
 
-/// The fields of the samples that contain the text in any case, except for credentials.
+/// The fields of the samples that contain the text, ignoring case. Credentials are skipped.
 fn find_parts(text: &str, samples: &[Sample]) -> BTreeSet<Part> {
     let mut parts = BTreeSet::new();
 
@@ -88,7 +90,8 @@ fn spelling_in<'a>(value: &'a str, text: &str) -> Option<&'a str> {
     value.get(start..start + text.len())
 }
 
-/// The text in lower case, except for letters whose length would change, so that offsets stay valid.
+/// The text in lower case. Letters whose length in bytes would change are left as they are, so that
+/// offsets into the result are also valid in the original.
 fn lower_case(text: &str) -> String {
     let lower = |letter: char| match letter.to_lowercase().next() {
         Some(lower) if lower.len_utf8() == letter.len_utf8() => lower,
@@ -97,8 +100,8 @@ fn lower_case(text: &str) -> String {
     text.chars().map(lower).collect()
 }
 
-/// A search for events that have one of the parts. The short form has no "or", so several parts
-/// need JSON.
+/// A search for events that have any of these partial matches. The short form has no "or", so
+/// several matches need a search in JSON.
 fn search_for(parts: &BTreeSet<Part>, others: Option<&Filter>) -> Option<String> {
     let first = parts.first()?;
     if parts.len() == 1 && others.is_none() {

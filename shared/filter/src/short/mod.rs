@@ -1,4 +1,4 @@
-//! The short form of filters: `type=push body.amount>=1000 and headers.x-tenant?`.
+//! Parses the short form of filters, such as `type=push body.amount>=1000 and headers.x-tenant?`.
 
 mod to_json;
 
@@ -27,7 +27,7 @@ pub enum Term {
 /// The part of a condition after the field's name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Test {
-    /// `name?` is true, `!name?` is false.
+    /// Whether the field must exist: true for `name?`, and false for `!name?`.
     Exists(bool),
     /// A comparison with one value.
     Compare(Operator, Value),
@@ -69,7 +69,8 @@ pub enum Operator {
 pub struct Value {
     /// The value without its quotes.
     pub text: String,
-    /// A quoted `1000` matches only the string. Unquoted, it also matches the number.
+    /// Whether the value was in quotes. `"1000"` matches only the string, whereas `1000` also
+    /// matches the number.
     pub quoted: bool,
 }
 
@@ -98,7 +99,7 @@ const OPERATORS: [(&str, Operator); 10] = [
 ];
 
 impl Search {
-    /// Splits a text into its terms. An empty text has none.
+    /// Splits a text into its terms. An empty text has no terms.
     ///
     /// # Errors
     /// The first syntax error, or a text of more than 8 KiB.
@@ -167,7 +168,8 @@ pub fn write_value(value: &str) -> String {
 /// space.
 fn advice(word: &str, term: &Term) -> Option<String> {
     if let Term::Field { name, .. } = term {
-        // A URL with a query, or Base64 before another term.
+        // Two kinds of values contain `=` and so parse as a condition: a URL with a query, and
+        // padded Base64 that is followed by another term.
         let is_url = name.contains("://");
         let ends_in_padding = word.len() > name.len() && word.trim_end_matches('=') == name;
         if !is_url && !ends_in_padding {
@@ -206,7 +208,7 @@ fn looks_like_field_name(name: &str) -> bool {
             .all(|c| c.is_alphanumeric() || "._-".contains(c))
 }
 
-/// A cursor in the text of a search.
+/// Reads terms from a text in the short form, from left to right.
 struct Reader<'a> {
     text: &'a str,
     /// The offset of the next unread byte.
@@ -350,7 +352,8 @@ impl<'a> Reader<'a> {
             tests.push(test);
         }
 
-        // Unlike a type, another field can contain commas, so the whole text matches too.
+        // Fields other than `type` can contain commas, so `a,b` also matches the literal text
+        // "a,b".
         if !is_type && value.text.contains(',') {
             tests.push((Operator::Equal, value));
         }
@@ -447,7 +450,8 @@ impl<'a> Reader<'a> {
     fn field(&self, start: usize, name: &str, test: Test) -> Result<Term, SyntaxError> {
         let error = |problem: &str| self.error_at(start, problem);
 
-        // These would become part of a name that no event has.
+        // Reject other tools' syntax, such as `!a=b`, `(a=b)` or `a~=b`. These characters would
+        // become part of the field's name, and the condition would never match.
         if name.starts_with(['!', '(']) || name.ends_with('~') {
             return Err(error(
                 "expected a field and an operator, such as a!=b or a*=b; for groups, use JSON",
@@ -484,7 +488,7 @@ fn orders_by_number(test: &Test) -> bool {
     is_ordering && !value.quoted && value.text.parse::<f64>().is_ok()
 }
 
-/// The test for a value that may start or end with `*`. None if it has one elsewhere.
+/// The comparison for a value that may start or end with `*`. None if it has a `*` in the middle.
 fn wildcard(pattern: &str) -> Option<(Operator, Value)> {
     let operator = match (pattern.starts_with('*'), pattern.ends_with('*')) {
         (false, false) => Operator::Equal,
@@ -512,8 +516,8 @@ fn unquote(text: &str) -> String {
         .to_owned()
 }
 
-/// The members that a field's name stands for. `body.` can be left out. None if a name is missing
-/// or would be an operator.
+/// Converts a field's name into its path in the event: `data.id` and `body.data.id` both become
+/// `["body", "data", "id"]`. None if a segment is empty, or starts with `$` like a JSON operator.
 fn path(field: &str) -> Option<Vec<String>> {
     let path = if let Some(name) = strip_any_prefix(field, &["header.", "headers.", "header:"]) {
         vec!["headers".to_owned(), unquote(name).to_ascii_lowercase()]
@@ -548,8 +552,8 @@ fn strip_any_prefix<'t>(text: &'t str, prefixes: &[&str]) -> Option<&'t str> {
     prefixes.iter().find_map(|prefix| text.strip_prefix(prefix))
 }
 
-/// Splits at dots outside quotes. A filter applies to every element of a list, so `items[0].id` and
-/// `items.*.id` are `items.id`. `a["b"]` is `a.b`.
+/// Splits a path at the dots outside quotes, and reads `a["b"]` as `a.b`. List indexes are dropped,
+/// because a filter looks at every element anyway: `items[0].id` and `items.*.id` mean `items.id`.
 fn segments(path: &str) -> Vec<String> {
     let starts_with_index = path.starts_with('[');
     let path = path.replace("[\"", ".\"").replace(".*.", ".");

@@ -6,8 +6,8 @@ use serde_json::value::RawValue;
 use std::fmt;
 
 impl Search {
-    /// The same conditions in JSON. Conditions on members of one object are joined, so that they
-    /// apply to the same element if the event has a list.
+    /// The same conditions in JSON. Conditions on members of one object are merged into one JSON
+    /// object, so that if the event has a list there, a single element must meet them all.
     ///
     /// # Errors
     /// When there is no term, a term has no operator, or the terms require two different types.
@@ -29,7 +29,7 @@ impl Search {
         }
 
         let mut filter = Tree::Branch(Vec::new());
-        // Conditions whose place in the tree is already taken. They go into `$and`.
+        // Conditions whose path in the tree is already taken. They go into `$and`.
         let mut collisions = Vec::new();
         for term in &self.0 {
             match term {
@@ -80,7 +80,7 @@ impl FieldType {
     }
 }
 
-/// A test as a filter in JSON writes it.
+/// A test in the syntax of JSON filters, such as `"$gt": 5`.
 struct JsonTest {
     /// An operator such as `$gt`. None if the field must equal the operand.
     operator: Option<&'static str>,

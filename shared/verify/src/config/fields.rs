@@ -1,5 +1,5 @@
-//! Reads a table of the configuration key by key. Collects every error with its path; unknown keys
-//! are errors too.
+//! Reads a table (a mapping in the configuration) key by key, and collects every error with its key
+//! path. Unknown keys are errors too.
 
 use crate::SettingsError;
 use serde_json::{Map, Value};
@@ -36,7 +36,7 @@ fn add_once<T: PartialEq>(list: &RefCell<Vec<T>>, item: T) {
     }
 }
 
-/// Reads one table, and remembers which keys were read so that it can report the others.
+/// Reads one table, and remembers which keys were read so that it can report the rest as unknown.
 pub(crate) struct Fields<'a> {
     /// The table's key path, such as `verifier.timestamp`.
     path: String,
@@ -145,7 +145,7 @@ impl<'a> Fields<'a> {
         value
     }
 
-    /// Parses every text of a key. Texts that fail to parse become errors.
+    /// Parses a key's string, or each string in its list. Reports those that fail to parse.
     pub(crate) fn parsed<T>(
         &self,
         key: &str,
@@ -195,7 +195,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// A text, or the texts of a list. `None` for anything else.
+/// Reads a string or a list of strings. `None` for any other value.
 pub(crate) fn texts(value: &Value) -> Option<Vec<&str>> {
     match value {
         Value::Array(list) => list.iter().map(Value::as_str).collect(),
@@ -203,7 +203,7 @@ pub(crate) fn texts(value: &Value) -> Option<Vec<&str>> {
     }
 }
 
-/// The name of a value in a table for [`Fields::one_of`].
+/// The name that a value has in the configuration. This is the reverse of [`Fields::one_of`].
 pub(crate) fn config_name<T: PartialEq>(values: &[(&'static str, T)], value: T) -> &'static str {
     values
         .iter()

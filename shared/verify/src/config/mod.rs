@@ -1,4 +1,5 @@
-//! Reads a source's settings and turns them into the tables from which schemes are compiled.
+//! Reads a source's settings, and resolves its `verifier` into *tables*. A table is the mapping of
+//! keys that describes one scheme, and is compiled in `schemes/`.
 
 pub(crate) mod fields;
 pub(crate) mod plan;

@@ -1,5 +1,6 @@
-//! Turns a source's `verifier` into the tables to compile. Looks up presets, applies the keys that
-//! override theirs, and separates alternatives from combinations.
+//! Resolves a source's `verifier` into a tree of *tables*, each of which has the settings of one
+//! scheme. Looks up presets, applies the keys that override a preset, and distinguishes lists of
+//! alternatives from combinations (`combine: all` or `any`).
 
 use super::fields::{Fields, ValidationReport};
 use super::scheme_type::{PUBLISH, SchemeType};
@@ -76,8 +77,8 @@ impl<T> SchemeTree<T> {
         }
     }
 
-    /// Converts every leaf before it returns, so that all errors are reported at once. `None` if a
-    /// leaf is invalid.
+    /// Converts every leaf, or returns `None` if a leaf is invalid. Continues after an invalid
+    /// leaf, so that all errors are reported at once.
     pub(crate) fn convert<U>(&self, leaf: &impl Fn(&T) -> Option<U>) -> Option<SchemeTree<U>> {
         fn convert_all<A, B>(items: &[A], convert: impl Fn(&A) -> Option<B>) -> Option<Vec<B>> {
             let converted: Vec<Option<B>> = items.iter().map(convert).collect();
@@ -95,7 +96,7 @@ impl<T> SchemeTree<T> {
 /// The tables of a `verifier` value, however they are combined. Empty for an invalid verifier.
 pub(crate) fn tables(verifier: &Value) -> Vec<Table> {
     resolve(verifier)
-        .map(|plan| plan.leaves().into_iter().cloned().collect())
+        .map(|tree| tree.leaves().into_iter().cloned().collect())
         .unwrap_or_default()
 }
 

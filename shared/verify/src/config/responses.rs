@@ -5,8 +5,9 @@ use crate::verdict::Reason;
 use serde_json::Value;
 use std::ops::RangeInclusive;
 
-/// Parts of the content types that a browser runs or applies. The first four cover every JavaScript
-/// type of the MIME Sniffing Standard. The parts of a multipart response have types of their own.
+/// Substrings of the content types that a browser runs as code or applies as a style sheet. The
+/// first four cover every JavaScript type of the MIME Sniffing Standard. `multipart/` is listed
+/// because each part of such a response can have any type.
 const ACTIVE_CONTENT: [&str; 7] = [
     "javascript",
     "ecmascript",
@@ -64,7 +65,7 @@ impl Ack {
         }
     }
 
-    /// Reads `{status, content_type, body}`. Missing keys stay the same.
+    /// Overrides this response with `{status, content_type, body}`. Missing keys change nothing.
     pub(crate) fn read(self, fields: Fields<'_>) -> Self {
         let requirement = "must be from 200 to 299: providers retry after any other status";
         let status = fields.typed("status", requirement, |status| in_range(status, 200..=299));
@@ -104,8 +105,8 @@ impl Reject {
         body: None,
     };
 
-    /// Reads `{status, body}`. Missing keys stay the same. Does not allow 404, 410 and redirects,
-    /// because providers disable endpoints that respond with them.
+    /// Overrides this response with `{status, body}`. Missing keys change nothing. Does not allow
+    /// 404, 410 and redirects, because providers disable endpoints that respond with them.
     pub(crate) fn read(self, fields: Fields<'_>) -> Self {
         let requirement = "must be from 400 to 599, but not 404 or 410: providers disable \
             endpoints that respond with those";

@@ -1,4 +1,4 @@
-//! The values of a table's `type`.
+//! The values that a scheme's `type` can have in the configuration.
 
 use serde_json::Value;
 
@@ -8,8 +8,8 @@ pub(super) const PUBLISH: &str = "publish";
 
 /// How a scheme authenticates a request. `shared/docs/reference/verifiers.md` describes each type.
 ///
-/// Match it without a wildcard. A new type then does not compile until every rule covers it, such
-/// as where its requests have a credential.
+/// Always match this enum without a wildcard. The compiler then points out every rule that a new
+/// type must define, such as where its requests have a credential.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SchemeType {
     Signature(SignatureType),
@@ -27,7 +27,7 @@ pub(crate) enum SchemeType {
     Twilio,
 }
 
-/// The types that sign the text which `signed` defines.
+/// The types whose signed text is defined by a template, the scheme's `signed`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SignatureType {
     Hmac,

@@ -19,26 +19,26 @@ pub struct VerifierSettings {
     /// The secrets, at most 10. A request may match any of them. Includes those that a provider
     /// sent in a handshake.
     pub secrets: Vec<Secret>,
-    /// Whether each secret has replaced the one after it. Otherwise they may be unrelated, such as
-    /// a live and a test one.
+    /// Whether `secrets` is the history of one rotated secret, newest first. Otherwise the secrets
+    /// may be unrelated, such as one for live mode and one for test mode.
     pub secrets_are_newest_first: bool,
-    /// The source's own time limit. Replaces the scheme's `max_age`, and its `max_future` unless
-    /// the scheme sets one. Seconds in JSON; zero means not set. If it is too low, late retries and
-    /// senders with a wrong clock are rejected. If it is too high, a captured request can be
-    /// replayed for that long.
+    /// The source's own limit on how far a signed time may be from now. Replaces the scheme's
+    /// `max_age`, and also serves as `max_future` unless the scheme sets that. Seconds in JSON;
+    /// zero means not set. If it is too low, late retries and senders with a wrong clock are
+    /// rejected. If it is too high, a captured request can be replayed for that long.
     #[serde(deserialize_with = "seconds")]
     pub skew_window: Option<Duration>,
     /// The time limit for schemes without a `max_age`. The default is 300 seconds.
     #[serde(deserialize_with = "seconds")]
     pub default_skew: Option<Duration>,
-    /// For how long the source's events are stored, and with them their one-time tokens. `None`
-    /// means forever.
+    /// For how long the source's events are stored. `None` means forever. A used one-time token is
+    /// remembered only as long as its event.
     #[serde(skip)]
     pub retention: Option<Duration>,
     /// The source's full URL, as entered at the provider.
     pub public_url: Option<String>,
-    /// Whether somebody who does not know the secret can set `public_url`. [`crate::Renewer::sign`]
-    /// then does not sign it.
+    /// Whether somebody who does not know the secret can change `public_url`. If so,
+    /// [`crate::Renewer::sign`] refuses to sign that URL.
     pub public_url_is_editable: bool,
     /// The relay's URL. The request's path and query are appended.
     pub base_url: Option<String>,

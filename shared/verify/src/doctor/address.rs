@@ -1,4 +1,4 @@
-//! Mistakes in the URL, for schemes that sign it.
+//! Looks for mistakes in the configured URL, which break verification if the scheme signs the URL.
 
 use super::{Case, Hypothesis, with_keys};
 use crate::config::plan;
@@ -29,8 +29,8 @@ enum UrlSetting {
     PublicUrl,
 }
 
-/// Tries URLs that may have been entered at the provider instead. Only one copy of the request is
-/// in memory at a time.
+/// One hypothesis for each other URL that the user may have entered at the provider. They are
+/// created lazily, so that only one copy of the request is in memory at a time.
 pub(super) fn hypotheses<'c>(case: &'c Case<'c>) -> impl Iterator<Item = Hypothesis> + 'c {
     let verifier_url = url_in_verifier(case);
     let setting = match verifier_url {

@@ -1,4 +1,5 @@
-//! Changes to the body between the provider and the relay.
+//! Looks for changes that a body suffered between the provider and the relay, such as a proxy that
+//! reformatted its JSON.
 
 use super::{Case, Hypothesis};
 use crate::request::recorded::OwnedRequest;
@@ -11,15 +12,16 @@ use std::io::Read as _;
 const MAX_BODY_BYTES: usize = 1024 * 1024;
 /// Limit for decompressing a body, in bytes.
 const MAX_DECOMPRESSED_BYTES: u64 = 4 * 1024 * 1024;
-/// The most commas, lists and objects in JSON that is reformatted. Each costs up to 300 bytes in
-/// the tree, and up to 500 when it is indented. GitHub's largest ordinary events have about 2,000.
+/// JSON with more commas, lists and objects than this is not reformatted. Each costs up to 300
+/// bytes when parsed, and up to 500 when indented. GitHub's largest ordinary events have about
+/// 2,000.
 const MAX_JSON_VALUES: usize = 10_000;
 
 /// Undoes one change to a body. Returns `None` if that change cannot have happened to it.
 type Change = fn(&[u8]) -> Option<Vec<u8>>;
 
-/// What may have happened to a body, each with the change that undoes it. The simplest come first,
-/// because several can lead to the same bytes.
+/// What may have happened to a body, each with the function that undoes it. Several can produce the
+/// same bytes, so the simplest explanations come first.
 const CHANGES: [(&str, Change); 19] = [
     ("a line break at its end was removed", |body| {
         Some([body, b"\n"].concat())
@@ -90,8 +92,8 @@ const CHANGES: [(&str, Change); 19] = [
     ("it was compressed after it was signed", gunzip),
 ];
 
-/// Tries other forms of the body that the provider may have signed. Only one is in memory at a
-/// time.
+/// One hypothesis for each other form of the body that the provider may have signed. They are
+/// created lazily, so that only one copy of the body is in memory at a time.
 pub(super) fn hypotheses<'c>(case: &'c Case<'c>) -> impl Iterator<Item = Hypothesis> + 'c {
     let received_body = &case.request.body;
     let mut tried_digests = vec![Sha256::digest(received_body)];

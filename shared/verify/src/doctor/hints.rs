@@ -1,5 +1,5 @@
-//! Hints when no signature matches. Each text states a fact about the request and suggests what it
-//! may mean.
+//! Hints about a rejected request, for cases in which no corrected setting proves the cause. Each
+//! hint states a fact about the request, and suggests what it may mean.
 
 use super::{Case, Hypothesis, scheme};
 use crate::config::fields::{ValidationReport, texts};
@@ -106,8 +106,8 @@ pub(super) fn missing(case: &Case<'_>) -> Vec<String> {
     let tables = plan::tables(&case.settings.verifier);
     let expected_headers: Vec<Selector> = tables.iter().flat_map(signature_headers).collect();
 
-    // Other schemes have the signature in the body. The SNS header identifies the sender, but is
-    // not a signature.
+    // A scheme without signature headers has its signature elsewhere. So does SNS, whose header
+    // only identifies the sender.
     let is_sns = has_sns(&tables);
     let in_headers = !expected_headers.is_empty() && !is_sns;
     if in_headers
@@ -163,8 +163,9 @@ pub(super) fn missing(case: &Case<'_>) -> Vec<String> {
 
 /// Says what to do if the sender has not signed the request.
 ///
-/// A preset has the handshakes of its provider, so an unsigned request is most likely an event. A
-/// `challenge` would then acknowledge events without storing them.
+/// Suggests a `challenge` only for a custom scheme. A preset already has its provider's handshakes,
+/// so the unsigned request is most likely an event, which a `challenge` would acknowledge without
+/// storing it.
 fn unsigned_advice(tables: &[Table]) -> Option<String> {
     let Some(preset) = tables.iter().find_map(|table| preset(table.preset?)) else {
         if tables.iter().any(Table::has_handshakes) {
@@ -194,7 +195,7 @@ const UNSIGNED_TEST: &str = "If the sender tests its URL without a signature, de
 pub(super) const RAW_SNS_MESSAGE: &str = "Amazon SNS sent this message raw, without its \
     signature. Turn off raw message delivery in the settings of the SNS subscription.";
 
-/// Whether the source expects the signature of SNS, and SNS says that it has left it out.
+/// Whether the source expects an SNS signature, but SNS sent the message raw, without one.
 pub(super) fn is_raw_sns_message(case: &Case<'_>) -> bool {
     let view = RequestView::new(case.request.as_request());
     let is_raw = view
@@ -227,7 +228,7 @@ fn has_only_sha1_header(expected_headers: &[Selector], view: &RequestView<'_>) -
             .any(|value| value.starts_with(b"sha1="))
 }
 
-/// The names of the presets whose signature header the request has, other than an expected one.
+/// The presets whose signature header is in the request, ignoring the `expected_headers`.
 fn presets_with_present_headers(
     expected_headers: &[Selector],
     view: &RequestView<'_>,
@@ -243,7 +244,8 @@ fn presets_with_present_headers(
         .map(|preset| preset.name)
         .collect();
 
-    // Many presets use the header of this standard, and they must not crowd it out.
+    // List `standard_webhooks` first. Many presets share its header, so it could otherwise be cut
+    // off.
     names.sort_by_key(|name| *name != "standard_webhooks");
     names.truncate(MAX_SUGGESTIONS);
     names

@@ -21,7 +21,7 @@ use crate::{SettingsError, Verifier};
 use serde_json::Value;
 use time::OffsetDateTime;
 
-/// A request to explain, with the settings of its source.
+/// A request to diagnose, with the settings of its source.
 #[derive(Debug, Clone)]
 pub struct Case<'a> {
     /// The settings of the source that received the request.
@@ -34,7 +34,7 @@ pub struct Case<'a> {
     pub others: &'a [(String, Secret)],
 }
 
-/// The result of an examination.
+/// The result of [`examine`].
 #[derive(Debug, Clone)]
 pub struct Diagnosis {
     /// `ok`, `challenge` or the reason for the rejection.
@@ -167,8 +167,8 @@ fn describe_valid_request(verifier: &Verifier) -> String {
 
 /// Explains settings that do not compile.
 ///
-/// The cause may be a secret that was copied with its quotes or a line break, or that the sender
-/// does not decode, so those changes are tried first.
+/// First checks whether the secret is to blame: it may have been copied with its quotes or a line
+/// break, or the sender may use it as plain text instead of decoding it.
 fn explain_invalid_settings(case: &Case<'_>, errors: &[SettingsError]) -> Diagnosis {
     let mut reasons: Vec<String> = secret::hypotheses(case)
         .into_iter()
@@ -271,8 +271,8 @@ fn sentence(detail: &str) -> String {
     }
 }
 
-/// Replaces keys of the scheme. `None` for lists and combinations, because it is unclear which part
-/// a key is for.
+/// The settings with these keys of the scheme overridden. `None` if the verifier is a list or a
+/// combination, because it is then unclear which part the keys are for.
 fn with_keys(settings: &VerifierSettings, keys: Value) -> Option<VerifierSettings> {
     if settings.verifier.is_array() {
         return None;

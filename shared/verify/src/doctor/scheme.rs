@@ -33,7 +33,8 @@ const KEY_DECODINGS: [(&[&str], &str, &str); 5] = [
     ),
 ];
 
-/// Other values for a key of the scheme, and what is true if the signature then matches.
+/// Values to try for a key of the scheme: the key, the value, and the explanation to report if the
+/// signature then matches.
 const OTHER_VALUES: [(&str, &str, &str); 10] = [
     ("encoding", "hex", "The signature is encoded in hexadecimal"),
     ("encoding", "base64", "The signature is encoded in base64"),
@@ -156,8 +157,8 @@ pub(super) fn from_other_presets(case: &Case<'_>) -> Vec<Hypothesis> {
         .collect()
 }
 
-/// Whether a match proves the scheme. Tokens and IP addresses do not: they can match under several
-/// schemes.
+/// Whether it is worth trying this verifier, because a match would prove that the sender uses it. A
+/// token or an IP address proves nothing, because it can match under several schemes.
 fn is_signed(verifier: &Value) -> bool {
     let Some(scheme_type) = plan::tables(verifier).first().and_then(Table::scheme_type) else {
         return false;

@@ -5,7 +5,7 @@ use crate::ExposeSecret as _;
 use crate::Secret;
 use crate::config::settings::VerifierSettings;
 
-/// Tries the source's secrets without common copying mistakes.
+/// Tries the source's secrets with common copying mistakes corrected.
 pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
     let mut hypotheses = Vec::new();
     for (number, secret) in case.settings.secrets.iter().enumerate() {
@@ -86,8 +86,8 @@ fn for_each_correction(text: &str, mut add: impl FnMut(&str, &str)) {
     }
 }
 
-/// The texts that YAML may have read as this number: `1234e10` for 12340000000000, `123.10` for
-/// 123.1.
+/// The secrets that a YAML parser may have turned into this number. For example, an unquoted
+/// `1234e10` becomes 12340000000000, and `123.10` becomes 123.1.
 fn other_spellings(text: &str) -> Vec<String> {
     let Ok(number) = text.parse::<f64>() else {
         return Vec::new();

@@ -29,8 +29,10 @@ pub(crate) struct Challenge {
     accept: Vec<AcceptRule>,
     /// The key path of `accept`, for errors.
     accept_key: String,
+    /// The query parameter that must equal `verify_token`, if any.
     token_check: Option<String>,
-    /// Whether the handshake is accepted only while the source may receive a secret.
+    /// Whether the handshake is accepted only while the source has no secret, or until
+    /// `handshake_until`.
     pub(crate) needs_no_secret: bool,
     /// Where the request contains a secret that the relay must store.
     pub(crate) store_secret: Option<Selector>,
@@ -41,7 +43,7 @@ pub(crate) struct Challenge {
     pub(crate) kind: &'static str,
     verify_token: Option<Secret>,
     cloudevents_origins: Vec<String>,
-    /// The source's first secret, used as text. Signs responses that prove possession of it.
+    /// The source's first secret, as an HMAC key. Some responses must prove that we know it.
     key: Option<MacKey>,
 }
 
@@ -50,7 +52,7 @@ pub(crate) struct Challenge {
 struct AcceptRule {
     selector: Selector,
     pattern: Regex,
-    /// Whether a matching value can contain `{`.
+    /// Whether a matching value can contain `{`, and so could be a JSON object.
     admits_json: bool,
 }
 
@@ -86,7 +88,7 @@ struct ValueCondition {
     expected: Option<String>,
 }
 
-/// Reads the handshakes of one table.
+/// Reads the handshakes from the settings of one scheme.
 pub(crate) fn read(
     fields: &Fields<'_>,
     settings: &VerifierSettings,
@@ -187,13 +189,14 @@ impl Challenge {
         })
     }
 
-    /// The patterns of the texts that this handshake signs for anybody. Reports an error for each
-    /// value that has no pattern, or one that admits JSON.
+    /// The patterns of the texts that this handshake signs for anybody ([`OpenTexts`]). Reports an
+    /// error for each such value that `accept` doesn't restrict, or that could be a JSON object,
+    /// because an attacker could get a forged event signed that way.
     pub(crate) fn open_texts(&self, signs_body: bool, report: &ValidationReport) -> Vec<Regex> {
         let mut patterns = Vec::new();
         for selector in self.respond.signed_values() {
-            // Only a signed body proves who chose a value. Anybody who has seen a request can
-            // repeat it with another query.
+            // A value is known to come from the provider only if it is in a signed body. Anybody
+            // who has seen a request can repeat it with another query.
             let is_chosen_by_provider = self.signed && signs_body && selector.in_body();
             if is_chosen_by_provider {
                 continue;

@@ -1,7 +1,8 @@
-//! Open texts: the texts that a handshake signs for anybody who asks.
+//! An *open text* is a text that a handshake signs for anybody who asks. Braintree, for example,
+//! checks a URL by sending an unsigned challenge, and expects the challenge's HMAC in the response.
 //!
-//! The same secret signs events. An attacker could get such a text signed and send it as an event,
-//! so verification rejects a request whose signed text is open.
+//! The same secret signs events, so an attacker could have a text signed and then send it as an
+//! event. Verification therefore rejects a request whose signed text is an open text.
 
 use super::response::{MAX_ECHO_BYTES, is_safe_to_echo};
 use crate::keys::mac::Sink;
@@ -14,7 +15,7 @@ use regex_syntax::hir::{Class, Hir, HirKind};
 pub(crate) struct OpenTexts(pub(crate) Vec<Regex>);
 
 impl OpenTexts {
-    /// Combines the open texts of several tables, which can share the source's secrets.
+    /// Combines the open texts of several schemes, because they can share the source's secrets.
     pub(crate) fn union<'a>(all: impl IntoIterator<Item = &'a Self>) -> Self {
         Self(
             all.into_iter()

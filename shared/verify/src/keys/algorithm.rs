@@ -16,8 +16,8 @@ use sha2::{Digest as _, Sha256};
 use subtle::{Choice, ConstantTimeEq as _};
 use zeroize::Zeroizing;
 
-/// The length below which a key causes a warning, because it can be guessed. Standard Webhooks asks
-/// for 24 to 64 bytes.
+/// A shorter key causes a warning, because it can be guessed. Standard Webhooks asks for 24 to 64
+/// bytes.
 const SHORT_KEY_BYTES: usize = 16;
 
 /// Bodies up to this size are checked against every secret even after a match, so that timing does
@@ -108,10 +108,10 @@ impl Algorithm {
         }
     }
 
-    /// Whether any candidate is a signature of the text under any key.
+    /// Whether any of the `candidates`, the signatures in a request, is valid under any key.
     ///
-    /// `feed` writes the text for a given secret, and `length` is its approximate length in bytes.
-    /// Digests are compared in constant time, and always with all candidates.
+    /// `feed` writes the signed text for a given secret, and `length` is that text's approximate
+    /// length in bytes. Digests are compared in constant time, and always with all candidates.
     pub(crate) fn matches(
         &self,
         candidates: &[Vec<u8>],

@@ -9,17 +9,19 @@ use webpki::{EndEntityCert, ExtendedKeyUsageValidator, KeyPurposeIdIter};
 use x509_cert::der::Decode as _;
 use x509_cert::der::oid::ObjectIdentifier;
 
-/// Apple Root CA - G3, which is valid until April 2039. Systems do not have it among their roots.
+/// Apple Root CA - G3, which is valid until April 2039. It is bundled because operating systems
+/// don't include it among their trusted roots.
 pub(crate) const APPLE_ROOT: &str = include_str!("apple_root_ca_g3.pem");
 
-/// Marks the certificate that signs for the App Store. Apple issues certificates to developers
-/// under the same root, and those lack it.
+/// The extension that marks the App Store's signing certificate. Apple issues certificates to
+/// developers under the same root, but without this extension.
 const LEAF_EXTENSION: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113635.100.6.11.1");
-/// Marks the authority that issues that certificate.
+/// The extension that marks the intermediate authority which issues the signing certificate.
 const INTERMEDIATE_EXTENSION: ObjectIdentifier =
     ObjectIdentifier::new_unwrap("1.2.840.113635.100.6.2.1");
 
-/// Apple's real chain uses the first. The chains in the tests of its libraries use the others.
+/// The accepted algorithms. Apple's real chain uses the first, and the test chains of Apple's
+/// libraries use the others.
 const ALGORITHMS: [&dyn SignatureVerificationAlgorithm; 4] = [
     webpki::ring::ECDSA_P384_SHA384,
     webpki::ring::ECDSA_P384_SHA256,
@@ -53,7 +55,8 @@ pub(crate) enum ChainError {
 #[derive(Debug)]
 pub(crate) struct SigningKey(Vec<u8>);
 
-/// Accepts any extended key usage, as Apple's libraries do. Its extensions take that place.
+/// Accepts any extended key usage, as Apple's libraries do. Apple's own extensions are checked
+/// instead.
 struct AnyUsage;
 
 impl ExtendedKeyUsageValidator for AnyUsage {
@@ -72,8 +75,8 @@ impl Root {
         Ok(Self(anchor.to_owned()))
     }
 
-    /// Verifies a chain as it was at `time`, a duration since 1970. With a single intermediate,
-    /// that checks at most two signatures.
+    /// Verifies a chain as it was at `time`, a duration since 1970. The chain has a single
+    /// intermediate, so this checks at most two signatures.
     pub(crate) fn verify(&self, chain: &Chain, time: Duration) -> Result<SigningKey, ChainError> {
         let leaf = EndEntityCert::try_from(&chain.leaf).map_err(|_| ChainError::Untrusted)?;
         let path = leaf.verify_for_usage(
@@ -92,7 +95,8 @@ impl Root {
             _ => ChainError::Untrusted,
         })?;
 
-        // The root may have issued the leaf itself. The token's intermediate then proves nothing.
+        // Take the intermediate from the verified path, not from the token. If the root issued the
+        // leaf directly, the token's intermediate was never verified.
         let issuer = path.intermediate_certificates().next();
         let issuer = issuer.ok_or(ChainError::NotOfAppStore)?;
         with_extension(&issuer.der(), INTERMEDIATE_EXTENSION)?;

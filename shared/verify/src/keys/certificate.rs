@@ -9,8 +9,8 @@ use x509_cert::der::Decode as _;
 
 /// The longest name of a certificate in a URL. Amazon's have 58 characters, and PayPal's 31.
 const MAX_NAME_BYTES: usize = 100;
-/// Anybody can name a URL in a request, so the parser sees only short ones. The longest genuine one
-/// confirms a subscription at Amazon, with about 700 bytes.
+/// The longest URL that is parsed, because anybody can put a URL into a request. The longest
+/// genuine URL, which confirms an Amazon SNS subscription, has about 700 bytes.
 const MAX_URL_BYTES: usize = 8 << 10;
 
 /// The public key of a certificate, with the certificate's validity period.
@@ -75,8 +75,9 @@ pub(crate) enum Issuer {
 }
 
 impl Issuer {
-    /// The URL, if this provider publishes certificates there. Only a plain name may vary, so that
-    /// nobody can give one certificate many URLs, or call an API on the same host.
+    /// Returns the URL if this provider publishes certificates there. Only the certificate's name
+    /// may vary, so that nobody can give one certificate many URLs, or make the relay call an API
+    /// on the same host.
     pub(crate) fn certificate_url(self, text: &str) -> Option<String> {
         let url = self.provider_url(text)?;
         if url.query().is_some() || url.fragment().is_some() {
@@ -144,9 +145,9 @@ impl Issuer {
     }
 }
 
-/// Whether the label is like `eu-west-1` or `us-gov-east-1`. Other labels under `amazonaws.com`
-/// name services whose customers choose the label before it: `sns.s3-us-west-2.amazonaws.com` is
-/// the S3 bucket `sns`.
+/// Whether a host name's label is an AWS region, such as `eu-west-1` or `us-gov-east-1`. Other
+/// labels are unsafe, because AWS customers can own such hosts: for example,
+/// `sns.s3-us-west-2.amazonaws.com` is the S3 bucket `sns`.
 fn is_aws_region(label: &str) -> bool {
     let parts: Vec<&str> = label.split('-').collect();
     let [area, words @ .., number] = parts.as_slice() else {

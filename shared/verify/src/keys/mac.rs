@@ -17,10 +17,11 @@ pub(crate) enum Hash {
 /// Receives a text piece by piece.
 pub(crate) type Sink<'s> = dyn FnMut(&[u8]) + 's;
 
-/// Computes the digest of what a function writes.
+/// Computes a digest. Its argument is a function that writes the input to a [`Sink`].
 type Digest = dyn Fn(&mut dyn FnMut(&mut Sink<'_>)) -> Vec<u8> + Send + Sync;
 
-/// A prepared HMAC key. Copying it for each request is cheaper than hashing the key's blocks again.
+/// An HMAC that is already initialized with its key. Cloning that state for each request is cheaper
+/// than initializing it again.
 #[derive(Clone, derive_more::Debug)]
 #[debug("MacKey(…)")]
 pub(crate) struct MacKey(Arc<Digest>);
@@ -62,7 +63,7 @@ impl MacKey {
         }
     }
 
-    /// Wraps the state from which each digest starts, and hides its type.
+    /// Wraps the initial state of a hash function in a closure, which hides its type.
     fn starting_with<D: FixedOutput + Update + Clone + Send + Sync + 'static>(start: D) -> Self {
         Self(Arc::new(move |feed| {
             let mut digest = start.clone();

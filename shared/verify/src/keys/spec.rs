@@ -14,7 +14,8 @@ pub(crate) struct KeySpec {
     pub(crate) encoding: KeyEncoding,
     /// The hash function whose digest of the decoded secret is the key, if any.
     hash: Option<Hash>,
-    /// Whether any text can be the key, as for an HMAC. A public key cannot be a text.
+    /// Whether the secret could also be used as plain text, as for an HMAC but not for a public
+    /// key. If so, a decoding error suggests that.
     may_be_text: bool,
 }
 
@@ -123,8 +124,8 @@ impl KeySpec {
     }
 }
 
-/// A scheme's `key` in YAML, for advice. It always has both members, because one that is left out
-/// keeps the preset's value.
+/// Writes a scheme's `key` setting as YAML, for advice to users. It always has both members,
+/// because an omitted member would keep the preset's value.
 pub(crate) fn key_setting(prefixes: &[&str], encoding: &str) -> String {
     format!("key: {{strip_prefix: {prefixes:?}, encoding: {encoding}}}")
 }

@@ -4,11 +4,12 @@
 //! [`crate::Verifier::required_keys`] and passes each result to [`KeyStore::fill`], which fetches
 //! the key. Without the key the verdict is `config_error`, and the provider retries.
 //!
-//! Anyone can send a request that names a key. So "proved" keys, which have verified a request, are
-//! stored apart from unproved ones, and each sender may cause only a few fetches of unproved keys.
+//! Anyone can send a request that names a key, and so could flood the cache. A key is therefore
+//! *unproved* until it has verified a request, and *proved* afterwards. Unproved keys never evict
+//! proved keys, and each sender may cause only a few fetches of unproved keys.
 //!
-//! Key sets need neither rule, because only the configuration names them. Each is replaced whole,
-//! and fetched at most once a minute (ADR 55).
+//! Key sets (JWK Sets) need neither protection, because their URLs come from the configuration.
+//! Each set is replaced as a whole, and fetched at most once a minute (ADR 55).
 
 use super::certificate::Certificate;
 use super::jwk::Jwk;
@@ -29,11 +30,12 @@ use time::OffsetDateTime;
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The time after which a key is fetched again.
 const REFRESH_AFTER: time::Duration = time::Duration::hours(24);
-/// The wait after a failed fetch. Requests name the URL to fetch, and anyone can send requests.
+/// The wait after a failed fetch. Without it, anyone could cause a fetch with every request.
 const RETRY_AFTER: time::Duration = time::Duration::minutes(1);
 /// The time after which a key set is fetched again, so that a withdrawn key stops working.
 const REFRESH_SET_AFTER: time::Duration = time::Duration::hours(1);
-/// The shortest time between two fetches of a key set. Anyone can send an unknown key id.
+/// The shortest time between two fetches of a key set. An unknown key id causes a fetch, and anyone
+/// can send such an id.
 const MIN_SET_FETCH_INTERVAL: time::Duration = time::Duration::minutes(1);
 /// For how long a key set is used while it cannot be fetched again. A longer time would bridge
 /// longer outages, but also keep a withdrawn key valid for longer.
@@ -142,7 +144,7 @@ type Keys = HashMap<String, CacheEntry>;
 
 #[derive(Debug, Default)]
 struct State {
-    /// Keys that have verified a request. No other key ever takes their place.
+    /// Keys that have verified a request. Fetching other keys never evicts them.
     proved: Keys,
     unproved: Keys,
     /// A lock for each key that is being fetched.
@@ -229,9 +231,11 @@ impl KeyStore {
         Self::default()
     }
 
-    /// Fetches a key for a request from `sender`, unless it is in the store, a fetch has just
-    /// failed, or the sender has caused too many. Never returns an error: if the key is still
-    /// missing, the verdict says so. Each of its two waits ends after five seconds.
+    /// Fetches a key for a request from `sender`. Does nothing if the key is already in the store,
+    /// if fetching it has just failed, or if the sender has caused too many fetches.
+    ///
+    /// Never returns an error: if the key is still missing, verification reports that. Waits at
+    /// most five seconds for another fetch of the same key, and five more for its own fetch.
     pub async fn fill(
         &self,
         key_request: &KeyRequest,
@@ -266,13 +270,13 @@ impl KeyStore {
         self.0.lock().put(key_request.name(), key, now + fresh_for);
     }
 
-    /// Replaces a key set, unless a fetch of it began within the last minute. A failed fetch
-    /// changes no key.
+    /// Fetches and replaces a key set, unless a fetch of it began within the last minute. If the
+    /// fetch fails, the old keys stay.
     async fn fill_set(&self, key_request: &KeyRequest, fetch: &dyn Fetch, now: OffsetDateTime) {
         let url = key_request.name();
         let lock = self.0.lock().set_entry(&url).fetching.clone();
 
-        // A running fetch may bring a missing key, so only a request without its key waits for it.
+        // A running fetch may bring a missing key, so wait for it only if this key is missing.
         let fetching = if self.is_usable(key_request, now) {
             lock.try_lock().ok()
         } else {
@@ -290,8 +294,8 @@ impl KeyStore {
         }
     }
 
-    /// Whether the request can be verified without waiting for [`Self::fill`]. That also holds for
-    /// a known key of a set that is due for a refresh.
+    /// Whether the request can be verified without waiting for [`Self::fill`]. Unlike
+    /// [`Self::is_fresh`], this is also true if the key is in a set that is due for a refresh.
     pub fn is_usable(&self, key_request: &KeyRequest, now: OffsetDateTime) -> bool {
         match key_request {
             KeyRequest::KeySet { url, kid } => self.key_set(url, kid, now).is_some(),
@@ -313,7 +317,8 @@ impl KeyStore {
             .is_some_and(|entry| now < entry.fresh_until)
     }
 
-    /// Records that a key has verified a request. To make room, it evicts only outdated keys.
+    /// Records that a key has verified a request. If there are too many proved keys, evicts those
+    /// that are due for a refresh. If that frees no room, the key stays unproved.
     pub(crate) fn mark_proved(&self, key_request: &KeyRequest, now: OffsetDateTime) {
         let State {
             proved, unproved, ..
@@ -349,7 +354,7 @@ impl KeyStore {
 }
 
 impl SetEntry {
-    /// Records the start of a fetch. Returns false if it is too early for one.
+    /// Records the start of a fetch. Returns false if the previous fetch was too recent.
     fn begin_fetch(&mut self, now: OffsetDateTime) -> bool {
         if let Some(attempted_at) = self.attempted_at
             && (now - attempted_at).abs() < MIN_SET_FETCH_INTERVAL

@@ -5,7 +5,8 @@ use super::MASK;
 use crate::request::form;
 use memchr::memmem;
 
-/// Masks the values of a query or a form body. `hides` selects them by their decoded names.
+/// Masks values in a query or a form body. `hides` gets each decoded name, and says whether to mask
+/// its value.
 pub(super) fn pairs(text: &[u8], hides: impl Fn(&str) -> bool) -> Vec<u8> {
     let mut masked = Vec::with_capacity(text.len() + 1);
     for pair in text.split(|b| *b == b'&') {

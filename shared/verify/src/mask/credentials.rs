@@ -1,6 +1,8 @@
-//! Finds the places in a source's requests that hold a credential itself rather than a signature.
-//! Such values are masked for display and not forwarded. Works from the configuration alone,
-//! because most callers do not have the secrets.
+//! Finds the *locations* where a source's requests hold a credential itself rather than a
+//! signature, such as `header:X-Gitlab-Token`. Such values are masked for display and not
+//! forwarded. Works from the configuration alone, because most callers do not have the secrets.
+//!
+//! A *table* is the settings of one of the verifier's schemes.
 
 use crate::config::fields::texts;
 use crate::config::plan::{self, Table};
@@ -21,14 +23,18 @@ const SECRET_WORDS: [&str; 6] = [
     "token", "secret", "password", "api-key", "apikey", "api_key",
 ];
 
-/// The prefix of the location of a weak signature in a header.
+/// The prefix of a location that holds a weak signature in a header. A *weak* signature covers part
+/// of the body, but is valid for other bodies too.
 ///
-/// It differs from `header:` because push removes those headers, and receivers need the signature.
+/// The prefix is not `header:`, because push removes those headers, and receivers need the
+/// signature.
 pub(super) const WEAK_HEADER: &str = "weak_header:";
 /// As [`WEAK_HEADER`], for a query parameter.
 pub(super) const WEAK_QUERY: &str = "weak_query:";
 
-/// The places of the secrets that presets get in a handshake, which is not stored as an event.
+/// The locations where presets receive a secret in a handshake, such as Notion's
+/// `json:/verification_token`. Handshakes are not stored, so events normally have no credential
+/// there.
 static IN_HANDSHAKES: LazyLock<Vec<String>> = LazyLock::new(|| {
     presets()
         .flat_map(|preset| plan::tables(preset.verifier))
@@ -36,9 +42,10 @@ static IN_HANDSHAKES: LazyLock<Vec<String>> = LazyLock::new(|| {
         .collect()
 });
 
-/// The prefix that marks one of [`IN_HANDSHAKES`] as the place of a credential in events.
+/// The prefix for a location in [`HANDSHAKE_LOCATIONS`] where a scheme's events do have a
+/// credential.
 ///
-/// Databases hold locations with this prefix, and never remove one, so it cannot change.
+/// The prefix must not change, because databases store locations with it and never remove them.
 const IN_EVENTS: &str = "in_events:";
 
 /// Whether a header's name alone shows that its value is a credential.
@@ -71,8 +78,8 @@ pub(crate) fn selectors(verifier: &Value) -> Vec<Selector> {
     locations
 }
 
-/// All places that hold a credential, written as in the configuration: headers, query parameters,
-/// JSON and form fields.
+/// All locations that hold a credential, written as in the configuration: headers, query
+/// parameters, JSON and form fields.
 pub fn credentials(verifier: &Value) -> Vec<String> {
     selectors(verifier).iter().map(Selector::spelling).collect()
 }
@@ -104,7 +111,8 @@ pub(crate) fn scheme_headers(verifier: &Value) -> Vec<String> {
         .collect()
 }
 
-/// The locations with the prefix [`IN_EVENTS`] that a verifier needs.
+/// The verifier's credential locations in events that are also in [`HANDSHAKE_LOCATIONS`], each
+/// with the prefix [`IN_EVENTS`].
 pub(super) fn event_markers(verifier: &Value) -> Vec<String> {
     plan::tables(verifier)
         .iter()
@@ -114,7 +122,8 @@ pub(super) fn event_markers(verifier: &Value) -> Vec<String> {
         .collect()
 }
 
-/// The place in events that a recorded location names. `None` for the secret of a handshake.
+/// Converts a recorded location into the selector of a credential in events, by removing any
+/// [`IN_EVENTS`] prefix. `None` if only handshakes use the location.
 pub(super) fn place_in_events(location: &str) -> Option<&str> {
     if IN_HANDSHAKES.iter().any(|place| place == location) {
         return None;
@@ -131,14 +140,14 @@ fn table_credentials(table: &Table) -> Vec<Selector> {
         .collect()
 }
 
-/// The places of a table's signature that are HTTP's own header for credentials.
+/// The locations of a table's signature that are the `Authorization` header.
 pub(super) fn signatures_in_authorization(table: &Table) -> Vec<String> {
     let mut places = owned_texts(table.map.get("signature"));
     places.retain(|place| place.eq_ignore_ascii_case("header:Authorization"));
     places
 }
 
-/// The places where a table's events have a credential.
+/// The locations where a table's events have a credential.
 pub(super) fn event_credentials(table: &Table) -> Vec<String> {
     let map = &table.map;
     let has_body_hash = map.get("body_hash").is_some_and(|hash| !hash.is_null());
@@ -147,8 +156,8 @@ pub(super) fn event_credentials(table: &Table) -> Vec<String> {
     match table.scheme_type() {
         Some(SchemeType::Token) => owned_texts(map.get("from")),
         Some(SchemeType::Basic) => vec!["header:Authorization".into()],
-        // A token that does not cover the body is valid for every body. So is one whose digest
-        // handlers ignore.
+        // A token that does not cover the body is valid for every body, so it is a credential. The
+        // same holds if handlers ignore its digest of the body (`mask_token`).
         Some(SchemeType::Jws) if !has_body_hash || is_masked => owned_texts(map.get("signature")),
         Some(
             SchemeType::Signature(_)
@@ -167,7 +176,8 @@ pub(super) fn event_credentials(table: &Table) -> Vec<String> {
     }
 }
 
-/// The places of a signature of only a time, a URL or headers, which is valid for every body.
+/// The locations of a table's signature, if it covers no part of the body. Such a signature is
+/// valid for every body, so it is a credential.
 fn reusable_signatures(table: &Table) -> Vec<String> {
     if signed_templates(table).any(|template| template.ignores_body()) {
         return owned_texts(table.map.get("signature"));
@@ -175,8 +185,8 @@ fn reusable_signatures(table: &Table) -> Vec<String> {
     Vec::new()
 }
 
-/// The locations of the weak signatures that a verifier defines with `signed`. Those in the body
-/// cannot be masked.
+/// The locations of the weak signatures that a verifier defines with `signed`. Leaves out
+/// signatures inside the body, because they cannot be masked.
 pub(super) fn weak_locations(verifier: &Value) -> Vec<String> {
     let mut locations = Vec::new();
     for table in plan::tables(verifier) {
@@ -198,12 +208,12 @@ pub(super) fn weak_locations(verifier: &Value) -> Vec<String> {
     locations
 }
 
-/// Whether a table's signature covers a part of the body, but can also fit another body.
+/// Whether a table's signature covers a part of the body, but can be valid for another body too.
 ///
 /// A signature that covers nothing of the body does not count as weak, but as a credential.
 fn is_weak(table: &Table) -> bool {
-    // These providers put the whole event into one form field. Others may have more fields, which
-    // are not signed.
+    // These providers put the whole event into one form field, so signing that field is enough.
+    // Other providers' forms may have more fields, which are not signed.
     let sends_only_payload = matches!(table.preset, Some("gitea" | "forgejo"));
 
     signed_templates(table)
@@ -211,7 +221,7 @@ fn is_weak(table: &Table) -> bool {
         .any(|template| !template.binds_body() && !template.ignores_body())
 }
 
-/// The places where a table's handshakes receive a secret or the `verify_token`.
+/// The locations where a table's handshakes receive a secret or the `verify_token`.
 fn handshake_credentials(table: &Table) -> Vec<String> {
     let Some(Value::Array(rules)) = table.map.get("challenge") else {
         return Vec::new();

@@ -1,4 +1,5 @@
-//! Undoes percent, form, JSON and HTML encoding, and remembers where each byte came from.
+//! Undoes percent, form, JSON and HTML encoding, so that a secret can be found however it was
+//! escaped. Remembers where each byte came from, so that the secret can be masked in the original.
 
 /// How many encodings may lie on top of each other, such as JSON in a URL in JSON.
 const MAX_LAYERS: usize = 3;
@@ -19,26 +20,27 @@ const ENTITIES: [(&str, u8); 12] = [
     ("&#x3D;", b'='),
 ];
 
-/// One way to read a text. A `+` counts as a space, because forms write one for the other.
+/// A text after zero or more layers of decoding. Every `+` is replaced with a space, because forms
+/// encode a space as `+`.
 pub(super) struct Reading {
     pub bytes: Vec<u8>,
-    /// Where each byte begins in the text, and where the last one ends.
+    /// The position of each byte in the original text, followed by the end of the last byte.
     pub offsets: Vec<usize>,
 }
 
-/// What a text begins with, in one encoding.
+/// The escape sequence that a text begins with in a given encoding, or `Plain` if there is none.
 enum Token {
     Plain,
-    /// An escape of this length for one byte.
+    /// The decoded byte, and the length of its escape.
     Byte(u8, usize),
-    /// An escape of this length for one character.
+    /// The decoded character, and the length of its escape.
     Character(char, usize),
     /// The text ends inside an escape.
     TruncatedEscape,
 }
 
-/// Calls `visit` with the text itself, and with the result of each order of decoding that changes
-/// it.
+/// Calls `visit` with the text itself, and with the result of every sequence of decodings that
+/// changes the text.
 pub(super) fn each_reading(text: &[u8], visit: &mut impl FnMut(&Reading)) {
     let undecoded = Reading {
         bytes: text.iter().copied().map(plus_to_space).collect(),
@@ -56,7 +58,7 @@ pub(super) fn each_reading(text: &[u8], visit: &mut impl FnMut(&Reading)) {
 }
 
 impl Reading {
-    /// Visits this reading, and those that up to `layers` more decodings lead to.
+    /// Visits this text, and every text that results from up to `layers` more decodings.
     fn descend(&self, layers: usize, visit: &mut impl FnMut(&Self)) {
         visit(self);
         if layers == 0 {

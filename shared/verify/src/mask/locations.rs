@@ -1,5 +1,9 @@
-//! Which parts of a stored request are credentials, and which headers a proxy in front of the relay
-//! has added.
+//! Finds and masks the credentials in a stored request by their *location*, such as
+//! `header:X-Gitlab-Token`, and recognizes the headers that a proxy in front of the relay has
+//! added.
+//!
+//! A *reader* is anybody who can view or stream events. A *weak signature* covers part of the body,
+//! but is valid for other bodies too, so readers must not see it either (ADR 29).
 
 use super::credentials::{
     WEAK_HEADER, credentials, event_markers, is_sensitive_field, is_sensitive_header,
@@ -18,11 +22,11 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::borrow::Cow;
 
-/// The headers of proxies and CDNs (README.md, "What is guaranteed").
+/// The headers of proxies and CDNs (shared/docs/concepts/guarantees.md).
 const PROXY_HEADERS: [&str; 3] = ["cdn-loop", "forwarded", "x-original-uri"];
 const PROXY_PREFIXES: [&str; 2] = ["cf-", "x-forwarded-"];
 
-/// Whether a header describes the way to the relay, not the event.
+/// Whether a header comes from a proxy or CDN, judging by its name.
 fn is_proxy_header(name: &[u8]) -> bool {
     PROXY_HEADERS
         .iter()
@@ -42,13 +46,14 @@ pub(super) fn is_same_name(name: &[u8], listed_name: &str) -> bool {
     name.eq_ignore_ascii_case(listed_name.as_bytes())
 }
 
-/// The places in a source's requests that its verifiers have used, now or earlier.
+/// The locations of credentials and signed headers in a source's requests. Includes those of the
+/// source's earlier verifiers, because stored events still use them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Locations {
-    /// The places whose value is itself a credential, such as `header:X-Gitlab-Token` or
-    /// `query:key`. Includes the places of weak signatures, such as `weak_header:X-Sig`, which are
-    /// masked only for readers. `in_events:PLACE` says that events use a place which presets use
-    /// only in handshakes.
+    /// The locations whose value is itself a credential, such as `header:X-Gitlab-Token` or
+    /// `query:key`. Includes weak signatures, such as `weak_header:X-Sig`, which are masked for
+    /// readers but still sent to receivers. `in_events:LOCATION` means that events have a
+    /// credential at a location that presets use only in handshakes.
     pub credentials: Vec<String>,
     /// The headers that a scheme reads or signs, in lower case.
     pub scheme_headers: Vec<String>,
@@ -59,14 +64,15 @@ pub struct Locations {
 pub struct CredentialFields(Vec<String>);
 
 impl CredentialFields {
-    /// Whether the source's credential is in a field of this name, or the name suggests one. The
-    /// body itself has the empty name.
+    /// Whether the source's credential is in a field of this name, or the name suggests a
+    /// credential. The empty name stands for the body itself.
     pub fn contains(&self, name: &str) -> bool {
         self.0.iter().any(|listed_name| listed_name == name) || is_sensitive_field(name)
     }
 
-    /// Whether a field's value must not be quoted outside its event. A search only confirms a guess,
-    /// so this covers more names than [`Self::contains`].
+    /// Whether a field's value must not be quoted outside its event, as in a finding. This covers
+    /// more names than [`Self::contains`], which is enough for searches, because a search can only
+    /// confirm a guessed value.
     pub fn forbids_quoting(&self, name: &str) -> bool {
         const WORDS: [&str; 10] = [
             "accesskey",
@@ -95,7 +101,7 @@ fn body_field_name(location: &str) -> Option<String> {
     }
 }
 
-/// The innermost name in a JSON pointer. A position in a list has the name of the list.
+/// The innermost name in a JSON pointer, skipping list indexes and `*`: `keys` for `/a/keys/0`.
 fn innermost_name(pointer: &str) -> String {
     let is_name = |part: &&str| *part != "*" && !part.bytes().all(|byte| byte.is_ascii_digit());
     pointer
@@ -120,8 +126,8 @@ impl Locations {
         }
     }
 
-    /// Builds the locations from the header names in a stream message. Query parameters need none,
-    /// because the message's query is already masked.
+    /// Builds the locations from the header names in a stream message. No locations are needed for
+    /// query parameters, because the message's query is already masked.
     pub fn from_headers(credential_headers: &[String], scheme_headers: Vec<String>) -> Self {
         let credentials = credential_headers
             .iter()
@@ -193,7 +199,7 @@ impl Locations {
         self.masking_for_readers(name) != Masking::Nothing
     }
 
-    /// What readers do not see of the query parameter with this name.
+    /// How the query parameter with this name is masked for readers.
     pub(super) fn masking_for_readers(&self, name: &str) -> Masking {
         if self.has_location("query:", name.as_bytes()) {
             Masking::ValueAndCopies
@@ -213,8 +219,8 @@ impl Locations {
 
     /// As [`Self::masked_target`], but keeps weak signatures, which receivers check.
     ///
-    /// Masks only the copies of the source's own key. Another `key` may be an id, by which the
-    /// receiver routes.
+    /// Masks copies only of the source's own credential. Any other parameter called `key` may be an
+    /// id that also appears in the path, where the receiver needs it for routing.
     pub fn target_for_receivers(&self, target: &[u8]) -> String {
         masked_target(&String::from_utf8_lossy(target), |name| {
             if self.has_location("query:", name.as_bytes()) {
@@ -236,8 +242,9 @@ impl Locations {
         CredentialFields(names.collect())
     }
 
-    /// The headers with all credentials masked: the source's own, those whose name suggests one,
-    /// and their copies. `target` is the path and query as received.
+    /// Returns the headers with all credentials masked: the source's own credential, headers whose
+    /// name suggests a credential, and copies of credentials in other headers. `target` is the path
+    /// and query as received.
     pub fn masked_headers(&self, target: &[u8], headers: &[Header]) -> Vec<Header> {
         let headers = self.without_proxy_secrets(target, headers);
         replace_values(&headers, |name, value| self.masked_value(name, value)).into_owned()
@@ -257,7 +264,7 @@ impl Locations {
         Some(masked.into_bytes())
     }
 
-    /// Whether this header of a request is a proxy's, and the scheme does not need it.
+    /// Whether a proxy has added this header, and the scheme does not need it.
     pub fn is_added_by_proxy(&self, name: &[u8], headers: &[Header]) -> bool {
         is_proxy_header(name) && !self.is_used_by_scheme(name, headers)
     }
@@ -284,8 +291,8 @@ impl Locations {
     /// Masks the copies of credentials that proxies put into other headers, such as a URL with its
     /// key or password.
     ///
-    /// In a header that the scheme uses, only the source's key from the query is masked, because
-    /// any change breaks the signature.
+    /// In a header that the scheme uses, masks only the source's own credential from the query,
+    /// because any change to such a header breaks the signature.
     pub fn without_copies<'h>(&self, target: &[u8], headers: &'h [Header]) -> Cow<'h, [Header]> {
         let CredentialValues {
             query_keys,
@@ -306,8 +313,8 @@ impl Locations {
 
             let secrets = query_keys.iter().chain(&others).map(Vec::as_slice);
 
-            // In a URL, also mask parameters by name. A proxy may have rewritten it, and a short
-            // key cannot be found by its value.
+            // In a URL, also mask parameters by name, because a proxy may have rewritten the URL,
+            // and a short credential cannot be found by its value.
             if may_repeat_url && std::str::from_utf8(value).is_ok_and(|text| text.contains('?')) {
                 return Some(mask_literals(self.masked_target(value).as_bytes(), secrets));
             }
@@ -359,8 +366,8 @@ impl Locations {
         self.is_added_by_proxy(name, headers) && is_sensitive_header(&String::from_utf8_lossy(name))
     }
 
-    /// As [`Self::without_copies`], and also masks the secrets with which a proxy proves itself,
-    /// and copies of weak signatures.
+    /// As [`Self::without_copies`], but also masks copies of weak signatures, and the secrets with
+    /// which a proxy authenticates itself.
     pub fn without_proxy_secrets<'h>(
         &self,
         target: &[u8],
@@ -393,8 +400,8 @@ impl Locations {
     }
 }
 
-/// The values of the credentials in one request. Those from the query are listed both as sent and
-/// decoded.
+/// The values of the credentials in one request. Values from the query are listed twice: as sent,
+/// and decoded.
 struct CredentialValues {
     /// The source's credentials in the query.
     query_keys: Vec<Vec<u8>>,
@@ -439,7 +446,7 @@ pub(super) fn basic_password(value: &[u8]) -> Option<Vec<u8>> {
 
 /// Masks each literal occurrence of the secrets that have at least [`MIN_SECRET_LENGTH`] bytes.
 ///
-/// Masks the whole text if a percent-encoded one remains, such as a password in a URL.
+/// Masks the whole text if it still contains a percent-encoded secret, such as a password in a URL.
 pub(super) fn mask_literals<'s>(
     text: &[u8],
     secrets: impl Iterator<Item = &'s [u8]> + Clone,
@@ -457,7 +464,8 @@ pub(super) fn mask_literals<'s>(
     masked
 }
 
-/// Replaces each value for which `change` returns another. Copies the headers only if one differs.
+/// Replaces each header value for which `change` returns a new value. Copies the headers only if a
+/// value changes.
 pub(super) fn replace_values<'h>(
     headers: &'h [Header],
     change: impl Fn(&[u8], &[u8]) -> Option<Vec<u8>>,

@@ -1,5 +1,5 @@
 //! Masks credentials before they are shown to users. [`Locations`] finds them in a stored event by
-//! their place, and [`Secrets`] finds them in any text by their value.
+//! their location, and [`Secrets`] finds them in any text by their value.
 
 mod body;
 pub(crate) mod credentials;
@@ -69,7 +69,8 @@ pub fn credentials(
     let mut secrets = Secrets::default();
     for secret in source_secrets.iter().chain(others) {
         for text in revealing_texts(secret.expose_secret()) {
-            // Short texts also appear by chance. Masking them would reveal the secret.
+            // Skip short secrets. They also appear in ordinary text by chance, and a mask in a
+            // predictable text would reveal the secret.
             if text.len() >= MIN_SECRET_LENGTH {
                 secrets.add(&text);
             }

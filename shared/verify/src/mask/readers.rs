@@ -1,4 +1,5 @@
-//! What a reader of events must not get, because it would let them send events (ADR 29).
+//! Hides credentials from *readers*, who can view or stream a source's events. A reader who saw a
+//! reusable credential could forge events (ADR 29).
 
 use super::credentials::place_in_events;
 use super::locations::{Locations, basic_password, is_same_name, replace_values};
@@ -13,9 +14,9 @@ use std::borrow::Cow;
 const HTTP_CREDENTIALS: [&str; 3] = ["authorization", "cookie", "proxy-authorization"];
 
 impl Locations {
-    /// Whether this header of a request can be used again for other requests: it has the source's
-    /// credential or a weak signature, or is one of HTTP's credentials that the scheme neither
-    /// reads nor signs.
+    /// Whether this header could authenticate other requests too. That is true for the source's
+    /// credential and for a weak signature, which is valid for other bodies. It is also true for
+    /// HTTP's credential headers, such as `Cookie`, unless the scheme reads or signs them.
     pub fn is_reusable(&self, name: &[u8], headers: &[Header]) -> bool {
         if self.is_credential_header(name) || self.is_weak_header(name) {
             return true;
@@ -38,7 +39,8 @@ impl Locations {
         })
     }
 
-    /// The sender's credentials in a request to a receiver, whose response may repeat them.
+    /// Collects the sender's credentials in a request to a receiver, so that they can be masked if
+    /// the receiver's response repeats them.
     pub fn secrets_in(&self, target: &str, headers: &[Header]) -> Secrets {
         let mut secrets = Secrets::default();
         for (name, value) in headers {
@@ -59,7 +61,7 @@ impl Locations {
         secrets
     }
 
-    /// The places of the source's credentials in the bodies of events.
+    /// The locations of the source's credentials in the bodies of events.
     fn in_body(&self) -> impl Iterator<Item = Selector> {
         let in_events = self
             .credentials
@@ -81,7 +83,8 @@ impl Locations {
             .any(|selector| matches!(selector, Selector::Form(field) if field == name))
     }
 
-    /// The body for display, with the source's credential masked. None if it has none.
+    /// The body for display, with the source's credential masked. `None` if there is nothing to
+    /// mask.
     pub fn masked_body(&self, headers: &[Header], body: &[u8]) -> Option<Vec<u8>> {
         let selectors: Vec<Selector> = self.in_body().collect();
         if selectors.is_empty() || body.is_empty() {

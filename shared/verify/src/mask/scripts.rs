@@ -7,8 +7,8 @@ use crate::Header;
 use memchr::memmem;
 
 impl Locations {
-    /// Returns a test for the names of the headers that scripts must not see: credentials, and
-    /// headers with a copy of one. `target` and `headers` are those of the stored event.
+    /// Returns a predicate that says which headers scripts must not see: credentials, and headers
+    /// that contain a copy of a credential. `target` and `headers` are those of the stored event.
     pub fn hidden_from_scripts(
         &self,
         target: &[u8],
@@ -16,8 +16,8 @@ impl Locations {
     ) -> impl Fn(&[u8]) -> bool + Sync {
         let masked = self.without_proxy_secrets(target, headers);
 
-        // Looks for the mask and not for a change, because the copies in a stream message are
-        // already masked.
+        // Look for the mask itself rather than for a changed value, because the copies in a stream
+        // message are already masked.
         let mut with_copies: Vec<&[u8]> = Vec::new();
         for ((name, _), (_, masked_value)) in headers.iter().zip(masked.iter()) {
             if memmem::find(masked_value, MASK.as_bytes()).is_some() {
@@ -34,11 +34,11 @@ impl Locations {
     }
 
     /// Removes the provider's signature from a script's output, if the script has changed the body,
-    /// the method, or a header of the scheme. Returns whether it has. The caller must not renew the
-    /// signature then.
+    /// the method, or a header that the scheme uses. Returns true in that case, and the caller must
+    /// then not renew the signature.
     ///
-    /// `changed_headers` are the names that the script has set or removed; its own values stay. A
-    /// new URL breaks no signature, because providers sign the relay's URL.
+    /// `changed_headers` are the names that the script has set or removed. Headers that the script
+    /// has set are kept. A new URL breaks no signature, because providers sign the relay's URL.
     pub fn remove_broken_signature(
         &self,
         headers: &mut Vec<Header>,

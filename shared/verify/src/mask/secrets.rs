@@ -14,8 +14,8 @@ const MIN_LENGTH: usize = 4;
 /// or `v1`, are not credentials and appear in messages by chance.
 const MIN_URL_SECRET_LENGTH: usize = 6;
 
-/// How long an encoded byte can be: `\u002f` with each character percent-encoded. Limits how far a
-/// text is searched.
+/// The most bytes that one byte can take when encoded, as in `\u002f` with each character
+/// percent-encoded. This limits how far beyond its visible part a text is searched.
 const MAX_ENCODED_LENGTH: usize = 18;
 
 /// The texts to mask. They are found in any mix of percent, form and JSON encoding, also in HTML.
@@ -102,16 +102,18 @@ impl Secrets {
             .into_owned()
     }
 
-    /// As [`masked`], but only for whole secrets. Whoever chooses the end of a text could otherwise
-    /// guess a secret byte by byte.
+    /// As [`masked`], but leaves a partial secret at the end of the text unmasked. Otherwise
+    /// whoever controls the end of a text could guess a secret byte by byte, by watching for the
+    /// mask.
     pub(super) fn mask_whole(&self, text: &[u8], limit: usize) -> Vec<u8> {
         let secrets: Vec<_> = self.0.iter().collect();
         replace(text, limit, &secrets, TruncatedSecret::Keep)
     }
 }
 
-/// The first `limit` bytes of `body` without the secrets, including one that only begins within the
-/// limit. A body that was cut off can end inside a secret, so that beginning is masked too.
+/// Returns the first `limit` bytes of `body` with the secrets masked, including a secret that
+/// begins within the limit and ends beyond it. If `body` itself ends with the beginning of a
+/// secret, that is masked too, because the body may have been truncated.
 pub fn masked<'a>(
     body: &[u8],
     limit: usize,
@@ -181,7 +183,7 @@ fn write_masks(text: &[u8], secret_ends: &[usize]) -> Vec<u8> {
     output
 }
 
-/// Where the secret begins and ends in the encoded text, also where it overlaps itself.
+/// The range of each occurrence of the secret in the original text, including overlapping ones.
 fn occurrences(reading: &Reading, secret: &[u8]) -> Vec<Range<usize>> {
     let finder = Finder::new(secret);
     let mut ranges = Vec::new();

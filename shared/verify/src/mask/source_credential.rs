@@ -1,4 +1,5 @@
-//! The credential that a provider sends with every event, for messages that must name it.
+//! Describes the credential that a provider sends with every event, such as GitLab's token. Push
+//! removes that credential by default, so pages and commands must tell users about it.
 
 use super::credentials::{event_credentials, signatures_in_authorization};
 use crate::config::plan::{self, Table};
@@ -17,17 +18,17 @@ pub struct SourceCredential {
     pub headers: Vec<String>,
     /// The names of the query parameters.
     pub parameters: Vec<String>,
-    /// Whether it is a token that expires. Messages then give [`Self::INSTEAD`], and do not suggest
-    /// forwarding it.
+    /// Whether the credential is a token that expires. Messages then show [`Self::EXPIRY_ADVICE`]
+    /// instead of suggesting to forward it.
     pub expires: bool,
-    /// Whether ingest or a handler would accept it with any body.
+    /// Whether ingest or a handler would accept the credential with any body.
     pub is_reusable: bool,
-    /// Whether it is the provider's signature, so that removing it leaves the request unsigned.
+    /// Whether the credential is the provider's signature, so removing it leaves requests unsigned.
     pub is_signature: bool,
 }
 
 impl SourceCredential {
-    /// What to do about a credential that expires. It has no full stop.
+    /// Advice for a credential that expires. The text has no final full stop.
     pub const INSTEAD: &str = "The token expires and cannot be renewed, so a handler that checks \
         it would reject late deliveries. Let the handler check the subscription's own signature \
         instead";
@@ -69,7 +70,8 @@ impl SourceCredential {
         Some(credential)
     }
 
-    /// What belongs to every suggestion to forward the credential. It has no full stop.
+    /// The risk of forwarding the credential, which every suggestion to forward it must mention.
+    /// The text has no final full stop.
     pub fn risk(&self) -> &'static str {
         if self.is_reusable {
             "The receiver can then forge this source's events"
@@ -78,12 +80,13 @@ impl SourceCredential {
         }
     }
 
-    /// Whether it names no place.
+    /// Whether neither a header nor a query parameter holds a credential.
     pub fn is_empty(&self) -> bool {
         self.headers.is_empty() && self.parameters.is_empty()
     }
 
-    /// The settings with which a subscription forwards it. Only `preserve_path` sends a query.
+    /// The settings that a subscription needs to forward the credential. A query parameter also
+    /// needs `preserve_path`, because the query is not sent otherwise.
     pub fn settings(&self) -> &'static [&'static str] {
         if self.headers.is_empty() {
             &["forward_credentials", "preserve_path"]
@@ -100,7 +103,8 @@ impl SourceCredential {
     }
 }
 
-/// Whether a table's credential is a token with a time limit, as one from a key set always is.
+/// Whether a scheme's credential is a token with a time limit. Tokens that are verified with a key
+/// set always have a limit.
 fn has_expiring_credential(table: &Table) -> bool {
     let algorithm = table.map.get("algorithm").and_then(Value::as_str);
     let is_from_key_set = algorithm == Some("RS256") && !event_credentials(table).is_empty();

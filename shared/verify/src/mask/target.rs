@@ -1,4 +1,5 @@
-//! Masks credentials in the path and query of a request.
+//! Masks credentials in a request's *target*, which is its path and query. A credential's value can
+//! be repeated in the path or in another parameter, so such *copies* are masked too.
 
 use super::{MASK, MIN_SECRET_LENGTH, Secrets, body};
 use crate::request::form;
@@ -13,9 +14,9 @@ const MAX_VALUES: usize = 16;
 pub(super) enum Masking {
     Nothing,
     Value,
-    /// Also the copies of a value that has at least [`MIN_SECRET_LENGTH`] bytes.
+    /// The value, and its copies if it has at least [`MIN_SECRET_LENGTH`] bytes.
     ValueAndLongCopies,
-    /// Also the copies of every value that [`Secrets`] can find.
+    /// The value and its copies, unless it is too short for [`Secrets`] to search for.
     ValueAndCopies,
 }
 
@@ -41,8 +42,8 @@ pub(super) fn masked_target(target: &str, masking: impl Fn(&str) -> Masking) -> 
     format!("{route}{sub_path}?{query}")
 }
 
-/// Splits a path after `/ingest/<source>`. Readers know that part, so a mask in it would reveal
-/// the key.
+/// Splits a path after `/ingest/<source>`. That prefix is never masked: everybody knows its text,
+/// so a mask in it would reveal the credential.
 fn split_route(path: &str) -> (&str, &str) {
     let Some(rest) = path.strip_prefix("/ingest/") else {
         return ("", path);
@@ -111,7 +112,8 @@ fn mask_query(query: &str, secrets: &Secrets) -> String {
     masked
 }
 
-/// Masks the whole value, because push and `forward` recognize such a parameter and omit it.
+/// If a parameter contains a secret, masks its whole value, because push and the forwarder
+/// recognize a fully masked parameter and omit it.
 fn mask_pair(pair: &str, secrets: &Secrets) -> String {
     if !secrets.are_in(pair) {
         return pair.to_owned();

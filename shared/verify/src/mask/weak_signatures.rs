@@ -1,8 +1,8 @@
-//! Weak signatures: those that do not bind the body, so that whoever has one can send another body
-//! (ADR 29).
+//! Masks *weak signatures*. A weak signature covers only part of the body, or covers it so loosely
+//! that whoever has the signature can send another body with it (ADR 29).
 //!
-//! They are masked for readers, like any credential. But push still sends them, because the
-//! receiver checks them.
+//! Like any credential, weak signatures are masked for users who read events. But push still sends
+//! them, because the receiver checks them.
 
 use super::Secrets;
 use super::credentials::{WEAK_HEADER, WEAK_QUERY};
@@ -11,8 +11,8 @@ use crate::Header;
 use crate::request::form;
 use std::borrow::Cow;
 
-/// The weak signatures of the built-in types. They are masked in every source, so this needs no
-/// recorded location.
+/// The headers in which the built-in scheme types have a weak signature. They are masked in every
+/// source, even if they are not among its [`Locations`].
 ///
 /// PayPal signs a CRC32 of the body. Twilio signs the parameters without separators, so text can
 /// move between them.
@@ -32,7 +32,8 @@ impl Locations {
         self.has_location(WEAK_QUERY, name)
     }
 
-    /// Adds the weak signatures in a request to a receiver, whose response may repeat them.
+    /// Adds the weak signatures in a request to `secrets`, so that they are masked if the
+    /// receiver's response repeats them.
     pub fn add_weak_signatures(&self, secrets: &mut Secrets, target: &str, headers: &[Header]) {
         for signature in self.weak_signatures(target.as_bytes(), headers) {
             secrets.add_header(&String::from_utf8_lossy(&signature));

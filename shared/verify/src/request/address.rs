@@ -3,7 +3,7 @@
 
 use crate::SettingsError;
 
-/// Where a source's public URL comes from.
+/// A source's public URL, or the base from which it is built.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Address {
     /// The full URL that is configured for the source.

@@ -3,10 +3,10 @@
 use super::form;
 use memchr::memmem;
 
-/// A part that is borrowed from a body, and the text that replaces it.
+/// A slice of a body, and the text that replaces it.
 pub(crate) type Edit<'b> = (&'b [u8], String);
 
-/// The bytes before and after `part`. `None` unless `part` is borrowed from `body`.
+/// The bytes before and after `part`. `None` unless `part` is a slice that points into `body`.
 pub(crate) fn split_around<'b>(body: &'b [u8], part: &[u8]) -> Option<(&'b [u8], &'b [u8])> {
     let start = part.as_ptr().addr().checked_sub(body.as_ptr().addr())?;
     let before = body.get(..start)?;
@@ -14,7 +14,8 @@ pub(crate) fn split_around<'b>(body: &'b [u8], part: &[u8]) -> Option<(&'b [u8],
     Some((before, after))
 }
 
-/// Applies edits that are in the order of the body. `None` if there is nothing to replace.
+/// Applies the edits, which must be sorted by their position in the body. `None` if there is
+/// nothing to replace.
 pub(crate) fn apply(body: &[u8], edits: &[Edit<'_>]) -> Option<Vec<u8>> {
     if edits.is_empty() {
         return None;

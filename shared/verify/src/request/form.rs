@@ -13,15 +13,16 @@ pub(crate) type Part<'b> = (String, &'b [u8]);
 
 /// The most pairs in a query or a form. No provider sends as many.
 const MAX_PAIRS: usize = 10_000;
-/// The longest headers of a part, which also bounds its name. No scheme reads a field with longer
-/// headers.
+/// The maximum size of one part's headers in a multipart form, which also limits the field's name.
+/// No scheme reads a field with longer headers.
 const MAX_PART_HEAD_BYTES: usize = 512;
 /// The empty line between the headers of a part and its value.
 const HEAD_END: &[u8] = b"\r\n\r\n";
 
-/// Splits at `&`, then at the first `=`. `+` is a space, `%xx` a byte. Invalid escapes stay as they
-/// are. A text with too many pairs returns none at all, because pairs that were left out would
-/// escape verification.
+/// Splits a query or a URL-encoded form into decoded pairs. Invalid escapes stay as they are.
+///
+/// Returns no pairs at all if there are too many, because any pairs that were left out would escape
+/// verification.
 pub(crate) fn pairs(text: &[u8]) -> Vec<Pair> {
     encoded_pairs(text)
         .map(|(name, value)| (decode(name), decode(value)))
@@ -56,14 +57,15 @@ pub(crate) fn encode_pair(name: &[u8], value: &[u8]) -> String {
     format!("{name}={value}")
 }
 
-/// Whether `encoded` decodes to `name`.
+/// Whether `encoded` decodes to `name`. A value that is too long to match is not decoded.
 pub(crate) fn is_encoded(encoded: &[u8], name: &str) -> bool {
     encoded.len() <= name.len() * "%xx".len() && decode(encoded) == name.as_bytes()
 }
 
 /// The fields of a `multipart/form-data` body, without its files. `None` for another content type,
-/// a broken body, or too many parts. multer gets only the headers of each part, because it would
-/// copy the whole body.
+/// a broken body, or too many parts.
+///
+/// This splits the body by hand, because the crate `multer` would copy all of it.
 pub(crate) fn multipart<'b>(content_type: &[u8], body: &'b [u8]) -> Option<Vec<Part<'b>>> {
     let delimiter = delimiter(content_type)?;
 
@@ -97,7 +99,8 @@ pub(crate) fn field(part: &[u8]) -> Option<Part<'_>> {
     let head_length = memmem::find(start, HEAD_END)? + HEAD_END.len();
     let (head, value) = part.split_at(head_length);
 
-    // Let multer parse a form that has only these headers. It is in memory, so nothing waits.
+    // Let `multer` parse a dummy form with only these headers. The form is in memory, so the future
+    // is ready at once.
     let form = Ok::<_, Infallible>([b"--b", head, b"\r\n--b--"].concat());
     let field = multer::Multipart::new(stream::iter([form]), "b")
         .next_field()

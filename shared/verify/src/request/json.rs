@@ -1,5 +1,6 @@
-//! Reads JSON bodies as leniently as the languages that write them, and without building a tree.
-//! Anybody can send a body, and its tree would take up to a hundred times its size.
+//! Looks up values in a JSON body without building a tree, because anybody can send a body, and its
+//! tree could take a hundred times its size. Like the languages in which senders are written, it
+//! tolerates a byte order mark and lone surrogates.
 
 use super::{MAX_DECODED_BYTES, TooLong};
 use serde::Deserializer as _;
@@ -33,8 +34,8 @@ impl<'t> Json<'t> {
         self.0
     }
 
-    /// The member of an object with this name, or the item of a list with this index. Of repeated
-    /// names, the last counts.
+    /// The member of an object with this name, or the item of a list with this index. If a name
+    /// appears several times, its last value is returned.
     pub(crate) fn get(self, name: &str) -> Option<Self> {
         let index = name.parse::<usize>().ok();
         let mut position = 0;
@@ -79,7 +80,7 @@ impl<'t> Json<'t> {
         count
     }
 
-    /// The name of the first member that holds an object or a list.
+    /// The name of the first member that holds an object or a list, skipping the names in `except`.
     pub(crate) fn first_nested(self, except: &[String]) -> Option<Cow<'t, str>> {
         let mut first_name = None;
         self.for_each(|name, value| {
@@ -108,8 +109,8 @@ impl<'t> Json<'t> {
         Some(Characters(contents.chars()))
     }
 
-    /// A text, or a number exactly as it is written, because that is what was signed. `None` for
-    /// any other type.
+    /// The value of a string or a number, and `None` for any other type. A number is returned
+    /// exactly as it is written, because that is what the provider signed.
     ///
     /// # Errors
     /// The text or number is longer than [`MAX_DECODED_BYTES`].
@@ -210,7 +211,7 @@ impl<'t, F: FnMut(Option<Json<'t>>, Json<'t>)> Visitor<'t> for Children<F> {
     }
 }
 
-/// The most lists and objects that are open at once.
+/// The deepest nesting of lists and objects in the text.
 fn depth(text: &[u8]) -> usize {
     let mut depth = 0_usize;
     let mut max_depth = 0;

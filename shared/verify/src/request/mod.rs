@@ -18,9 +18,9 @@ use std::net::IpAddr;
 /// The name and the value of a header, as received.
 pub type Header = (Vec<u8>, Vec<u8>);
 
-/// The most bytes that a scheme decodes, whether of one value or of a whole body. This bounds the
-/// memory that an unverified request needs beside its body. Amazon SNS comes closest, with 256 KiB
-/// before escaping.
+/// The most bytes that a scheme decodes, whether of one value or of a whole body. This limits the
+/// memory that an unverified request needs in addition to its body. The largest real values are
+/// Amazon SNS messages, with 256 KiB before escaping.
 pub(crate) const MAX_DECODED_BYTES: usize = 2 << 20;
 
 /// A value is longer than [`MAX_DECODED_BYTES`].
@@ -55,7 +55,7 @@ pub struct Request<'a> {
 pub(crate) struct RequestView<'a> {
     pub(crate) request: Request<'a>,
     json: OnceCell<Option<Json<'a>>>,
-    /// The value at each JSON pointer that was looked up. A scheme reads each several times.
+    /// Caches the value at each JSON pointer, because a scheme reads the same value several times.
     json_lookups: RefCell<Vec<(String, Option<Json<'a>>)>>,
     multipart: OnceCell<Vec<Part<'a>>>,
     query: OnceCell<Vec<Pair>>,
@@ -113,7 +113,7 @@ impl<'a> RequestView<'a> {
         }
     }
 
-    /// The fields of a multipart form. The body can also have files.
+    /// The fields of a multipart form, without its files.
     pub(crate) fn multipart(&self) -> &[Part<'a>] {
         let read = || form::multipart(self.header_lines("content-type").next()?, self.request.body);
         self.multipart.get_or_init(|| read().unwrap_or_default())
@@ -156,7 +156,7 @@ impl<'a> RequestView<'a> {
             .filter(|value| !value.is_empty())
     }
 
-    /// The value of a header that must not have two different values.
+    /// The value of a header. Rejects the request if the header has two different values.
     pub(crate) fn header(&self, name: &str) -> Result<Option<Cow<'a, [u8]>>, Rejection> {
         let value = unambiguous_value(self.header_lines(name), || format!("header {name}"))?;
         Ok(value.map(Cow::Borrowed))
@@ -167,7 +167,7 @@ impl<'a> RequestView<'a> {
             .ok_or_else(|| Rejection::missing(format!("header {name}")))
     }
 
-    /// The value of a query parameter that must not have two different values.
+    /// The value of a query parameter. Rejects the request if it has two different values.
     pub(crate) fn query_value(&self, name: &str) -> Result<Option<Cow<'_, [u8]>>, Rejection> {
         let values = self
             .query()
@@ -179,7 +179,8 @@ impl<'a> RequestView<'a> {
         Ok(value.map(Cow::Borrowed))
     }
 
-    /// The value of a URL-encoded or multipart field that must not have two different values.
+    /// The value of a URL-encoded or multipart field. Rejects the request if the field has two
+    /// different values, or is too long.
     pub(crate) fn form_value(&self, name: &str) -> Result<Option<Cow<'_, [u8]>>, Rejection> {
         let what = || format!("form field {name}");
 

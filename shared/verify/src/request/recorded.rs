@@ -231,8 +231,8 @@ impl RecordedRequest {
 
     /// The record's secrets.
     ///
-    /// If all are empty, the source has none yet. An empty one among others stays in the list, so
-    /// that the verifier reports it.
+    /// If all secrets are empty, the source counts as having none yet. An empty secret beside
+    /// others stays in the list, so that the verifier reports it.
     fn secrets(&self) -> Vec<Secret> {
         let texts = self.secrets.as_deref().unwrap_or(self.secret.as_slice());
         if texts.iter().all(String::is_empty) {
@@ -248,8 +248,8 @@ impl RecordedRequest {
     /// The record's `config`, or else its `provider`, with the record's other settings applied.
     fn verifier(&self) -> Value {
         let verifier = match (&self.config, &self.provider) {
-            // Of the record's other settings, only the time limits can be matched to an
-            // alternative.
+            // For a list of alternatives, apply only the time limits. It would be unclear which
+            // alternative the record's other settings are meant for.
             (Some(Value::Array(alternatives)), _) => {
                 return alternatives
                     .iter()
@@ -277,7 +277,8 @@ impl RecordedRequest {
         with_overrides(&verifier, keys)
     }
 
-    /// The record's time limits, for a scheme with a timestamp. They have no meaning for others.
+    /// The record's time limits, as overrides for the verifier. Empty if the verifier has no
+    /// timestamp.
     fn time_limits(&self, verifier: &Value) -> Map<String, Value> {
         let mut limits = Map::new();
         if let Some(max_age) = &self.tolerance {

@@ -16,11 +16,12 @@ const MAX_FAMILY_NUMBER: u32 = 100;
 /// a request.
 pub(crate) const MAX_LIST_VALUES: usize = 100_000;
 
-/// The place of a value in a request.
+/// The location of a value in a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Selector {
     Header(String),
-    /// A family of numbered headers, by their name up to the number.
+    /// A family of numbered headers, such as `X-DocuSign-Signature-{n}`. Holds the name without the
+    /// number.
     HeaderFamily(String),
     Query(String),
     Form(String),
@@ -114,7 +115,7 @@ impl Selector {
         }
     }
 
-    /// As [`Self::peek`], but a list yields the value of each item.
+    /// As [`Self::peek`], but a JSON pointer with `*` yields a value for each item of the list.
     pub(crate) fn peek_each<'v>(&self, view: &'v RequestView<'_>) -> Vec<Cow<'v, [u8]>> {
         match self {
             Self::Json(pointer) if pointer.is_list() => {
@@ -144,7 +145,7 @@ impl Selector {
         }
     }
 
-    /// Whether the request has a value in this place.
+    /// Whether the request has a value at this location.
     pub(crate) fn is_in(&self, view: &RequestView<'_>) -> bool {
         !self.all(view).is_empty()
     }
@@ -169,7 +170,7 @@ impl Selector {
         matches!(self, Self::Json(_) | Self::Form(_))
     }
 
-    /// Whether it has one value for each item of a list.
+    /// Whether the selector is a JSON pointer with `*`, which matches each item of a list.
     pub(crate) fn is_list(&self) -> bool {
         matches!(self, Self::Json(pointer) if pointer.is_list())
     }
@@ -212,7 +213,8 @@ fn family<'v>(view: &'v RequestView<'_>, stem: &str) -> Vec<Cow<'v, [u8]>> {
         .collect()
 }
 
-/// The number of a header in its family. It must have no sign and no leading zero.
+/// The number at the end of a header's name, if the header belongs to the family `stem`. The number
+/// must have no sign and no leading zero.
 fn family_number(name: &[u8], stem: &str) -> Option<u32> {
     let (head, tail) = name.split_at_checked(stem.len())?;
     if !head.eq_ignore_ascii_case(stem.as_bytes()) || matches!(tail.first(), Some(b'0' | b'+')) {
@@ -223,7 +225,7 @@ fn family_number(name: &[u8], stem: &str) -> Option<u32> {
     number.filter(|number| (1..=MAX_FAMILY_NUMBER).contains(number))
 }
 
-/// The value of the first selector that the request has.
+/// The value of the first selector for which the request has a value.
 pub(crate) fn first<'v>(
     selectors: &[Selector],
     view: &'v RequestView<'_>,
@@ -236,7 +238,7 @@ pub(crate) fn first<'v>(
     Ok(None)
 }
 
-/// As [`first`], but the request must have one.
+/// As [`first`], but rejects a request that has none of the values.
 pub(crate) fn required<'v>(
     selectors: &[Selector],
     view: &'v RequestView<'_>,
@@ -321,7 +323,7 @@ impl Pointer {
         })
     }
 
-    /// The value, or that of the first item if the path has a list.
+    /// The value at this pointer. If the pointer has a `*`, the value in the list's first item.
     fn first_in<'t>(&self, root: Json<'t>) -> Option<Json<'t>> {
         let mut first = None;
         self.for_each_in(Some(root), &mut |value| {
@@ -330,7 +332,7 @@ impl Pointer {
         first.flatten()
     }
 
-    /// The value inside the form field `payload`, in which Slack and others send JSON.
+    /// Applies this pointer to the form field `payload`, in which Slack and others send JSON.
     fn value_in_form_payload(&self, view: &RequestView<'_>) -> Option<Vec<u8>> {
         let payload = view.form_value("payload").ok()??;
         let root = Json::parse(&payload)?;
@@ -338,9 +340,10 @@ impl Pointer {
         Some(value.into_owned())
     }
 
-    /// Sets the field of a body, in each item of a list.
+    /// Sets the field at this pointer in a JSON body. With `*`, sets it in each item of the list.
     ///
-    /// Only a body that lacks the field is serialized again, with any missing objects.
+    /// If the field exists, all other bytes stay the same. Otherwise the field and any missing
+    /// parent objects are added, and the body is serialized again.
     pub(crate) fn set_in(&self, body: &[u8], value: &str) -> Result<Vec<u8>, SignError> {
         if let Some(edited) = self.replace_in(body, value) {
             return Ok(edited);

@@ -1,4 +1,5 @@
-//! What every type of scheme implements, and what it is compiled from.
+//! The trait [`Check`], which each type of scheme (`hmac`, `jws`, `token` and so on) implements,
+//! and the input from which a check is compiled. A *table* is the settings of one scheme.
 
 use super::renewable::{NotRenewable, RenewedSignature};
 use super::timestamp::{TimeLimits, TimeUnit};
@@ -47,7 +48,8 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
         None
     }
 
-    /// Responds to a handshake that is built into this type, in a genuine request.
+    /// Responds to a signed handshake that is built into this type. Called only for genuine
+    /// requests.
     fn respond(&self, _view: &RequestView<'_>) -> Option<Verdict> {
         None
     }
@@ -57,13 +59,15 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
         None
     }
 
-    /// The pattern of the texts that the handshake built into this type signs for anybody.
+    /// The pattern of the texts that this type's built-in handshake signs for anybody who asks. See
+    /// [`OpenTexts`].
     fn open_text(&self) -> Option<Regex> {
         None
     }
 
-    /// Whether a text that the request's signature may cover is one of `open`. Every type that
-    /// compares an HMAC must implement this, unless no handshake can sign its texts.
+    /// Whether the request's signed text is among `open`, the texts that a handshake signs for
+    /// anybody. Such a signature proves nothing. Every type that compares an HMAC must implement
+    /// this, unless no handshake can sign its texts.
     fn signs_any_of(&self, _open: &OpenTexts, _view: &RequestView<'_>) -> bool {
         false
     }
@@ -111,23 +115,25 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
     /// Identifies the one-time token of a genuine request: SHA-256 of the signed text, if that
     /// contains the id but not the body.
     ///
-    /// The id alone would not do. An attacker can move bytes from one signed value to the next,
-    /// which changes the id, but not the signed text.
+    /// The id alone is not enough, because an attacker can move bytes from one signed value to the
+    /// next. That changes the id, but not the signed text.
     fn signed_token(&self, _view: &RequestView<'_>, _time: SignedTime) -> Option<[u8; 32]> {
         None
     }
 
-    /// The text of a claim in a genuine request, if the claims are the event itself.
+    /// The value of a token's claim in a genuine request. Implemented only by types whose token
+    /// contains the event itself, such as `app_store`.
     fn claim(&self, _view: &RequestView<'_>, _name: &str) -> Option<String> {
         None
     }
 
-    /// The type of a genuine event, where no selector can reach it.
+    /// The type of a genuine event, if the provider puts it where no selector can read it, such as
+    /// inside Braintree's base64 payload.
     fn event_type(&self, _view: &RequestView<'_>) -> Option<String> {
         None
     }
 
-    /// The value of `WWW-Authenticate`, if the check is one of HTTP's own.
+    /// The value of `WWW-Authenticate`, if the check is HTTP's Basic or Bearer authentication.
     fn www_authenticate(&self) -> Option<&'static str> {
         None
     }
@@ -143,8 +149,8 @@ pub(crate) struct SignsUrl(pub(crate) bool);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SignedTime {
     Included,
-    /// Safe only with time limits. They reject a request in which a digit was moved between the
-    /// time and the token.
+    /// Safe only if the scheme has time limits, because only they reject a request in which an
+    /// attacker has moved a digit between the time and the token.
     Omitted,
 }
 
@@ -153,7 +159,7 @@ pub(crate) enum SignedTime {
 pub(crate) struct Coverage {
     /// One line on what is compared or signed, and where.
     pub(crate) what: String,
-    /// Why the body could be changed. `None` if the signature covers it.
+    /// A warning that the body is not protected. `None` if the signature covers the body.
     pub(crate) body_warning: Option<&'static str>,
     /// Whether the signature covers a time.
     pub(crate) covers_time: bool,
@@ -172,7 +178,8 @@ pub(crate) struct CompileContext<'a> {
 }
 
 impl CompileContext<'_> {
-    /// Turns all secrets into keys. Reports an error for each invalid one, and if there is none.
+    /// Turns all secrets into keys. Reports an error for each invalid secret, and if a required
+    /// secret is missing.
     pub(crate) fn keys<K>(
         &self,
         spec: &KeySpec,
@@ -196,7 +203,8 @@ impl CompileContext<'_> {
             .error(secret_key(number, self.secrets.len()), message);
     }
 
-    /// Whether the missing secret may be set later. If so, records that the verifier needs it.
+    /// Whether the scheme has no secret, but may get one later. If so, also records that the
+    /// verifier still needs a secret.
     pub(crate) fn postpone_secret(&self) -> bool {
         let may_wait = self.secrets.is_empty() && self.settings.secret_is_optional;
         if may_wait {
@@ -214,7 +222,7 @@ impl CompileContext<'_> {
     }
 }
 
-/// The key path of one of `count` secrets.
+/// The key path of a secret, for error messages. `count` is the number of secrets.
 pub(crate) fn secret_key(number: usize, count: usize) -> String {
     if count == 1 {
         "secret".to_owned()
@@ -226,7 +234,8 @@ pub(crate) fn secret_key(number: usize, count: usize) -> String {
 /// The `timestamp` key of a table.
 #[derive(Debug, Clone)]
 pub(crate) struct TimeRule {
-    /// Where the time is. `Nowhere` if there is none, or if the scheme's type defines its place.
+    /// Where the signed time is. `Nowhere` if the scheme has no time, or if its type has a fixed
+    /// location for the time.
     pub(crate) from: TimeFrom,
     pub(crate) unit: TimeUnit,
     pub(crate) limits: TimeLimits,

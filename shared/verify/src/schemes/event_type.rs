@@ -1,4 +1,4 @@
-//! Reads the type of an event from the places in `event_type`.
+//! Reads an event's type from the locations that the scheme lists in `event_type`.
 
 use crate::SettingsError;
 use crate::request::RequestView;
@@ -6,18 +6,19 @@ use crate::request::selector::{MAX_LIST_VALUES, Pointer, Selector};
 use crate::verdict::types_text;
 use std::borrow::Cow;
 
-/// One entry of `event_type`: a place where a request may have its type.
+/// One entry of `event_type`: a location where a request may have its type.
 #[derive(Debug)]
 pub(super) enum TypeFrom {
     /// The value of a selector.
     Value(Selector),
-    /// `member:/pointer except a b`: the name of the first member that holds an object or a list.
+    /// `member:/pointer except a b`: the type is the name of a member of the object at the pointer.
+    /// The first member that holds an object or a list is used, except for `a` and `b`.
     Member {
         of: Pointer,
         except: Vec<String>,
         spelling: String,
     },
-    /// `text:name`, for events that name no type.
+    /// `text:name`: a fixed type, for events that don't state their own.
     Text(String),
 }
 
@@ -66,7 +67,7 @@ impl TypeFrom {
         }
     }
 
-    /// The types in this place: one for each item of a batch.
+    /// The types at this location. A batch has a type for each of its items.
     fn types<'v>(&'v self, view: &'v RequestView<'_>) -> Vec<Cow<'v, [u8]>> {
         match self {
             Self::Value(selector) => selector.peek_each(view),
@@ -85,7 +86,7 @@ impl TypeFrom {
     }
 }
 
-/// The type in the first place that has one.
+/// Reads the event's type from the first location that has a value.
 pub(super) fn read(places: &[TypeFrom], view: &RequestView<'_>) -> Option<String> {
     for (at, place) in places.iter().enumerate() {
         let mut types = place.types(view);

@@ -20,7 +20,7 @@ use time::{Duration, OffsetDateTime};
 /// The age from which the SDKs of Stripe, Slack and Standard Webhooks reject a signature.
 pub const USUAL_TOLERANCE: Duration = Duration::minutes(5);
 
-/// A rule for each table of the presets whose signatures expire.
+/// One rule for each preset scheme whose signatures expire.
 static RULES: LazyLock<Vec<ExpiryRule>> = LazyLock::new(|| {
     let mut rules = Vec::new();
     for preset in presets().filter(|preset| preset.alias_of.is_none()) {
@@ -41,8 +41,8 @@ pub struct ExpiredSignature {
 }
 
 impl ExpiredSignature {
-    /// Finds an expired signature in a request. If several presets have its format, it must be too
-    /// old for all of them.
+    /// Finds an expired signature in a request. If several presets use the signature's format, it
+    /// counts as expired only if it is too old for all of them.
     pub fn find(request: &Request<'_>, now: OffsetDateTime) -> Option<Self> {
         let view = RequestView::new(*request);
         let now = now - OffsetDateTime::UNIX_EPOCH;
@@ -155,7 +155,8 @@ impl ExpiryRule {
         self.unit.read(&text)
     }
 
-    /// When a token was issued. If the preset reads no time, that follows from the token's end.
+    /// When a token was issued. If the preset has no timestamp claim, this is the token's `exp`
+    /// minus its lifetime.
     fn issued_at(&self, value: &[u8]) -> Option<Duration> {
         let claims = jws::unverified_claims(value.strip_prefix(self.prefix.as_bytes())?)?;
         if let TimeFrom::Selectors(places) = &self.time

@@ -1,8 +1,8 @@
 //! Type `jws`: a header with a compact JSON Web Signature (RFC 7515), which may contain a digest of
 //! the body.
 //!
-//! Of a token's header, only `alg`, `kid` and `crit` are read. So `jku`, `jwk`, `x5u` and `x5c`
-//! cannot bring a key.
+//! Only `alg`, `kid` and `crit` are read from a token's header, so a token cannot supply its own
+//! key through `jku`, `jwk`, `x5u` or `x5c`.
 
 use super::check::{Check, CompileContext, Coverage, SignsUrl, TimeFrom};
 use super::parties::Parties;
@@ -37,11 +37,12 @@ const MAX_KEY_ID_BYTES: usize = 100;
 /// size of its text (ADR 30). Google's tokens have about 1 KiB.
 const MAX_TOKEN_BYTES: usize = 64 * 1024;
 
-/// For how long a token is valid after signing again, if it had an end but no start. LiveKit's
-/// tokens last as long.
+/// The lifetime of a token that is signed again, if the old token had `exp` but no start time.
+/// LiveKit's tokens have this lifetime.
 const DEFAULT_LIFETIME_SECONDS: i64 = 300;
 
-// The doctor's usual advice is about secrets, which a key set does not have.
+// Advice for rejections by a scheme with a key set. Without it, `doctor` would suggest mistakes in
+// the secret, which such a scheme does not have.
 const ENABLE_TOKENS: &str = "Turn on authentication at the provider. In Pub/Sub, that is Enable \
     authentication in the push subscription. If it is on, check whether a proxy removes the \
     header.";
@@ -126,7 +127,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
         Ok((name.to_owned(), value.clone()))
     });
 
-    // This is no error, because the issuer may be the operator's own, with no other customer.
+    // Only a warning, because the operator may run the issuer, which then has no other customers.
     if matches!(keys, JwsKeys::Rs256(_)) && parties.accepts_any_customer() && claims.is_empty() {
         fields.report.warn(
             "audience is not set, so the source accepts a token that the issuer has signed for \
@@ -134,7 +135,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
         );
     }
 
-    // Masking reads this key from the configuration alone.
+    // Only `mask/credentials.rs` uses this key. Reading it here validates it and marks it as known.
     fields.flag("mask_token", false);
     let token_lifetime = fields.typed(
         "token_lifetime",
@@ -437,7 +438,8 @@ impl Jws {
         }
     }
 
-    /// The key to fetch from Plaid: the one that the token names, unless that one is configured.
+    /// The request to fetch the token's key from Plaid. `None` if the key is configured, or if the
+    /// scheme has no Plaid account.
     fn plaid_key_request(&self, token: &Token) -> Option<KeyRequest> {
         let JwsKeys::Es256 {
             configured_keys,
@@ -473,7 +475,8 @@ impl Jws {
         }
     }
 
-    /// The key that was fetched for a token. `None` if the token needs none.
+    /// The key that was fetched from Plaid for this token. `None` if the token needs no fetched
+    /// key.
     fn fetched_key(&self, token: &Token) -> Result<Option<Arc<Jwk>>, Rejection> {
         let Some(key_request) = self.plaid_key_request(token) else {
             return Ok(None);
@@ -589,7 +592,8 @@ impl Jws {
     }
 }
 
-/// Moves the times that a token has, so that it is valid from `now` for as long as it was before.
+/// Shifts a token's `iat`, `nbf` and `exp`, so that it is valid from `now` for as long as it was
+/// before. Adds no claim that the token lacks.
 fn restart_lifetime(claims: &mut Map<String, Value>, now: i64) {
     let seconds = |name: &str| claims.get(name).and_then(Value::as_i64);
     let lifetime = match (seconds("iat").or(seconds("nbf")), seconds("exp")) {
@@ -597,7 +601,7 @@ fn restart_lifetime(claims: &mut Map<String, Value>, now: i64) {
         _ => DEFAULT_LIFETIME_SECONDS,
     };
 
-    // A start in the past stays, because the receiver's clock may be behind ours.
+    // Keep an `nbf` that is in the past, because the receiver's clock may be behind ours.
     let not_before = seconds("nbf").unwrap_or(now).min(now);
     let expires_at = now.saturating_add(lifetime);
     for (name, time) in [("iat", now), ("nbf", not_before), ("exp", expires_at)] {
@@ -698,7 +702,8 @@ impl Check for Jws {
             return Err(SignError::ProviderOnly);
         };
 
-        // A receiver may check any part of the earlier token, as LiveKit's SDK checks `iss`.
+        // Keep the header and the claims of an earlier token, because a receiver may check any of
+        // them. LiveKit's SDK checks `iss`, for example.
         let (header, mut claims) = match self.token(&message.view()) {
             Ok(token) if token.uses("HS256") => (Value::Object(token.header), token.claims),
             _ => (json!({"alg": "HS256", "typ": "JWT"}), Map::new()),

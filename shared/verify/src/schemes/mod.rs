@@ -1,5 +1,6 @@
-//! A compiled table of the configuration: how to verify a request, and what to read from it
-//! afterwards.
+//! A *scheme* says how to verify a request, and how to read the event's id and type from it
+//! afterwards. Each scheme is compiled from a *table*, a mapping in a preset or in the
+//! configuration.
 
 mod basic;
 pub(crate) mod check;
@@ -42,11 +43,11 @@ use time::{Duration, OffsetDateTime};
 /// The most secrets of one scheme. No rotation needs as many.
 const MAX_SECRETS: usize = 10;
 
-/// How much longer than its validity a used signature is remembered. A request that is verified in
-/// the last moment is compared with earlier ones a little later.
+/// For how long a used signature is still remembered after it has expired. A request that passes
+/// verification at the last moment is checked for duplicates a little later.
 const VALIDITY_MARGIN: Duration = Duration::minutes(5);
 
-/// One compiled table. Most fields are keys of that table, which
+/// A compiled scheme. Most fields correspond to keys of its table, which
 /// `shared/docs/reference/verifiers.md` describes.
 #[derive(Debug)]
 pub(crate) struct Scheme {
@@ -58,8 +59,8 @@ pub(crate) struct Scheme {
     /// Whether the relay can renew the signatures. `None` if the scheme signs no time.
     pub(crate) renewal: Option<Result<Renewable, NotRenewable>>,
     challenges: Vec<Challenge>,
-    /// What the handshakes of this table sign for anybody. A verifier adds those of its other
-    /// tables.
+    /// The texts that this scheme's handshakes sign for anybody, and that therefore prove nothing.
+    /// The verifier adds the texts of its other schemes.
     pub(crate) open_texts: OpenTexts,
     id: Vec<Selector>,
     id_join: Vec<Selector>,
@@ -79,7 +80,7 @@ pub(crate) struct Scheme {
     handshake_until: Option<OffsetDateTime>,
 }
 
-/// How to recognize a second use of a signature.
+/// How to recognize that a signature is used again, so that the request counts as a duplicate.
 struct ReplayGuard {
     dedupe: Dedupe,
     /// For how long a second use could pass the time limits.
@@ -253,10 +254,11 @@ impl Scheme {
         Verdict::Ok(verified)
     }
 
-    /// Identifies an event by what is signed, if its signature must not be used twice.
+    /// If the scheme's signatures must not be used twice, returns a guard that identifies the event
+    /// by its signed content.
     ///
-    /// Otherwise a one-time token could be sent again with another body, and a signed body with
-    /// another id.
+    /// Without the guard, an attacker could send a one-time token again with another body, or a
+    /// signed body again with another id.
     fn replay_guard(&self, view: &RequestView<'_>) -> Option<ReplayGuard> {
         if let Some(time) = &self.time_in_body {
             let validity = self.validity_with_retries();
@@ -281,9 +283,11 @@ impl Scheme {
         })
     }
 
-    /// Keeps an event's usual identity for as long as its late retries are accepted.
+    /// If the scheme accepts late retries, returns a guard that extends the usual detection of
+    /// duplicates for as long as such a retry can arrive.
     ///
-    /// Otherwise a reader could send a request again once `dedupe_window` has ended.
+    /// Without the guard, anybody who can read events could replay a request once `dedupe_window`
+    /// has ended.
     fn late_retry_guard(&self, verified: &VerifiedEvent) -> Option<ReplayGuard> {
         if !self.accepts_late_retries {
             return None;
@@ -295,9 +299,11 @@ impl Scheme {
         })
     }
 
-    /// For how long after an event is stored one of its requests can pass the time limits.
+    /// For how long after an event was stored a request for that event can still pass the time
+    /// limits.
     ///
-    /// A retry may be signed anew while the first signature is valid, so this is two validities.
+    /// This is twice the validity of one signature, because the provider may sign a retry again
+    /// just before the first signature expires.
     fn validity_with_retries(&self) -> Duration {
         match self.limits.validity() {
             Some(validity) => MAX_VALIDITY.min(validity + validity),
@@ -328,7 +334,8 @@ impl Scheme {
         };
         self.limits.check(signed_at, now)?;
 
-        // Without time limits the time may be too far away to be stored. The event then has none.
+        // Without time limits, the signed time may be outside the range that can be stored. The
+        // event then gets no timestamp.
         Ok(timestamp::storable(signed_at))
     }
 
@@ -355,7 +362,8 @@ impl Scheme {
         let is_signed = self.check.is_present(&view) == Ok(true);
         let mut signed = SigningChanges::default();
 
-        // A signed event keeps its family of headers, such as `webhook-id` in place of `svix-id`.
+        // If a signed request already has a header for the id or the type, add no other. For
+        // example, a request with `webhook-id` does not also get `svix-id`.
         let type_headers = self.type_headers();
         for (places, value) in [
             (&self.id, Some(message.id)),
@@ -379,8 +387,9 @@ impl Scheme {
         Ok(signed)
     }
 
-    /// The headers in which the provider usually sends the type. Headers that come after another
-    /// kind of place are for variants, such as GitLab's.
+    /// The headers in which the provider usually sends the type: those at the start of
+    /// `event_type`. A header that is listed after a field of the body is only a fallback, so
+    /// signing doesn't set it.
     fn type_headers(&self) -> Vec<Selector> {
         self.event_type
             .iter()
@@ -445,7 +454,7 @@ impl Scheme {
             .unwrap_or_default()
     }
 
-    /// The value in the first place of `id` that has one.
+    /// The first value that one of the selectors in `id` finds.
     fn single_id(&self, view: &RequestView<'_>) -> Option<String> {
         self.id.iter().find_map(|place| match place {
             Selector::Claim(name) => Some(id_text(self.check.claim(view, name)?.as_bytes())),
@@ -464,13 +473,15 @@ impl Scheme {
             ids.push(event_type.unwrap_or_default().to_owned());
         }
 
-        // Two endpoints can get the same event in two versions, and a handler may ignore either.
+        // Two endpoints can get the same event in different API versions. Keep both, because a
+        // handler may ignore either version.
         if let Some(version) = self.version.iter().find_map(|place| place.peek(view)) {
             ids.push(id_text(&version));
         }
 
         if view.is_query_only() && self.duplicate_policy.compares_content() {
-            // Contentful signs neither an empty query nor what follows a second `?`.
+            // Without a body, the query is the event's content. Leave out an empty query and
+            // anything after a second `?`, because Contentful doesn't sign them.
             let query = view.request.target.split('?').nth(1).unwrap_or_default();
             if !query.is_empty() {
                 ids.push(query.to_owned());
@@ -485,7 +496,7 @@ impl Scheme {
         view: &RequestView<'_>,
         timestamp: Option<OffsetDateTime>,
     ) -> Option<Dedupe> {
-        // The body comes first, because it also identifies a retry that has a new time.
+        // Prefer the body, because it also identifies a retry that was signed with a new time.
         if self.unique_bodies {
             return Some(Dedupe::Body);
         }
@@ -543,7 +554,7 @@ impl Scheme {
     }
 }
 
-/// The value of each selector, as a part of an id. `None` if one is missing.
+/// The value of each selector, as the parts of a composite id. `None` if any value is missing.
 fn all_id_parts(selectors: &[Selector], view: &RequestView<'_>) -> Option<Vec<String>> {
     selectors
         .iter()
@@ -569,9 +580,11 @@ fn renewal(
     Some(Ok(Renewable::new(context.fields, signed_url, tolerance)))
 }
 
-/// Whether each signature belongs to one event, although it does not cover the body. Dropping
-/// events by a value that the provider reuses would lose them, so this requires a signed id. Unless
-/// the id alone identifies an event, it also requires a signed time.
+/// Whether the scheme signs a one-time token instead of the body, as Mailgun's does.
+///
+/// A second request with the same token is dropped as a duplicate, which would lose events if the
+/// provider reused the token. So the id must be signed, and so must a time, unless the id alone
+/// identifies an event (`duplicates: any_body`).
 fn has_one_time_token(check: &dyn Check, duplicates: Option<DuplicatePolicy>) -> bool {
     if !check.signs_id_without_body() {
         return false;
@@ -586,8 +599,8 @@ fn has_one_time_token(check: &dyn Check, duplicates: Option<DuplicatePolicy>) ->
     }
 }
 
-/// Where the signed body has its time, for `duplicates: signed_body`. Reports an error if it has
-/// none.
+/// The selector of the time inside the signed body, which `duplicates: signed_body` needs. Reports
+/// an error if the scheme has no such time.
 fn time_in_body(context: &CompileContext<'_>, check: &dyn Check) -> Option<Selector> {
     let signs_body = check.coverage().body_warning.is_none();
     if let TimeFrom::Selectors(selectors) = &context.time.from
@@ -603,9 +616,10 @@ fn time_in_body(context: &CompileContext<'_>, check: &dyn Check) -> Option<Selec
     None
 }
 
-/// SHA-256 of the body without one value.
+/// SHA-256 of the body, leaving out the value that the selector points to.
 ///
-/// A value with escapes is not left out, because decoding copies it, and its position is lost.
+/// If the value contains JSON escapes, the whole body is hashed. Decoding copies such a value, so
+/// its position in the body is unknown.
 fn digest_without(selector: &Selector, view: &RequestView<'_>) -> String {
     let body = view.request.body;
     let mut hash = Sha256::new();
@@ -674,7 +688,8 @@ pub(crate) fn secrets(fields: &Fields<'_>, settings: &VerifierSettings) -> Vec<S
     }
 }
 
-/// The public URL: the table's own, or else the source's, or else one derived from the relay's.
+/// The public URL: the table's `url`, or else the source's `public_url`, or else a URL based on the
+/// relay's.
 pub(crate) fn address(fields: &Fields<'_>, settings: &VerifierSettings) -> Address {
     let in_table = fields.text("url");
     let source_url = in_table.or(settings.public_url.as_deref());

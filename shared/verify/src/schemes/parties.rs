@@ -1,5 +1,5 @@
-//! Who issued a token, for whom, and on whose behalf: the keys `issuer`, `audience` and
-//! `service_account` of type `jws`.
+//! Checks who issued a JWT, for whom, and on whose behalf. A scheme of type `jws` lists the
+//! accepted values in `issuer`, `audience` and `service_account`.
 
 use crate::config::fields::{Fields, texts};
 use crate::verdict::Rejection;
@@ -10,7 +10,7 @@ const GOOGLE_ISSUERS: [&str; 2] = ["https://accounts.google.com", "accounts.goog
 /// Where Google publishes the keys of these tokens, in several versions.
 const GOOGLE_KEY_SETS: &str = "https://www.googleapis.com/oauth2/";
 
-/// The accepted values of three claims. An empty list accepts every token.
+/// The accepted values of the claims `iss`, `aud` and `email`. An empty list accepts any value.
 #[derive(Debug)]
 pub(super) struct Parties {
     issuers: Vec<String>,
@@ -19,8 +19,8 @@ pub(super) struct Parties {
 }
 
 impl Parties {
-    /// Reads the three keys. A scheme that trusts Google must have the last two, also if it
-    /// overrides the preset or does without it.
+    /// Reads `issuer`, `audience` and `service_account`. The last two are required in every scheme
+    /// that trusts Google, even a custom one, because Google signs tokens for any customer.
     pub(super) fn read(fields: &Fields<'_>, key_set_url: Option<&str>) -> Self {
         let issuers = read_values(fields, "issuer");
         let names_google = issuers
@@ -47,7 +47,8 @@ impl Parties {
         }
     }
 
-    /// Whether a token may be for anybody, and on anybody's behalf.
+    /// Whether neither the audience nor the service account is checked, so that a token for any of
+    /// the issuer's customers passes.
     pub(super) fn accepts_any_customer(&self) -> bool {
         self.audiences.is_empty() && self.service_accounts.is_empty()
     }
@@ -113,8 +114,8 @@ impl Parties {
     }
 }
 
-/// Reads a string or a list of strings. An empty one is an error, because it would turn the check
-/// off.
+/// Reads a string or a list of strings. An empty string or list is an error, because it would turn
+/// the check off.
 fn read_values(fields: &Fields<'_>, key: &str) -> Vec<String> {
     let requirement = "must be a string or a list of strings, and not empty";
     let values = fields.typed(key, requirement, |value| {

@@ -1,4 +1,5 @@
-//! Whether the signatures of a scheme can be renewed, and the result of a renewal.
+//! Whether a scheme's signatures can be *renewed*, which means signed again with the current time
+//! so that a receiver accepts a late delivery (ADR 20). Also defines the result of a renewal.
 
 use crate::Header;
 use crate::config::fields::Fields;
@@ -6,7 +7,8 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use std::time::Duration;
 
-/// The age from which signatures are renewed, unless half the SDK's tolerance is less.
+/// The age from which signatures are renewed. If the provider's SDK allows less than twice this
+/// age, half of the SDK's limit is used instead.
 const RENEW_AFTER: Duration = Duration::from_secs(60);
 
 /// The keys of a table that decide what a signature covers.
@@ -34,7 +36,7 @@ pub enum NotRenewable {
     /// A new signature would vouch for a body that nobody has verified.
     #[error("it does not cover the body")]
     BodyNotSigned,
-    /// The signature is a JWS, or it or the time is outside the headers.
+    /// The signature is a JWS, or the signature or the time is not in a header.
     #[error("it is a token, or is not in a header")]
     Format,
 }
@@ -68,7 +70,8 @@ impl Renewable {
         let id = fields.raw("id");
         let signed_id = if signs_id { id } else { None };
 
-        // Events store the id, so the format of this description must not change.
+        // Events store the hash of this description as their scheme's id, so its format must not
+        // change.
         let signing_values = SIGNING_KEYS.map(|key| fields.raw(key));
         let description = json!([signing_values, time, signed_id, signed_url]);
         let hash = Sha256::digest(description.to_string());
@@ -90,7 +93,8 @@ pub struct RenewedSignature {
     /// All headers, in their order and spelling. Only the values of time and signature have
     /// changed.
     pub headers: Vec<Header>,
-    /// Whether one of the secrets made the old signature. If not, the first secret has signed.
+    /// Whether one of the configured secrets made the old signature. If not, the new signature was
+    /// made with the first secret.
     pub has_same_secret: bool,
 }
 

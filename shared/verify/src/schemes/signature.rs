@@ -1,5 +1,5 @@
-//! The types that sign a text built from the request: `hmac`, `hash`, `ed25519` and
-//! `ecdsa_p256_sha256`.
+//! Verifies, creates and renews signatures for the scheme types `hmac`, `hash`, `ed25519` and
+//! `ecdsa_p256_sha256`. A template such as `{timestamp}.{body}` defines the text that they sign.
 
 use super::check::{Check, CompileContext, Coverage, SignedTime, SignsUrl, TimeFrom};
 use super::renewable::{self, NotRenewable, RenewedSignature};
@@ -26,9 +26,10 @@ use time::{Duration, OffsetDateTime};
 #[derive(Debug)]
 struct SignatureCheck {
     algorithm: Algorithm,
-    /// The places where the signature may be.
+    /// The locations where the signature may be.
     signature: Vec<Selector>,
-    /// Whether the signatures in all these places count, and not only those in the first.
+    /// Whether to try the signatures at all these locations, instead of only at the first location
+    /// that has a value.
     signature_any: bool,
     format: Format,
     /// The texts that the provider may have signed. One match is enough.
@@ -204,7 +205,8 @@ const UNKNOWN_URL: &str =
 const UNSIGNED_TIME: &str =
     "the timestamp is not signed, so anyone could forge it: add it to `signed`";
 
-/// Whether the signed text contains these selectors of the timestamp, even without `{timestamp}`.
+/// Whether the template signs the timestamp at these selectors without using `{timestamp}`, by
+/// including its field or the whole body.
 fn covers(template: &Template, selectors: &[Selector]) -> bool {
     !selectors.is_empty()
         && selectors.iter().all(|selector| {
@@ -335,7 +337,7 @@ impl SignatureCheck {
             .sign(|secret, sink| template.feed(fill, secret, sink))
     }
 
-    /// Whether a genuine request has a signature of this template's text.
+    /// Whether one of the request's signatures was made over this template's text.
     fn is_signed_with(&self, template: &Template, input: &SignatureInput<'_, '_>) -> bool {
         let feed = |secret: &[u8], sink: &mut Sink<'_>| template.feed(&input.fill, secret, sink);
         self.algorithm.matches(&input.candidates, 0, feed) == Ok(true)
@@ -388,7 +390,8 @@ impl SignatureCheck {
         Ok(())
     }
 
-    /// The signatures that replace the `offered` ones. None if no secret has made any of these.
+    /// The new signatures that replace the `offered` ones, made with the same secrets. `None` if no
+    /// configured secret made any offered signature.
     ///
     /// `old` and `new` are [`Self::all_signatures`] for the old and the new time.
     fn successors(
@@ -405,8 +408,8 @@ impl SignatureCheck {
                 continue;
             }
 
-            // Only the first match brings in newer secrets, because a list can have the same secret
-            // again further down.
+            // Also sign with the secrets that are newer than the first match. Later matches add no
+            // such secrets, because the same secret can appear again further down the list.
             if self.secrets_are_newest_first && successors.is_empty() {
                 let newest = index - index % secret_count;
                 successors.extend_from_slice(&new[newest..index]);
@@ -438,10 +441,11 @@ impl SignatureCheck {
         Rejection::malformed(format!("{place} is not in this scheme's time format"))
     }
 
-    /// Names a missing signed header, if every template has one.
+    /// A rejection that names a missing header, if every template signs a header that the request
+    /// lacks.
     ///
-    /// A missing header counts as an empty text. If no signature matched, the header was probably
-    /// lost in transit.
+    /// Verification treats a missing header as an empty text. So if no signature matched, the
+    /// likely cause is that the header was lost in transit.
     fn missing_signed_header(&self, view: &RequestView<'_>) -> Option<Rejection> {
         let missing_headers: Vec<&Selector> = self
             .templates
@@ -496,8 +500,8 @@ fn reject_empty_signed_text(template: &Template, view: &RequestView<'_>) -> Opti
 
 /// Whether a body begins with a field's name or a multipart boundary.
 ///
-/// A signed field also fits into a string of forged JSON, which a handler may parse whatever its
-/// content type.
+/// An attacker could otherwise embed a signed form field in a string of forged JSON, and a handler
+/// may parse that body as JSON whatever its content type.
 fn begins_like_form(body: &[u8]) -> bool {
     match body.first() {
         Some(byte) => byte.is_ascii_alphanumeric() || b"_-%".contains(byte),
@@ -515,7 +519,8 @@ impl Check for SignatureCheck {
             return false;
         };
 
-        // Only the length tells Cloudinary's SHA-1 from its SHA-256.
+        // Cloudinary's SHA-1 and SHA-256 signatures differ only in length, so sign an empty text to
+        // learn the length of this scheme's signatures.
         let examples: Result<Vec<Vec<u8>>, Rejection> = self.algorithm.sign(|_, _| Ok(()));
         let length = examples.unwrap_or_default().first().map(Vec::len);
         input
@@ -631,8 +636,8 @@ impl Check for SignatureCheck {
             .map_err(SignError::Malformed)?;
         let value = self.format.write(&time, &signatures);
 
-        // A receiver may prefer another signature that the request already has, such as Mailgun's
-        // `parent-signature`.
+        // Also replace any other signature that the request already has, such as Mailgun's
+        // `parent-signature`, because a receiver may check that signature instead.
         let occupied_places: Vec<&Selector> = optional_places
             .iter()
             .filter(|place| place.is_in(&view))
@@ -702,7 +707,7 @@ impl Check for SignatureCheck {
             let for_header = self.successors(&offered.candidates, &old, &new);
             let signatures = for_header.as_ref().unwrap_or(&for_request);
 
-            // A handler may choose its secret by the key's name.
+            // Keep each signature's key id, because a handler may choose its secret by that id.
             let value = self
                 .format
                 .write_with_key_ids(&time, signatures, |signature| {
@@ -721,8 +726,9 @@ impl Check for SignatureCheck {
     fn content(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
         let input = self.read(view).ok()?;
 
-        // Use the template that was signed. Otherwise another spelling of HubSpot's URL would
-        // make a new event. The request is genuine, so it is the first if no other matches.
+        // Hash the template that was signed. Otherwise a request with another spelling of HubSpot's
+        // URL would count as a new event. The request is genuine, so if no other template matches,
+        // the first must.
         let (first, others) = self.templates.split_first()?;
         let template = others
             .iter()
@@ -755,7 +761,8 @@ impl Check for SignatureCheck {
         if time == SignedTime::Omitted
             && let Some(timestamp) = &mut fill.timestamp
         {
-            // Leading zeros stay, because they may have been moved from the end of the token.
+            // Keep the time's leading zeros, because an attacker may have moved them there from the
+            // end of the token, which does not change the time's value.
             let zeros = timestamp.iter().take_while(|byte| **byte == b'0').count();
             *timestamp = Cow::Owned(vec![b'0'; zeros]);
         }

@@ -9,9 +9,9 @@ use subtle::ConstantTimeEq as _;
 /// rotation. The rest is ignored, so that a long header cannot cause much work.
 const MAX_CANDIDATES: usize = 20;
 
-/// The placeholder for the name of the key, which a provider may put before each signature.
+/// The placeholder for the key id, which a provider may put before each signature.
 const KEY_ID: &str = "{key_id}";
-/// The key's name in a signature that the relay makes on its own.
+/// The key id that the relay writes if it doesn't know the provider's id for the key.
 const OWN_KEY_ID: &str = "hooks";
 
 /// The layout of a signature header, such as `t={timestamp},v1={sig}`.
@@ -25,10 +25,10 @@ pub(crate) struct Format {
     is_single: bool,
     /// Whether the whole format is repeated for each signature, with spaces between.
     is_repeated: bool,
-    /// What an entry with the timestamp begins with, such as `t=`. If that is empty, the timestamp
-    /// is the first entry.
+    /// The prefix of the timestamp's entry, such as `t=`. If the prefix is empty, the timestamp is
+    /// the first entry. `None` if the header has no timestamp.
     time: Option<String>,
-    /// The character between the name of a key and its signature, if entries have such names.
+    /// The character between a key id and its signature, if the format has key ids.
     after_key_id: Option<char>,
     /// The fixed texts around a signature, which may be empty.
     before: String,
@@ -41,12 +41,12 @@ pub(crate) struct Format {
 pub(crate) struct OfferedSignatures {
     pub(crate) candidates: Vec<Vec<u8>>,
     pub(crate) time: Option<Vec<u8>>,
-    /// For each candidate, the name of its key. Empty if it has none.
+    /// The key id of each candidate, or an empty string if it has none.
     key_ids: Vec<String>,
 }
 
 impl OfferedSignatures {
-    /// The name of the key that the request gives with this signature.
+    /// The key id that the request gives for this signature.
     pub(crate) fn key_id_of(&self, signature: &[u8]) -> Option<&str> {
         let mut candidates = self.candidates.iter();
         let at = candidates.position(|candidate| candidate.ct_eq(signature).into())?;
@@ -149,12 +149,12 @@ impl Format {
         self.split.is_some()
     }
 
-    /// Builds the header's value. It has only the first signature, unless several fit.
+    /// Builds the header's value. Uses only the first signature, unless the format allows several.
     pub(crate) fn write(&self, time: &str, signatures: &[Vec<u8>]) -> String {
         self.write_with_key_ids(time, signatures, |_| None)
     }
 
-    /// As [`Self::write`]. `key_id_of` gives the name of a signature's key, if it is known.
+    /// As [`Self::write`]. `key_id_of` returns a signature's key id, if that is known.
     pub(crate) fn write_with_key_ids<'k>(
         &self,
         time: &str,
@@ -184,7 +184,7 @@ impl Format {
         repetitions.join(" ")
     }
 
-    /// Joins the entry of the timestamp and those of signatures.
+    /// Joins the timestamp's entry and the signatures' entries.
     fn join(&self, time: &str, signatures: &[String]) -> String {
         let mut entries = Vec::from_iter(self.time.iter().map(|name| format!("{name}{time}")));
         entries.extend_from_slice(signatures);
@@ -196,9 +196,9 @@ impl Format {
         entries.join(&separator)
     }
 
-    /// Reads one value of a signature selector. Skips entries of other versions and those that
-    /// cannot be decoded. A second timestamp is an error, unless the format is repeated. Then only
-    /// the first counts.
+    /// Parses one header value, and adds its signatures and timestamp to `offered`. Skips entries
+    /// of other signature versions, and entries that cannot be decoded. A second timestamp is an
+    /// error, except in a repeated format, where the first timestamp is used.
     pub(crate) fn read(
         &self,
         value: &[u8],
@@ -243,7 +243,7 @@ impl Format {
         }
     }
 
-    /// The name of the key and the signature in one entry. `None` if the entry has another format.
+    /// The key id and the signature in one entry. `None` if the entry has another format.
     fn decode_signature<'e>(&self, entry: &'e [u8]) -> Option<(&'e [u8], Vec<u8>)> {
         let text = entry
             .strip_prefix(self.before.as_bytes())?

@@ -73,10 +73,10 @@ impl Template {
         !self.covers_body() && !self.fields().any(Selector::in_body)
     }
 
-    /// Whether a signature is of no use for any other body.
+    /// Whether a signature is valid for only one body.
     ///
-    /// A plain hash needs the secret after the body. Otherwise anybody can append to the body
-    /// (length extension).
+    /// With a plain hash, the secret must come after the body. Otherwise anybody can append to the
+    /// body and compute a matching signature (a length extension attack).
     pub(crate) fn binds_body(&self) -> bool {
         if !self.covers_body() {
             return false;

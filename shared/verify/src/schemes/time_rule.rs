@@ -12,10 +12,10 @@ use time::Duration;
 /// The default limit on a request's age, as in the libraries of Stripe and Standard Webhooks.
 const DEFAULT_MAX_AGE: Duration = Duration::seconds(300);
 
-/// The limit above which users are warned, because requests can be replayed for that long.
+/// A `max_age` above this causes a warning, because requests can be replayed for that long.
 const LONG_AGE: Duration = Duration::hours(24);
-/// The same for a scheme that is made for late retries. Ingest detects duplicates for this long
-/// (ADR 35). Apple and Customer.io retry for a week.
+/// As [`LONG_AGE`], for a scheme that accepts late retries. Apple and Customer.io retry for a week,
+/// and ingest detects duplicates for as long as it accepts retries (ADR 35).
 const LONG_AGE_OF_LATE_RETRIES: Duration = Duration::days(8);
 
 /// The largest limit that a table may set: about 300 years.
@@ -148,10 +148,11 @@ pub(crate) fn read(fields: &Fields<'_>, settings: &VerifierSettings) -> TimeRule
     }
 }
 
-/// Narrows the limits of a one-time token, so that it expires before its event is deleted. Ingest
-/// finds used tokens among the events, and would accept a forgotten one with any body.
+/// Tightens the time limits of a scheme with one-time tokens, so that a token expires before
+/// retention deletes its event. Ingest recognizes a used token by its stored event, so after the
+/// deletion it would accept the token again, with any body.
 ///
-/// A limit that the operator has removed stays removed.
+/// A limit that the operator has turned off stays off.
 pub(super) fn fit_into_retention(
     limits: &mut TimeLimits,
     settings: &VerifierSettings,
@@ -162,15 +163,15 @@ pub(super) fn fit_into_retention(
     };
     let retention = Duration::try_from(retention).unwrap_or(Duration::MAX);
 
-    // After its time has been checked, a request can still wait for the database. A quarter of the
-    // shortest retention is more than the default `commit_deadline`.
+    // Leave a margin, because a request can still wait for the database after its time was checked.
+    // Even with the shortest retention, a quarter is more than the default `commit_deadline`.
     let margin = DEFAULT_MAX_AGE.min(retention / 4_i32);
     let max_validity = retention - margin;
     if limits.validity().is_some_and(|time| time <= max_validity) {
         return;
     }
 
-    // A token that is signed ahead of this clock stays valid for that much longer.
+    // Limit `max_future` too, because a token with a time in the future stays valid for longer.
     limits.max_future = limits.max_future.map(|limit| limit.min(margin));
 
     let max_age = max_validity - margin;

@@ -31,8 +31,8 @@ impl TimeUnit {
         ("http_date", Self::HttpDate),
     ];
 
-    /// Reads a time as the duration since 1970. Providers sign plain numbers, so it may be outside
-    /// the range of `OffsetDateTime`. Returns `None` if the text is not a time in this unit.
+    /// Reads a time as a duration since 1970, because a signed number may be outside the range of
+    /// `OffsetDateTime`. Returns `None` if the text is not a time in this unit.
     pub(crate) fn read(self, text: &[u8]) -> Option<Duration> {
         let text = std::str::from_utf8(text).ok()?;
         let time = match self {
@@ -94,8 +94,8 @@ pub(crate) struct TimeLimits {
 pub(crate) const MAX_VALIDITY: Duration = Duration::days(366);
 
 impl TimeLimits {
-    /// For how long one signature passes these limits. `None` if that is longer than
-    /// [`MAX_VALIDITY`].
+    /// For how long one signature passes these limits, which is `max_future` plus `max_age`. `None`
+    /// if that is unlimited or longer than [`MAX_VALIDITY`].
     pub(crate) fn validity(&self) -> Option<Duration> {
         self.max_age?
             .checked_add(self.max_future?)
@@ -125,7 +125,7 @@ impl TimeLimits {
     }
 }
 
-/// The duration from which only seconds are shown. Such a value is not a real delay.
+/// Durations of this length or more are shown only in seconds, because they are not real delays.
 const CENTURY: Duration = Duration::days(36_525);
 
 /// A duration in seconds and, if it is long, also in hours or days.

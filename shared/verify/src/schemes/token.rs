@@ -61,9 +61,9 @@ enum TokenStatus {
 }
 
 impl Token {
-    /// Compares the tokens in the first place where the request has any.
+    /// Compares the secrets with the token at the first location in `from` that has a value.
     ///
-    /// In a list, every item must have the right token.
+    /// If the location is a JSON list, every item must have the right token.
     fn status(&self, view: &RequestView<'_>) -> Result<TokenStatus, Rejection> {
         for from in &self.from {
             let status = self.status_at(from, view)?;
@@ -102,7 +102,7 @@ impl Token {
         Ok(TokenStatus::Right)
     }
 
-    /// Whether a value has the prefix and then one of the secrets. Compares those in constant time.
+    /// Whether a value is the prefix followed by a secret. Compares secrets in constant time.
     fn matches(&self, from: &Selector, value: &[u8]) -> bool {
         let Some(token) = self.strip_prefix(from, value) else {
             return false;
@@ -118,7 +118,7 @@ impl Token {
         }
     }
 
-    /// The text before a token in this place. Only a header has one.
+    /// The prefix that a token has at this location. Only tokens in headers have a prefix.
     fn prefix_at(&self, from: &Selector) -> Option<&str> {
         match from {
             Selector::Header(_) => self.prefix.as_deref(),

@@ -1,4 +1,4 @@
-//! Users, invites, tokens, and the pairing of a command line.
+//! Users, invites, tokens, and the pairing by which `hooksctl login` gets a token.
 
 mod pairing;
 mod tokens;

@@ -1,4 +1,5 @@
-//! Pairing a command line with an account.
+//! Pairing, by which `hooksctl login` gets a token. The command shows a code and polls until a user
+//! has approved that code in a browser.
 
 use hooks_core::text_enum;
 use serde::{Deserialize, Serialize};

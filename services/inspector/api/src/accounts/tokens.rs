@@ -9,7 +9,8 @@ use std::str::FromStr;
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-/// The maximum number of scopes of a token, and of sources of a user. Every request compares them.
+/// The maximum number of scopes of a token, and of sources of a user. They are limited because
+/// every request is checked against them.
 const MAX_SCOPES: usize = 200;
 /// The maximum length of a scope, which fits the name of any source.
 const MAX_SCOPE_BYTES: usize = 64;
@@ -45,10 +46,11 @@ pub struct Token {
 }
 
 impl Token {
-    /// The scopes for which to warn if their source has its credential in the body.
+    /// The scopes that need a warning if they name a source whose credential is in the event body.
     ///
-    /// Whoever reads such a source can also send events to it. That does not matter for a publish
-    /// token, which reads nothing, or for an administrator's token, which may do everything.
+    /// Anyone who can read such a source sees the credential, and can use it to send events. No
+    /// warning is needed for a publish token, which can't read, or for an administrator's token,
+    /// which may do everything anyway.
     pub fn sources_to_warn_of(&self) -> &[String] {
         if self.kind == TokenKind::Publish || self.has_scope("admin") {
             &[]
@@ -57,7 +59,7 @@ impl Token {
         }
     }
 
-    /// Whether the token lists this scope itself.
+    /// Whether the token lists this scope. Rights that other scopes imply don't count.
     pub fn has_scope(&self, scope: &str) -> bool {
         self.scopes.iter().any(|known| known == scope)
     }
@@ -146,8 +148,8 @@ pub struct NewToken {
 }
 
 impl NewToken {
-    /// The request with its name trimmed and its scopes cleaned. Whoever creates a token calls this
-    /// first.
+    /// Validates the request, and returns it with the name trimmed and the scopes cleaned up. Call
+    /// this before creating a token.
     ///
     /// # Errors
     /// If the name or a scope is invalid, there is no scope, or the lifetime is below a second.
@@ -194,8 +196,8 @@ impl NewToken {
 /// Splits comma-separated lists, trims names and removes duplicates.
 ///
 /// # Errors
-/// If a scope cannot be the name of a source, or there are more than 200. The caller adds the
-/// field.
+/// If a scope is not a valid source name, or there are more than 200 scopes. The error names no
+/// field, so the caller must add the field's name.
 pub fn clean_scopes(lists: &[String]) -> Result<Vec<String>, FieldError> {
     let names = lists
         .iter()
@@ -244,7 +246,7 @@ pub struct CreatedToken {
     pub credential_in_body: Vec<String>,
 }
 
-/// The warning for the sources in a `credential_in_body`. None if there are none.
+/// The warning to show for the `credential_in_body` list of a response. None if the list is empty.
 pub fn credential_in_body_warning(sources: &[String]) -> Option<String> {
     if sources.is_empty() {
         return None;

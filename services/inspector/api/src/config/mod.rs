@@ -26,16 +26,16 @@ pub struct InspectorSettings {
     pub subscribe_url: Option<String>,
     /// How long a browser stays signed in, at least a minute.
     pub session_ttl: Duration,
-    /// Whether cookies are `Secure`. None is `auto`, the default: they are if the page was
-    /// requested over HTTPS. With `true` and plain HTTP, nobody can sign in.
+    /// Whether cookies are `Secure`. None stands for `auto`, the default, which makes them `Secure`
+    /// if the page was requested over HTTPS. With `true` and plain HTTP, nobody can sign in.
     pub secure_cookies: Option<bool>,
     /// How long the audit log is kept.
     pub audit_retention: Retention,
-    /// The connections that one process opens at most.
+    /// The maximum number of database connections that one process opens.
     pub max_connections: u32,
     /// Single sign-on, if it is configured.
     pub oidc: Option<OidcSettings>,
-    /// The URL to request after each evaluation of problems. None in all programs but the inspector.
+    /// The URL to request after each evaluation of problems. Always None outside the inspector.
     pub heartbeat_url: Option<Secret>,
 }
 
@@ -45,14 +45,15 @@ impl InspectorSettings {
         self.oidc.as_ref().is_some_and(|oidc| oidc.required)
     }
 
-    /// Reads the section. The table collects the errors.
+    /// Reads the section. Errors are collected in `table` instead of being returned.
     pub fn read(table: Table<'_>, service: Service) -> Self {
         let mut oidc = None;
         if table.raw("oidc").is_some() {
             oidc = Some(OidcSettings::read(table.table("oidc"), service));
         }
 
-        // The other programs need not have the variable that holds it.
+        // Only the inspector reads the URL, because other programs may lack the environment
+        // variable that holds it.
         let mut heartbeat_url = None;
         if table.raw("heartbeat_url").is_some() && service == Service::Inspector {
             heartbeat_url = table.parsed("heartbeat_url", parse_heartbeat_url).flatten();
@@ -88,7 +89,8 @@ fn parse_secure_cookies(text: &str) -> Result<Option<bool>, FieldError> {
     }
 }
 
-/// Checks the URL for the heartbeat. An empty text, as from an optional variable, means none.
+/// Parses the heartbeat URL. An empty text, which an unset optional variable produces, means that
+/// there is no heartbeat.
 ///
 /// # Errors
 /// If it is not an HTTP URL. The error does not repeat the text, which is a secret.

@@ -14,17 +14,17 @@ const DAY: Duration = Duration::from_secs(86_400);
 /// The validated section `inspector.oidc` of hooks.yaml.
 #[derive(Debug, Clone)]
 pub struct OidcSettings {
-    /// The provider's URL. It stays as written, because issuers are compared as text.
+    /// The identity provider's URL. It is not normalised, because issuers are compared as text.
     pub issuer: String,
     /// The id under which the inspector is registered at the provider.
     pub client_id: String,
-    /// The client's secret. It is empty in all programs but the inspector.
+    /// The client's secret. Always empty outside the inspector.
     pub client_secret: Secret,
     /// Where the provider sends the browser back to.
     pub redirect_url: String,
-    /// Whether only users who are connected to `issuer` have access.
+    /// Whether access is limited to users whose accounts are connected to `issuer`.
     pub required: bool,
-    /// How long a sign-in at the provider counts.
+    /// How long a user keeps access after signing in at the provider, before having to do so again.
     pub recheck_after: Duration,
 }
 
@@ -73,7 +73,7 @@ impl OidcSettings {
         self.redirect_url.strip_suffix(CALLBACK).unwrap_or_default()
     }
 
-    /// What pages call the provider: its host name.
+    /// The provider's name as pages show it, which is its host name.
     pub fn provider_name(&self) -> String {
         Url::parse(&self.issuer)
             .ok()

@@ -1,4 +1,4 @@
-//! Requests that name only some settings of a subscription.
+//! Request bodies that create or change a subscription, and that may leave out settings.
 
 use hooks_push_api::alerts::AlertFormat;
 use hooks_push_api::encrypted::{BasicAuth, Headers, OAuth2, Tls};
@@ -7,8 +7,8 @@ use hooks_push_api::{Debounce, OnFailure, OrderingKey, SigningScheme, Timeout};
 use serde::Serialize;
 use serde_json::Value;
 
-/// Defines [`SettingsChange`] with the names of [`SubscriptionSettings`]. It does not compile if
-/// the two differ.
+/// Defines [`SettingsChange`] with the same fields as [`SubscriptionSettings`]. Compilation fails
+/// if the two lists of fields differ.
 macro_rules! settings_change {
     ($($name:ident: $type:ty,)+) => {
         /// The body of `PATCH /api/subscriptions/{id}`. Each field is the new value of the
@@ -42,7 +42,7 @@ macro_rules! settings_change {
                 Self { $($name: ($name != old.$name).then_some($name)),+ }
             }
 
-            /// The names of the settings that it changes, as in JSON.
+            /// The JSON names of the settings that this request changes.
             pub fn names(&self) -> Vec<&'static str> {
                 let names = [$(self.$name.is_some().then_some(stringify!($name))),+];
                 names.into_iter().flatten().map(|name| name.trim_start_matches("r#")).collect()

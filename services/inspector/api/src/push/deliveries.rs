@@ -48,7 +48,7 @@ impl StateFilter {
         Self::Failures,
     ];
 
-    /// The states of the deliveries that it selects.
+    /// The states of the deliveries that this filter selects.
     pub fn states(self) -> &'static [DeliveryState] {
         use DeliveryState::{Cancelled, Delivered, Failed, Pending, Processing};
 
@@ -63,8 +63,8 @@ impl StateFilter {
         }
     }
 
-    /// Whether it selects only the open deliveries that follow a failed attempt, or only the
-    /// others. `None` selects both.
+    /// How the filter treats deliveries that are pending or being sent. `Some(true)` selects only
+    /// those that have failed before, `Some(false)` only the others, and `None` both.
     pub fn retrying(self) -> Option<bool> {
         match self {
             Self::Waiting => Some(false),
@@ -172,17 +172,18 @@ pub struct Delivery {
 }
 
 impl Delivery {
-    /// How many entries its history has: its attempts, and the failures that sent no request.
+    /// The number of entries in the delivery's history: its attempts plus its unsent failures.
     pub fn history_length(&self) -> i32 {
         self.attempts + self.unsent_total
     }
 
-    /// Whether the event has arrived, and no replay of it is pending or has failed.
+    /// Whether the receiver has accepted the event, and no replay of it is pending or has failed.
     pub fn is_delivered(&self) -> bool {
         self.state == DeliveryState::Delivered || self.delivered_before_cancel
     }
 
-    /// What to know before it is sent again, if it has ended.
+    /// The warning to show before a finished delivery with `debounce` is sent again, because its
+    /// event could then arrive after a newer one. None for all other deliveries.
     pub fn resend_warning(&self) -> Option<&'static str> {
         let can_be_resent = self.state.is_final() && self.failure != Some(FailureReason::Expired);
         if !self.is_debounced || !can_be_resent {
@@ -191,13 +192,14 @@ impl Delivery {
         Some(Debounce::RESEND_WARNING)
     }
 
-    /// The event that has replaced it, such as `cms/57`.
+    /// The newer event that has replaced this delivery's event, such as `cms/57`.
     pub fn replacement(&self) -> Option<String> {
         let sequence = self.replaced_by?;
         Some(format!("{}/{sequence}", self.source))
     }
 
-    /// The word for its state. After a manual retry or a replay, it is waiting again.
+    /// The word that users see for the delivery's state. After a manual retry or a replay, the
+    /// delivery counts as waiting again.
     pub fn state_word(&self) -> StateWord {
         let was_tried = self.cycle_attempts > 0 || self.last_outcome == Some(LastOutcome::NotSent);
         match self.state {
@@ -293,7 +295,7 @@ pub struct DeliveryDetail {
 }
 
 impl DeliveryDetail {
-    /// Merges both histories into one list, oldest first, with the number of each entry.
+    /// Merges the attempts and the unsent failures into one numbered list, oldest first.
     pub fn history(&self) -> Vec<(i32, HistoryEntry<'_>)> {
         let mut history = Vec::new();
         for attempt in &self.attempt_history {
@@ -307,10 +309,10 @@ impl DeliveryDetail {
         history
     }
 
-    /// The position of an attempt in the history. Attempts get the numbers that unsent failures
-    /// leave free.
+    /// The number of an attempt in the merged history. Unsent failures already have their numbers,
+    /// so attempts get the numbers that remain.
     fn position(&self, attempt: &Attempt) -> i32 {
-        // The history has only the newest unsent failures.
+        // Only the newest unsent failures are stored, but the older ones have used up numbers too.
         let forgotten_count = self.delivery.unsent_total - self.unsent_history.len() as i32;
 
         let mut number = attempt.number + forgotten_count;
@@ -480,7 +482,8 @@ pub struct BulkRetryResult {
 }
 
 impl BulkRetryResult {
-    /// What pages and the command line say if open requests may be why nothing can be retried.
+    /// The note that pages and commands show if nothing was retried and requests are in flight,
+    /// which may be the reason.
     pub fn in_flight_note(&self) -> Option<String> {
         if self.in_flight == 0 {
             return None;
@@ -493,7 +496,8 @@ impl BulkRetryResult {
         ))
     }
 
-    /// What pages and the command line say about deliveries that a filter would not create today.
+    /// The warning that pages and commands show if the retry includes events that the
+    /// subscription's current filter excludes.
     pub fn filter_warning(&self) -> Option<String> {
         let count = match (self.excluded, self.unchecked) {
             (0, 0) => return None,

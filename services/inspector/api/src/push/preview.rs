@@ -5,7 +5,7 @@ use hooks_core::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-/// The most events that a preview checks. It reads the body of each.
+/// The maximum number of events that a preview checks, because it has to read each event's body.
 const MAX_EVENTS: i64 = 1_000;
 
 /// The parameters of `GET /api/sources/{source}/filter`.

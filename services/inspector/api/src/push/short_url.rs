@@ -3,7 +3,8 @@
 use hooks_core::service::dev::{COMPOSE_HOST, in_compose};
 use std::borrow::Cow;
 
-/// Completes `3000`, `:3000/webhooks` and `localhost:3000/webhooks` to URLs. Other text is unchanged.
+/// Expands `3000`, `:3000/webhooks` and `localhost:3000/webhooks` to full URLs. Any other text is
+/// returned unchanged.
 pub fn complete_url(text: &str) -> Cow<'_, str> {
     let local = text.strip_prefix(':').unwrap_or(text);
     let authority = local.split(['/', '?']).next().unwrap_or_default();

@@ -13,11 +13,11 @@ use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-/// Failed deliveries, and those ahead of a delivery, are counted up to this number. One more means
-/// "more than that".
+/// The limit up to which failed deliveries, and the deliveries queued ahead of another, are
+/// counted. A count of 1,001 means "more than 1,000".
 pub const MAX_COUNTED: i64 = 1_000;
-/// How many events in a row a filter must exclude before the status mentions it. Most filters
-/// exclude a few.
+/// How many events in a row a filter must exclude before the status mentions it. It is normal for a
+/// filter to exclude a few.
 pub const MIN_UNMATCHED: i64 = 10;
 
 /// The parameters of `GET /api/subscriptions`.
@@ -108,8 +108,8 @@ impl Subscription {
         self.lag.events
     }
 
-    /// The format of its alerts. Unlike [`SubscriptionSettings::alert_format`], it does not need
-    /// the script itself.
+    /// The format of the subscription's alerts. Unlike [`SubscriptionSettings::alert_format`], this
+    /// also works if the subscription's script has not been decrypted.
     pub fn alert_format(&self) -> Option<AlertFormat> {
         let has_script = self.encrypted_names.contains(&EncryptedSetting::Transform);
         if has_script {
@@ -162,8 +162,8 @@ pub struct SubscriptionWithSecret {
     pub secret_advice: Option<String>,
 }
 
-/// What to do about a receiver that redirects. Counting the redirect as a success would drop every
-/// event, if it leads to a sign-in page.
+/// What to do about a receiver that redirects. A redirect must not count as a success, because
+/// every event would be lost if it leads to a sign-in page.
 pub const REDIRECT_ADVICE: &str = "Redirects are not followed. If this one leads to a sign-in page, \
     exempt the webhook's path from signing in. If it leads to HTTPS although the receiver has no \
     TLS, keep the URL and add `--header 'X-Forwarded-Proto: https'`. Otherwise change the URL to the \
@@ -279,7 +279,8 @@ pub struct TestResult {
 }
 
 impl SubscriptionTest {
-    /// Explains a status with which handlers reject, or fail on, a body that they do not expect.
+    /// A note for a failed test whose status suggests that the handler didn't expect the test's
+    /// body.
     pub fn body_note(&self) -> Option<&'static str> {
         if self.outcome == Some(Outcome::Succeeded)
             || !matches!(self.status, Some(400 | 406 | 409 | 415 | 422 | 500))
@@ -302,8 +303,8 @@ pub fn is_disabled_as_gone(state_by: Option<&str>, state_reason: Option<&str>) -
     state_by == Some(DISABLED_BY_WORKER) && state_reason == Some("gone")
 }
 
-/// Puts a subscription's `state_reason` into words. Workers store two codes. An operator's reason
-/// stays as it is.
+/// Puts a subscription's `state_reason` into words. Workers store the codes `gone` and `failing`,
+/// which become phrases. A reason that an operator wrote is returned unchanged.
 pub fn describe_state_reason<'a>(state_by: Option<&str>, state_reason: &'a str) -> &'a str {
     match (state_by, state_reason) {
         (Some(DISABLED_BY_WORKER), "gone") => "the receiver responded with 410 Gone",

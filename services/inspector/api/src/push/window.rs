@@ -1,14 +1,15 @@
-//! The window of a subscription in words, for pages and the command line.
+//! Describes a subscription's window, its current limit on concurrent requests, for pages and the
+//! command line.
 
 use hooks_push_api::WindowReason;
 
-/// Describes a window in use: `Sending 4 at a time, because the receiver responds with 429`.
+/// Describes the window of a subscription that is sending now:
+/// `Sending 4 at a time, because the receiver responds with 429`.
 pub fn sending(size: i64, reason: Option<WindowReason>) -> String {
     format!("Sending {size} at a time{}", because(reason))
 }
 
-/// Describes the window of a subscription that may be sending nothing now:
-/// `4 at a time, because …`.
+/// Describes the window without claiming that anything is being sent: `4 at a time, because …`.
 pub fn describe(size: i64, reason: Option<WindowReason>) -> String {
     format!("{size} at a time{}", because(reason))
 }

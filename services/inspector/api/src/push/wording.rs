@@ -1,4 +1,5 @@
-//! The words in which people read the states of deliveries. The glossary maps them to the API.
+//! The words that users see for the states of deliveries. The glossary maps these words to the
+//! states of the API.
 
 use super::MAX_COUNTED;
 use crate::quantity::grouped;
@@ -6,20 +7,21 @@ use hooks_core::event::delivery::DeliveryState;
 use hooks_push_api::Lag;
 use std::fmt;
 
-/// A state of deliveries, or a group of states. It displays as it follows a number: `5 given up`.
+/// A state of deliveries, or a group of states. `Display` writes the form that follows a number, as
+/// in `5 given up`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StateWord {
     /// Not tried since it was queued.
     Waiting,
     /// An attempt has failed, and another will follow.
     Retrying,
-    /// A request is open. Counts include it under waiting or retrying.
+    /// A request is in flight. Counts include such a delivery under waiting or retrying.
     Sending,
     /// No attempt will follow.
     GivenUp,
     /// The receiver has accepted it.
     Delivered,
-    /// It was withdrawn.
+    /// It was cancelled, and won't be sent.
     Cancelled,
     /// Waiting or retrying.
     Backlog,
@@ -75,7 +77,7 @@ impl fmt::Display for StateWord {
     }
 }
 
-/// A count that stops above [`MAX_COUNTED`]: `53`, or `1,000+`.
+/// Formats a count that is capped at [`MAX_COUNTED`]: `53`, or `1,000+`.
 pub fn capped_count(count: i64) -> String {
     if count > MAX_COUNTED {
         return format!("{}+", grouped(MAX_COUNTED));

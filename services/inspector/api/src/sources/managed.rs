@@ -1,5 +1,5 @@
-//! Requests that create and change managed sources. The database stores these sources, so they need
-//! no reload.
+//! Requests that create and change *managed* sources. These are stored in the database instead of
+//! hooks.yaml, so changing them needs no reload of that file.
 
 use super::Source;
 use hooks_core::FieldError;
@@ -93,7 +93,7 @@ source_settings! {
 }
 
 impl SourceSettings {
-    /// The members as JSON. Null restores a default.
+    /// The settings as the members of a JSON object, in which null restores a default.
     pub fn to_members(&self) -> Map<String, Value> {
         match serde_json::to_value(self) {
             Ok(Value::Object(members)) => members,
@@ -172,7 +172,8 @@ impl SourceChange {
     pub fn parse(mut members: Map<String, Value>) -> Result<Self, FieldError> {
         check_names(&members, &["secret"], SourceSettings::NAMES)?;
 
-        // Without `recover`, a secret stays among the members, so that it is rejected below.
+        // `secret` is allowed only together with `recover`. Otherwise it is left in `members`, so
+        // that `SourceSettings::parse` rejects it.
         let secret = if members.contains_key("recover") {
             optional(&mut members, "secret")?
         } else {
@@ -238,7 +239,7 @@ pub struct ChangedSource {
     pub warnings: Vec<String>,
 }
 
-/// Reads a member that exists, so that null becomes `Some(None)` and differs from a missing member.
+/// Deserialises null as `Some(None)`, so that it differs from a missing member, which is `None`.
 fn nullable_member<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     reader: D,
 ) -> Result<Option<Option<T>>, D::Error> {

@@ -31,7 +31,7 @@ pub struct Actor {
     pub session_id: Option<Uuid>,
     /// The client's IP address.
     pub address: Option<IpAddr>,
-    /// Finds the request in the server's log.
+    /// Identifies the request in the server's log.
     pub request_id: Option<String>,
 }
 

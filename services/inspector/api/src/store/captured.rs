@@ -1,5 +1,6 @@
-//! Some providers send their signing secret in a handshake. This module lets operators accept
-//! another one, with `hooksctl sources set-secret --from-provider` or in the inspector.
+//! Some providers send their signing secret in a handshake, where ingest *captures* it. This module
+//! lets operators allow a new secret to be captured, either with
+//! `hooksctl sources set-secret --from-provider` or in the inspector.
 
 use crate::audit::AuditAction;
 use crate::store::audit::{Actor, AuditEntry, record};
@@ -13,8 +14,8 @@ hooks_core::statements! {
     ACCEPT_SECRET = include_str!("captured/accept_secret.sql");
 }
 
-/// Allows the next handshake of a source to set or replace its secret, and returns until when.
-/// Returns None if the source does not get its secret in a handshake.
+/// Allows the next handshake of a source to set or replace its secret, and returns when that
+/// permission expires. Returns None if the source does not get its secret in a handshake.
 ///
 /// # Errors
 /// If the transaction fails. Then neither the secret nor the audit log has changed.

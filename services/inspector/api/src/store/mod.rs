@@ -1,4 +1,5 @@
-//! The actions that hooksctl also does in the database itself, when it has no inspector.
+//! Database actions that the inspector shares with hooksctl, which performs them itself when it is
+//! not using an inspector.
 
 pub mod audit;
 pub mod captured;

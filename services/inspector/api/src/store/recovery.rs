@@ -1,5 +1,5 @@
-//! Asks ingest to recover a source's missed events, and reads the result. Only ingest has the
-//! provider's key, so both pass through the table `recoveries`.
+//! Asks ingest to fetch a source's missed events from the provider, and reads the result. Only
+//! ingest has the provider's API key, so request and result pass through the table `recoveries`.
 
 use crate::audit::AuditAction;
 use crate::store::audit::{self, Actor, AuditEntry};
@@ -30,8 +30,8 @@ hooks_core::statements! {
          where source = $source";
 }
 
-/// Requests a run, in place of one that has not started. Returns None if ingest does not recover
-/// this source.
+/// Requests a recovery run, replacing any earlier request that has not started. Returns None if
+/// ingest does not recover this source.
 ///
 /// # Errors
 /// If a statement fails.
@@ -63,7 +63,7 @@ pub async fn request(
     .await
 }
 
-/// Reads the last runs of a source.
+/// Reads the results of a source's latest recovery runs, and any run that has been requested.
 ///
 /// # Errors
 /// If the statement fails.

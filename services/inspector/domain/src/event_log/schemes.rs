@@ -1,5 +1,7 @@
-//! How each source verifies requests, without its secrets, and which parts of its requests are
-//! credentials. Credentials are masked wherever users see them.
+//! Describes how each source verifies requests (its *scheme*), and where its requests have
+//! credentials (its *locations*), so that these can be masked wherever users see them.
+//!
+//! The inspector doesn't load the sources' secrets, so it compiles verifiers with placeholders.
 
 use hooks_core::config::Source;
 use hooks_core::event::Event;
@@ -11,14 +13,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// A placeholder that is valid hex, Base64 and text, so that every scheme compiles. It never
-/// verifies anything.
+/// A placeholder secret that is valid as hex, Base64 and text, so that it fits any encoding. It is
+/// never used to verify a request.
 const NO_SECRET: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
-/// The stand-ins for a secret. Every scheme accepts at least one of them.
+/// The placeholders for a secret. Every scheme accepts at least one of them.
 ///
-/// Some schemes need a public key. They get the base point of Ed25519, in hex or in Base64, or that
-/// of P-256.
+/// Some schemes need a valid public key, so the list has the base point of Ed25519 (in hex and in
+/// Base64) and the base point of P-256.
 const PLACEHOLDERS: [&str; 4] = [
     NO_SECRET,
     "5866666666666666666666666666666666666666666666666666666666666666",
@@ -46,7 +48,7 @@ pub struct Scheme {
     pub signature_lifetime: Option<Duration>,
     /// Whether a managed source still waits for its secret.
     pub needs_secret: bool,
-    /// Where the current settings have their credentials.
+    /// Where requests have their credentials, according to the source's current settings.
     pub locations: Locations,
 }
 
@@ -60,15 +62,16 @@ impl Scheme {
 /// How long the locations from the database are used before they are read again.
 const LOCATIONS_MAX_AGE: Duration = Duration::from_secs(5);
 
-/// The schemes of the sources in one snapshot, and where every source has ever had its credentials.
+/// The schemes of the sources in one snapshot, and all locations where each source has ever had
+/// credentials. Former locations matter because older events still have credentials there.
 #[derive(Debug, Default)]
 pub struct Schemes {
     /// The schemes by the name of their source.
     compiled: BTreeMap<String, CompiledScheme>,
     /// The locations of all sources in hooks.yaml.
     in_file: Locations,
-    /// Shared with later versions, so that a stream that was opened earlier masks the credentials
-    /// of new sources.
+    /// Shared with the `Schemes` that [`Self::updated`] returns, so that a stream which still holds
+    /// this older value also masks the credentials of sources that were added since.
     history: Arc<RwLock<LocationHistory>>,
 }
 
@@ -144,7 +147,8 @@ impl Schemes {
             .map(|compiled| compiled.scheme.as_ref())
     }
 
-    /// Whether it is time for [`Self::add_locations`].
+    /// Whether the locations should be read from the database and passed to
+    /// [`Self::add_locations`], because they are missing or too old.
     pub fn needs_locations(&self) -> bool {
         self.history
             .read()
@@ -162,8 +166,8 @@ impl Schemes {
         }
     }
 
-    /// Reads a source's locations. If none are known, those of every source in hooks.yaml count,
-    /// because it may have been renamed there.
+    /// Calls `read` with a source's locations. An unknown source may have been renamed in
+    /// hooks.yaml, so it gets the locations of all sources in that file.
     fn with_locations<T>(&self, source: &str, read: impl FnOnce(&Locations) -> T) -> T {
         let history = self.history.read();
         read(history.locations.get(source).unwrap_or(&self.in_file))
@@ -174,12 +178,12 @@ impl Schemes {
         self.with_locations(source, |locations| locations.hides_header(name.as_bytes()))
     }
 
-    /// Returns every place where a source has or had its credentials.
+    /// Returns every location where a source has or had its credentials.
     pub fn locations(&self, source: &str) -> Locations {
         self.with_locations(source, Locations::clone)
     }
 
-    /// Returns the headers of an event, without credentials and their copies.
+    /// Returns the headers of an event, with credentials masked wherever their values appear.
     pub fn shown_headers(
         &self,
         source: &str,
@@ -197,8 +201,8 @@ impl Schemes {
             .collect()
     }
 
-    /// Masks the source's credential in the body of an event that a page shows. Returns whether
-    /// there was one.
+    /// Masks the source's credential in the body of an event that a page shows. Returns whether the
+    /// body had a credential.
     pub fn mask_body(&self, event: &mut Event) -> bool {
         let locations = self.locations(&event.source);
         let Some(masked_body) = locations.masked_body(&event.headers, &event.body) else {

@@ -1,4 +1,5 @@
-//! Queues one batch of a replay for a subscription (ADR 48).
+//! Queues one batch of a replay for a *recipient*, which is a subscription that the events are
+//! replayed to (ADR 48).
 
 use super::error::OperatorError;
 use super::recipients::Recipient;
@@ -24,7 +25,7 @@ use std::collections::HashMap;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-/// An event to which a subscription's filter and ordering key were applied.
+/// An event that may be replayed, with the results of one subscription's filter and ordering key.
 #[derive(Debug, Clone, Copy)]
 pub struct Candidate {
     /// Number of the event within its source.
@@ -37,17 +38,17 @@ pub struct Candidate {
     pub key_hash: Option<Uuid>,
 }
 
-/// Whether a subscription gets an event even without a replay.
+/// What decides whether a subscription will get an event even without a replay.
 #[derive(FromRow)]
 struct EventStatus {
     sequence: i64,
-    /// Whether the subscription has yet to reach the event.
+    /// Whether the event is after the subscription's cursor.
     is_ahead: bool,
     /// Whether its delivery is pending or being sent.
     is_open: bool,
 }
 
-/// The last event that a subscription has reached.
+/// A subscription's id and its cursor, the last sequence that it has reached.
 #[derive(FromRow)]
 struct Position {
     id: String,
@@ -57,7 +58,7 @@ struct Position {
 /// Reads the subscriptions that a replay is addressed to.
 ///
 /// # Errors
-/// If a named one does not exist, or the actor may not replay to it.
+/// If a listed subscription does not exist, or the actor may not replay to it.
 pub async fn find_recipients(
     db: &Connection,
     actor: &Actor,
@@ -79,8 +80,8 @@ pub async fn find_recipients(
 
 /// Queues events of one day, which must be sorted oldest first. Writes one audit row.
 ///
-/// `reached` is where the subscription was when the replay began, if it was behind. It gets later
-/// events anyway, so they are left alone even if it has caught up since.
+/// `reached` is the subscription's cursor when the replay began, if it was behind then. It gets the
+/// events after that cursor anyway, so they are not replayed even if it has caught up since.
 ///
 /// # Errors
 /// If the actor lacks the right, or the subscription was deleted or its filter changed meanwhile.
@@ -121,7 +122,8 @@ pub async fn replay_batch(
         events.retain(|event| result.queued.binary_search(&event.sequence).is_ok());
         result.deliveries = queue_events(db, recipient, source, &events).await?;
 
-        // Later batches respect a receiver that asks for a pause.
+        // Only the first batch ends a backoff, so that later batches respect a receiver that asks
+        // for a pause.
         if request.cursor.is_none() {
             db.run(query!(END_BACKOFF {
                 subscription_id: recipient.id
@@ -140,7 +142,8 @@ pub async fn replay_batch(
     Ok(result)
 }
 
-/// Locks a subscription. Fails if the actor may not act, or the filter or key has changed.
+/// Locks a subscription. Fails if the actor lacks the rights, or if the filter or ordering key has
+/// changed since `recipient` was read.
 async fn lock_recipient(
     db: &Connection,
     actor: &Actor,
@@ -183,7 +186,8 @@ async fn queue_events(
     });
     let rows = db.rows(query).await?;
 
-    // A matching event that the statement leaves out is sent anyway, but an excluded one is not.
+    // If the subscription keeps an order, the statement skips events after its cursor. That is
+    // harmless for a matching event, which is sent anyway, but an excluded one would never be.
     if rows.len() < events.len() && matches.contains(&false) {
         let message = "an excluded event would overtake earlier events; replay \
                        again when the subscription has caught up";
@@ -209,7 +213,7 @@ fn audit_entry(source: &str, result: &SubscriptionBatch) -> AuditEntry {
         .details(details)
 }
 
-/// Decides what happens to each event.
+/// Decides for each event whether to queue it or why to skip it. Changes nothing.
 async fn plan(
     db: &Connection,
     request: &BulkReplay,
@@ -243,7 +247,7 @@ async fn plan(
         };
 
         let was_ahead = reached.is_some_and(|reached| event.sequence > reached);
-        // The subscription passes an excluded event without sending it.
+        // When the cursor reaches an event, it is sent only if the filter matches.
         let is_sent_anyway = event.is_match && (status.is_ahead || was_ahead);
 
         if !event.is_match && !request.ignore_filter {
@@ -269,7 +273,8 @@ fn ids_of(recipients: &[Recipient]) -> Vec<&str> {
         .collect()
 }
 
-/// Reads the positions of up to 20 recipients that have not reached `last_sequence`, by their id.
+/// Reads the cursors of up to 20 recipients that have not reached `last_sequence`, in a map by
+/// subscription id.
 ///
 /// # Errors
 /// If a statement fails.
@@ -290,7 +295,8 @@ pub async fn lagging_positions(
     Ok(rows.into_iter().map(|row| (row.id, row.sequence)).collect())
 }
 
-/// Reads what each recipient has yet to try, including the source's events up to `newest`.
+/// Counts what each recipient must send before the next batch: its untried deliveries, and the
+/// source's events from its cursor up to `newest`.
 ///
 /// # Errors
 /// If a statement fails.
@@ -309,7 +315,7 @@ pub async fn backlogs(
     Ok(db.list(query).await?)
 }
 
-/// Reads what has become of replayed events. Returns `None` if the subscription is gone.
+/// Counts the results of replayed events. Returns `None` if the subscription no longer exists.
 ///
 /// # Errors
 /// If the actor may not replay these events to the subscription.

@@ -1,4 +1,4 @@
-//! Why a delivery has failed or waits for a retry. The view `deliveries_with_cause` decides it.
+//! Groups failures by their cause, which the SQL view `deliveries_with_cause` determines.
 
 use hooks_core::FieldError;
 use hooks_core::event::delivery::FailureReason;
@@ -17,9 +17,10 @@ pub enum Cause {
     Status(i32),
     /// The connection failed in a known way.
     Network(ErrorKind),
-    /// Any other try without a response.
+    /// Any other failure without a response, including an unsent failure.
     Outcome(LastOutcome),
-    /// The delivery ended for another reason than its last try.
+    /// The delivery was given up for a reason other than a failed request, such as an expired
+    /// event.
     Ended(FailureReason),
 }
 
@@ -106,10 +107,11 @@ impl<'a> FromSql<'a> for Cause {
     }
 }
 
-/// How many errors of one status get a group of their own.
+/// How many different errors with the same HTTP status get a group of their own.
 pub const MAX_ERROR_GROUPS: usize = 5;
 
-/// Selects among the errors behind one status, by `attempts.error_key`.
+/// Selects among the responses with one HTTP status by their *error key* (`attempts.error_key`).
+/// Responses with similar error messages have the same key (ADR 61).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ErrorKeys {
     /// Every response.
@@ -120,10 +122,11 @@ pub enum ErrorKeys {
     Except(Vec<i64>),
 }
 
-/// The failures with one cause, or a part of those with one status.
+/// The failures with one cause. If the cause is an HTTP status, error keys can narrow the group.
 ///
-/// Its text is `500`, `500.KEY` or `500.not.KEY.KEY`, where a key has 16 hexadecimal digits. The API
-/// calls that the id of an error, and promises nothing about it, so that the rule for keys may change.
+/// As text, a group is `500`, `500.KEY` or `500.not.KEY.KEY`, where a key has 16 hexadecimal
+/// digits. The API presents this text as an opaque error id, so that we can change how keys are
+/// made.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailureGroup {
     /// What all of the failures have in common.
@@ -133,8 +136,8 @@ pub struct FailureGroup {
 }
 
 impl FailureGroup {
-    /// The cause as statements and the audit log spell it. It has no keys, because an erasure could
-    /// not remove them from the audit log.
+    /// The cause as SQL statements and the audit log spell it. Error keys are left out, because an
+    /// erasure could not remove them from the audit log.
     pub fn cause_text(&self) -> String {
         self.cause.to_string()
     }
@@ -147,7 +150,7 @@ impl FailureGroup {
         }
     }
 
-    /// Their parameter `$excluded_keys`.
+    /// The parameter `$excluded_keys` of the statements that select the group.
     pub fn excluded_keys(&self) -> Option<&[i64]> {
         match &self.keys {
             ErrorKeys::Except(keys) => Some(keys.as_slice()),
@@ -155,7 +158,7 @@ impl FailureGroup {
         }
     }
 
-    /// Whether a failure belongs to the group. The statements of a bulk retry decide it likewise.
+    /// Whether a failure belongs to the group. The statements of a bulk retry use the same rule.
     pub fn contains(&self, cause: Option<Cause>, error_key: Option<i64>) -> bool {
         if cause != Some(self.cause) {
             return false;

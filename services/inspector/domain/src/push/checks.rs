@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// The limit of the column `url`.
 const MAX_URL_BYTES: usize = 2048;
 
-/// Who changes the settings or the secret of a subscription, and what that needs.
+/// Everything that is needed to check and save a change to a subscription's settings or secret.
 #[derive(Clone, derive_more::Debug)]
 pub struct SettingsContext {
     /// Who acts, for the audit log.
@@ -34,12 +34,12 @@ pub struct SettingsContext {
     pub scripts: Runner,
 }
 
-/// Checks the timeout, the URLs and the script, unless the `stored` settings have the same ones.
+/// Checks the timeout, the URLs and the script. Skips each value that is the same as in `stored`.
 ///
 /// This can take seconds, so call it before taking a lock.
 ///
 /// # Errors
-/// [`OperatorError::ScriptsUnavailable`]. Invalid settings are the result, not an error.
+/// [`OperatorError::ScriptsUnavailable`]. Invalid settings are returned in `Ok`.
 pub(super) async fn slow_errors(
     context: &SettingsContext,
     settings: &SubscriptionSettings,
@@ -105,7 +105,8 @@ async fn check_destination(context: &SettingsContext, url: &str) -> Result<(), F
     }
 }
 
-/// Adds the errors in the certificates and the key, unless `errors` already concern `tls`.
+/// Checks the TLS certificates and key, and adds any error to `errors`. Does nothing if `errors`
+/// already has an error about `tls`.
 pub(super) fn check_pem(settings: &SubscriptionSettings, errors: &mut Vec<FieldError>) {
     let Some(Tls { ca, cert, key }) = &settings.tls else {
         return;

@@ -1,10 +1,11 @@
-//! Retries and cancels deliveries. Failed deliveries are the dead letters, which stay failed until
-//! somebody retries, replays or cancels them.
+//! Retries and cancels deliveries. A *failed* delivery has been given up, like a dead letter, and
+//! stays failed until somebody retries, replays or cancels it.
 //!
 //! # Invariant: bulk actions act as one
 //!
 //! A subscription that delivers in order starts no request between the transactions of a bulk retry
-//! or cancellation (ADR 53). If the action breaks off, requests resume after 30 seconds.
+//! or cancellation (ADR 53), because each transaction puts a *hold* on it. If the action is
+//! interrupted, the hold expires after 30 seconds.
 
 use super::cause::FailureGroup;
 use super::error::OperatorError;
@@ -32,13 +33,13 @@ use uuid::Uuid;
 
 pub use crate::push::delivery_detail::{show, show_all};
 
-/// How many deliveries one transaction of a bulk action changes. Claims of the subscription wait
-/// meanwhile.
+/// How many deliveries one transaction of a bulk action changes. Workers can't claim the
+/// subscription's deliveries during that transaction.
 pub const BATCH_SIZE: i64 = 1_000;
-/// How many of its deliveries a retry lists. Their numbers take about 8 MB.
+/// About how many events [`RetrySummary::queued`] lists at most. Their sequences take about 8 MB.
 const MAX_LISTED: i64 = 1_000_000;
-/// How long a plan or a batch may read events, to apply a changed filter or ordering key to them.
-/// A user waits for it.
+/// How long a dry run or a batch may spend reading events to apply a changed filter or ordering key
+/// to them. The time is short because a user is waiting.
 const CHECK_TIME: Duration = Duration::from_secs(3);
 
 /// Selects deliveries. They must match all conditions.
@@ -54,14 +55,15 @@ pub struct BulkFilter {
     pub until: Option<OffsetDateTime>,
     /// Status of the last attempt.
     pub status: Option<i32>,
-    /// Only deliveries that have failed or wait for this reason.
+    /// Only deliveries that have failed, or are being retried, with this cause.
     pub cause: Option<FailureGroup>,
     /// Only these deliveries.
     pub ids: Option<Vec<DeliveryId>>,
     /// One of [`StateFilter::UNDELIVERED`].
     pub state: Option<StateFilter>,
-    /// For operators: only events of these sources, to subscriptions of the same source. Leaves out
-    /// failed deliveries that the subscription's filter excludes.
+    /// Set if the actor is an operator rather than an administrator. Selects only events of these
+    /// sources, delivered to subscriptions of the same source, and leaves out failed deliveries
+    /// that the subscription's filter excludes.
     pub within: Option<Vec<String>>,
 }
 
@@ -97,18 +99,18 @@ struct QueuedEvent {
 pub struct RetrySummary {
     /// The number of deliveries.
     pub count: i64,
-    /// Their events, in batches whose results can be read with one request. A plan has none.
+    /// Their events, in batches that each fit into one request for results. Empty in a dry run.
     pub queued: Vec<ReplayedEvents>,
     /// How many of them are pending. The others have failed.
     pub pending: i64,
-    /// How many failed ones were not retried, because a newer event has replaced them. They are not
-    /// part of `count`, except in a plan.
+    /// How many failed deliveries were not retried, because a newer event has replaced them. A real
+    /// retry leaves them out of `count`, but a dry run includes them there.
     pub replaced: i64,
-    /// How many the subscription's current filter excludes.
+    /// How many of the deliveries the subscription's current filter excludes.
     pub excluded: i64,
-    /// How many more the filter may exclude. There was no time to read their events.
+    /// How many more the filter may exclude, because there was no time to check their events.
     pub unchecked: i64,
-    /// Set in a plan with failed deliveries of a subscription with `debounce`.
+    /// Set in a dry run that includes failed deliveries of a subscription with `debounce`.
     pub resend_warning: Option<String>,
     /// When the oldest of the events was received.
     pub oldest: Option<OffsetDateTime>,
@@ -117,7 +119,7 @@ pub struct RetrySummary {
 }
 
 impl RetrySummary {
-    /// Counts and lists deliveries of one subscription.
+    /// Adds the events that were queued for one subscription.
     fn add(&mut self, subscription: &SubscriptionId, mut events: Vec<QueuedEvent>) {
         events.sort_by(|a, b| (&a.source, a.sequence).cmp(&(&b.source, b.sequence)));
         for event in &events {
@@ -143,8 +145,8 @@ impl RetrySummary {
     }
 }
 
-/// Counts what [`retry_where`] would send. The count includes deliveries whose event is gone; the
-/// retry skips them.
+/// A dry run of [`retry_where`], which counts what it would send. The count includes deliveries
+/// whose event has expired, although the real retry skips them.
 ///
 /// # Errors
 /// If a statement fails.
@@ -212,15 +214,15 @@ fn resend_warning(filter: &BulkFilter, group: &RetryGroup) -> String {
 struct RetryGroup {
     subscription_id: SubscriptionId,
     is_debounced: bool,
-    /// Whether some are older than the subscription's filter or key.
+    /// Whether some of the deliveries may predate the subscription's filter or ordering key.
     predates_settings: bool,
     state: DeliveryState,
     count: i64,
     oldest: OffsetDateTime,
     newest: OffsetDateTime,
-    /// With [`BulkFilter::within`], the source of the subscription.
+    /// The subscription's source. Only meaningful with [`BulkFilter::operator_sources`].
     source: Option<String>,
-    /// How many are not known to match the subscription's current filter.
+    /// How many of the deliveries are not known to match the subscription's current filter.
     unchecked: i64,
     /// The sources of up to 1,000 unchecked events.
     sources: Vec<String>,
@@ -251,17 +253,19 @@ async fn retry_groups(
     Ok(groups)
 }
 
-/// Makes every failed or waiting delivery that matches the filter due now, and ends a pause of its
-/// subscription's window. Each begins a new retry cycle, and keeps its earlier attempts.
+/// Makes every failed or waiting delivery that matches the filter due now, and ends its
+/// subscription's backoff. Each delivery restarts its retry schedule, and keeps its history.
 ///
-/// Works in batches. Each has its own audit row, so everything is audited even if the action breaks
-/// off. If nothing matches, there is one audit row, too.
+/// Works in batches. Each batch has its own audit row, so the log is complete even if the action is
+/// interrupted. A retry that matches nothing also writes an audit row.
 ///
-/// Unless the filter names them, it leaves out deliveries that wait only for their period, and with
-/// `debounce` marks a failed one as replaced if its key has a newer one.
+/// With `debounce`, there are two exceptions, unless the filter lists deliveries by id. A delivery
+/// that only waits for the debounce period is skipped, and a failed delivery is marked as replaced
+/// if its key has a newer event.
 ///
 /// # Errors
-/// If the actor lacks the rights, or an ordering key changes meanwhile. Earlier batches stay.
+/// If the actor lacks the rights, or an ordering key changes meanwhile. Earlier batches stay
+/// committed.
 pub async fn retry_where(
     db: &Connection,
     actor: &Actor,
@@ -293,7 +297,7 @@ pub async fn retry_where(
             summary: &mut summary,
         };
         match retry.run(groups).await {
-            // The subscription was deleted meanwhile, or the actor has lost its source.
+            // The subscription was deleted meanwhile, or the actor lost access to its source.
             Ok(()) | Err(OperatorError::NoSubscription(_)) => {}
             Err(error) => return Err(error),
         }
@@ -311,7 +315,7 @@ struct SubscriptionRetry<'a> {
     actor: &'a Actor,
     subscription_id: &'a SubscriptionId,
     filter: BulkFilter,
-    /// Tells its hold from those of other actions.
+    /// Distinguishes this retry's hold on the subscription from the holds of other bulk actions.
     action_id: Uuid,
     batch_size: i64,
     summary: &'a mut RetrySummary,
@@ -326,13 +330,14 @@ impl SubscriptionRetry<'_> {
         } = self;
         let has_any = |state| groups.iter().any(|group| group.state == state);
 
-        // The waiting ones are listed first, so that none is retried twice if it fails again.
+        // List the waiting deliveries first. Otherwise a failed delivery that is retried below and
+        // fails again would be retried a second time.
         let mut waiting = Vec::new();
         if has_any(DeliveryState::Pending) {
             waiting = self.list_waiting().await?;
         }
 
-        // The failed ones go first, because they are the earlier events of their keys.
+        // Retry the failed deliveries first, because they are the earlier events of their keys.
         let mut after_id = has_any(DeliveryState::Failed).then(String::new);
         while let Some(id) = after_id {
             after_id = self.retry_failed(&id).await?;
@@ -378,7 +383,8 @@ impl SubscriptionRetry<'_> {
         Ok(rows.iter().map(|row| row.get("id")).collect())
     }
 
-    /// The first step of each batch's transaction.
+    /// Locks the subscription, checks the actor's rights and renews the hold. Each batch's
+    /// transaction begins with this.
     async fn lock_and_hold(&self) -> Result<(), OperatorError> {
         let Self {
             db,
@@ -397,7 +403,7 @@ impl SubscriptionRetry<'_> {
         Ok(())
     }
 
-    /// Makes waiting deliveries due, each with a new cycle.
+    /// Makes waiting deliveries due, and restarts their retry schedules.
     async fn retry_waiting(&mut self, ids: &[String]) -> Result<(), OperatorError> {
         let Self {
             db,
@@ -482,14 +488,15 @@ struct FailedBatch {
     /// The deliveries by the day and the source of their events. Each group takes one statement.
     groups: BTreeMap<(Day, String), Vec<StoredDelivery>>,
     keys: NewKeyHashes,
-    /// Empty unless newer events may replace these deliveries.
+    /// Finds the deliveries that newer events replace. Empty without `debounce`.
     newest: NewestOfKeys,
     /// The id of the last delivery that was read, if there may be more.
     continue_after: Option<String>,
 }
 
 impl FailedBatch {
-    /// Reads the next batch. Call it before taking the lock, because it may read events.
+    /// Reads the next batch. Call it before locking the subscription, because it may have to read
+    /// events, which is slow.
     async fn pick(
         db: &Connection,
         subscription: &SubscriptionId,
@@ -538,7 +545,8 @@ impl FailedBatch {
         Ok(batch)
     }
 
-    /// Adds a delivery, unless an operator acts and the subscription's filter now excludes it.
+    /// Adds a delivery to the batch. Skips it if the subscription's filter now excludes its event
+    /// and the actor is only an operator.
     async fn add(
         &mut self,
         db: &Connection,
@@ -564,9 +572,9 @@ impl FailedBatch {
         Ok(())
     }
 
-    /// Makes the deliveries due, if they are still failed. Requires the lock.
+    /// Makes the deliveries due, if they are still failed. The subscription must be locked.
     ///
-    /// Returns those that have changed.
+    /// Returns the events of the deliveries that it has queued.
     async fn retry(&self, db: &Connection) -> Result<Vec<QueuedEvent>, OperatorError> {
         let mut queued = Vec::new();
 
@@ -623,7 +631,8 @@ pub async fn cancel(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<(
 /// Cancels pending deliveries in batches, each with its audit row. Returns their number.
 ///
 /// # Errors
-/// If the subscription does not exist, or the actor lacks the rights. Earlier batches stay.
+/// If the subscription does not exist, or the actor lacks the rights. Earlier batches stay
+/// committed.
 pub async fn cancel_pending(
     db: &Connection,
     actor: &Actor,
@@ -699,7 +708,8 @@ async fn cancel_in_batches(
     }
 }
 
-/// Cancels one batch of failed or of pending deliveries, and returns its size. Requires the lock.
+/// Cancels one batch of failed or pending deliveries, and returns its size. The subscription must
+/// be locked.
 async fn cancel_batch(
     db: &Connection,
     scope: CancelScope<'_>,
@@ -781,7 +791,8 @@ pub async fn cancel_backlog(
     .await
 }
 
-/// Whether a retry would ignore the subscription's filter.
+/// Whether the delivery has failed and the subscription's current filter excludes its event, so
+/// that a retry would bypass the filter.
 ///
 /// # Errors
 /// [`OperatorError::NoDelivery`] if the delivery does not exist.
@@ -810,12 +821,12 @@ struct StoredDelivery {
 }
 
 impl StoredDelivery {
-    /// Whether it has failed, and may be older than the subscription's filter and ordering key.
+    /// Whether the delivery has failed and may predate the subscription's filter or ordering key.
     fn needs_recheck(&self, recipient: &Recipient) -> bool {
         self.state == DeliveryState::Failed && self.matched_filter_id != recipient.filter_id
     }
 
-    /// Whether it has failed, and the subscription's current filter excludes its event.
+    /// Whether the delivery has failed and the subscription's current filter excludes its event.
     async fn is_excluded(
         &self,
         db: &Connection,
@@ -833,10 +844,10 @@ impl StoredDelivery {
     }
 }
 
-/// The new key hashes of failed deliveries that may be older than their subscription's ordering
+/// The recomputed key hashes of failed deliveries that may predate their subscription's ordering
 /// key.
 ///
-/// Their events are read before the lock is taken, because claims wait for that lock.
+/// Their events are read before the subscription is locked, because the lock blocks claims.
 struct NewKeyHashes {
     /// None if the subscription is deleted.
     recipient: Option<Recipient>,
@@ -856,7 +867,8 @@ impl NewKeyHashes {
         })
     }
 
-    /// Returns the key that the delivery has after a retry.
+    /// Recomputes the delivery's key hash if necessary, and returns the hash that it will have
+    /// after the retry.
     async fn add(
         &mut self,
         db: &Connection,
@@ -876,7 +888,8 @@ impl NewKeyHashes {
         Ok(delivery.key_hash)
     }
 
-    /// Fails if the key has changed meanwhile. Requires the lock.
+    /// Fails if the ordering key or `debounce` has changed since the hashes were computed. The
+    /// subscription must be locked.
     async fn check(&self, db: &Connection) -> Result<(), OperatorError> {
         if let Some(recipient) = &self.recipient
             && let current = Recipient::find(db, &recipient.id).await?

@@ -34,7 +34,7 @@ struct SendConditions {
     has_ordering_key: bool,
     /// The sequence of the delivery with the same key for which this one waits.
     blocker_sequence: Option<i64>,
-    /// How often that delivery has failed in its retry cycle.
+    /// How often that delivery has failed since its retry schedule last started.
     blocker_failures: Option<i32>,
     window_size: i32,
     rate: Option<f32>,
@@ -52,7 +52,7 @@ const USUAL_SIGNATURE_TOLERANCE: Duration = Duration::minutes(5);
 
 /// Reads a delivery with its history and its status.
 ///
-/// `schedule` applies to subscriptions without one of their own.
+/// `schedule` is the retry schedule for subscriptions that don't have their own.
 ///
 /// # Errors
 /// [`OperatorError::NoDelivery`] if the delivery does not exist.
@@ -70,9 +70,9 @@ pub async fn show(
 
 /// Reads the deliveries with these ids, in this order. Missing ones are left out.
 ///
-/// With `schemes`, the status of a delivery that is blocked by its ordering key names it. That
-/// reads its event. The schemes say whether the key is a credential, and when a signature
-/// expires.
+/// If `schemes` is given, the status of a delivery that waits behind the head of its key shows the
+/// key's value, which is read from the event. The schemes say whether the key is a credential, and
+/// when a provider's signature expires.
 ///
 /// # Errors
 /// If a statement fails.
@@ -139,9 +139,9 @@ fn is_rejected(attempt: &Attempt) -> bool {
         .is_some_and(|status| (400..500).contains(&status) && !matches!(status, 408 | 410 | 429))
 }
 
-/// Returns the age of the provider's signature, if the receiver may have dropped the last attempt
-/// because of it. Some handlers do so with 200 after the signature's `lifetime`. `history` has the
-/// newest attempt first.
+/// Returns the age of the provider's signature, if that age may have made the receiver discard the
+/// last attempt. Even a successful attempt is suspect, because some handlers respond with 200 to a
+/// signature that is older than `lifetime`. `history` has the newest attempt first.
 async fn stale_signature_age(
     db: &Connection,
     delivery: &Delivery,
@@ -284,7 +284,8 @@ impl SendConditions {
                 .and_then(|value| RetrySchedule::from_value(value).ok());
             let scheduled = custom_schedule.as_ref().unwrap_or(schedule).max_attempts();
 
-            // The list of attempts also numbers those that were not part of this schedule.
+            // Entries from before the retry schedule last restarted have numbers in the history
+            // too, so add them to both figures.
             let unscheduled = (delivery.history_length() - self.queue.retry_budget_used).max(0);
             let number = unscheduled + self.queue.retry_budget_used + 1;
             let max_attempts = i64::from(unscheduled) + i64::from(scheduled);
@@ -331,7 +332,7 @@ impl SendConditions {
         )
     }
 
-    /// Why the whole subscription sends nothing.
+    /// Explains why the whole subscription is sending nothing. None if it can send.
     fn pause_reason(&self, delivery: &Delivery) -> Option<String> {
         if delivery.subscription_state != SubscriptionState::Active {
             let cause = state_cause(self.state_by.as_deref(), self.state_reason.as_deref());

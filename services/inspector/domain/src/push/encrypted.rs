@@ -24,8 +24,8 @@ pub(super) async fn read(
     Ok(open(keyring, id, ciphertext))
 }
 
-/// Adds the encrypted settings, with masks in place of secrets. Skips those that cannot be
-/// decrypted, because one subscription must not hide the others.
+/// Fills in the subscriptions' encrypted settings, with secrets masked. Skips settings that cannot
+/// be decrypted, so that one broken subscription doesn't fail the whole list.
 ///
 /// # Errors
 /// If a statement fails.

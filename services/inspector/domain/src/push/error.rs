@@ -6,7 +6,8 @@ use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::push::StateWord;
 use hooks_push_api::encrypted::EncryptedSetting;
 
-/// Why an operator's action failed. It changed nothing.
+/// Why an operator's action failed. The failed transaction has changed nothing, but a bulk action
+/// keeps the batches that it had already committed.
 #[derive(Debug, thiserror::Error)]
 pub enum OperatorError {
     /// The subscription does not exist, or the actor may not see its source.
@@ -31,7 +32,7 @@ pub enum OperatorError {
         /// Its number within the source.
         sequence: i64,
     },
-    /// The source has no log.
+    /// The source does not exist in the event log.
     #[error("source {0} does not exist")]
     NoSource(String),
     /// The actor lacks the rights. The text says which role has them.

@@ -11,8 +11,8 @@ use hooks_subscribe_api::event_days::day_containing;
 use serde_json::json;
 use time::OffsetDateTime;
 
-/// Replays an event to all listeners of its source, or `only` to one. The caller has checked that
-/// this one is a forwarder of the actor.
+/// Replays an event to all listeners of its source, or just to the listener `only`. The caller must
+/// have checked that `only` is one of the actor's own forwarders.
 ///
 /// # Errors
 /// If the event does not exist or was erased.
@@ -59,7 +59,7 @@ pub async fn replay_to_listeners(
     Ok(())
 }
 
-/// Returns when an event was received.
+/// Checks that an event can be replayed, and returns when it was received.
 ///
 /// # Errors
 /// If the event does not exist or was erased.

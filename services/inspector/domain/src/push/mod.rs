@@ -1,10 +1,11 @@
 //! Operators' actions on subscriptions and deliveries. The invariants that comments cite
 //! are in services/push-worker/README.md.
 //!
-//! Every action first locks the subscription's cursor row and then acts in a second statement. So
-//! it waits for a running claim or fan-out and sees its result. Each action writes one audit row in
-//! the same transaction. If its future is dropped halfway, the connection is left in an open
-//! transaction, and the pool discards it.
+//! Every action first locks the subscription's *cursor row*, which is its row in
+//! `subscription_cursors`, and then acts in a second statement. That way it waits for a running
+//! claim or fan-out, and sees its result. Each action writes its audit row in the same transaction.
+//! If an action's future is dropped halfway, the connection is left in an open transaction, and the
+//! pool discards it.
 
 pub mod batch_replay;
 pub mod cause;

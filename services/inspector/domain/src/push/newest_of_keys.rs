@@ -1,8 +1,8 @@
-//! Finds the newest event of some ordering keys, so that a bulk retry with `debounce` sends no
-//! older one (ADR 51).
+//! Finds the newest event for a set of ordering keys. With `debounce`, a bulk retry must not send a
+//! failed event if its key has a newer one (ADR 51).
 //!
-//! Only open deliveries have an index by key, because it would cost every result a write. So this
-//! reads all later deliveries of the subscription.
+//! Finished deliveries are not indexed by key, because that would add a write to every recorded
+//! result. So this module scans all of the subscription's deliveries after the oldest failed one.
 
 use super::error::OperatorError;
 use super::store::statements::{NEWEST_OF_KEYS, REPLACE_FAILED};
@@ -12,7 +12,7 @@ use hooks_core::query;
 use std::collections::HashMap;
 use uuid::Uuid;
 
-/// How many deliveries one statement reads. That stays far below its time limit.
+/// How many deliveries one statement reads, which keeps it far below the statement timeout.
 const PAGE_SIZE: i64 = 20_000;
 
 #[derive(Default)]
@@ -20,7 +20,7 @@ pub(super) struct NewestOfKeys {
     failed: Vec<FailedDelivery>,
     /// The newest known sequence of each key.
     sequences: HashMap<Uuid, i64>,
-    /// The sequence after which reading continues. None without a key.
+    /// The sequence after which reading continues. None until a delivery has been added.
     position: Option<i64>,
 }
 
@@ -49,7 +49,8 @@ impl NewestOfKeys {
         self.position = Some(self.position.unwrap_or(sequence).min(sequence));
     }
 
-    /// Reads up to the newest delivery. Call it before taking the lock on the cursor row.
+    /// Scans up to the subscription's newest delivery. Call it before locking the subscription, so
+    /// that little is left to read under the lock.
     pub async fn read(
         &mut self,
         db: &Connection,
@@ -81,8 +82,8 @@ impl NewestOfKeys {
         Ok(())
     }
 
-    /// Marks the failed deliveries whose key has a newer event as replaced, and returns their
-    /// number. Requires the lock.
+    /// Marks failed deliveries as replaced if their key has a newer event, and returns how many it
+    /// has marked. The subscription must be locked.
     pub async fn replace_older(
         &mut self,
         db: &Connection,

@@ -1,5 +1,5 @@
-//! Gives open deliveries their keys when `ordered` changes to an ordering key or to `debounce`.
-//! Later events would otherwise overtake them (ADR 37).
+//! Assigns keys to a subscription's *open* deliveries (pending or being sent) when an ordering key
+//! or `debounce` replaces `ordered`. Without keys, later events would overtake them (ADR 37).
 
 use super::error::OperatorError;
 use super::recipients::key_hash;
@@ -11,21 +11,23 @@ use hooks_push_api::KeyRule;
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
-/// How many open deliveries get their keys when `ordered` is replaced. Each needs its event to be
-/// read. Unless somebody has retried many, an ordered subscription has one, or with a filter 1,001.
+/// The maximum number of pending deliveries that get a key. It is limited because each delivery's
+/// event must be read. Unless somebody has retried many deliveries, an ordered subscription has
+/// only one open delivery, or up to 1,001 if it has a filter.
 pub const MAX_REKEYED: i64 = 2_000;
 
 /// The keys of a subscription's open deliveries.
 #[derive(Default)]
 pub(super) struct OpenKeys {
     rule: Option<KeyRule>,
-    /// By the id of the delivery. `None` is an event without a key.
+    /// The key hashes by delivery id. `None` stands for an event without a key.
     hashes: BTreeMap<String, Option<Uuid>>,
 }
 
 impl OpenKeys {
-    /// Reads the keys that are not known yet. Call it before taking the lock on the cursor row, and
-    /// again afterwards, for what has changed meanwhile. Without a rule, there are no keys.
+    /// Computes the keys that are not known yet. Call it before locking the subscription, to do the
+    /// slow work, and again under the lock, to cover what has changed. Does nothing without a
+    /// `rule`.
     pub async fn read(
         &mut self,
         db: &Connection,
@@ -55,7 +57,7 @@ impl OpenKeys {
         Ok(())
     }
 
-    /// Stores the keys. Requires the lock.
+    /// Stores the keys. The subscription must be locked.
     pub async fn assign(self, db: &Connection) -> Result<(), OperatorError> {
         if !self.hashes.is_empty() {
             let (ids, key_hashes): (Vec<_>, Vec<_>) = self.hashes.into_iter().unzip();

@@ -1,4 +1,5 @@
-//! Ordering keys as users see them. A key is part of its event, so a credential stays masked.
+//! Shows the values of ordering keys to users. A key's value comes from an event, so it is hidden
+//! if it contains a credential.
 
 use super::store::status;
 use crate::event_log::filter_input;
@@ -12,12 +13,13 @@ use hooks_inspector_api::push::Subscription;
 use hooks_push_api::{BlockedKey, OrderingKey};
 use hooks_verify::Locations;
 
-/// The largest body whose ordering key is shown. An open page reads the body every two seconds.
+/// The largest body whose ordering key is shown. It is limited because a page that shows the key
+/// reads the body again every two seconds.
 const MAX_KEY_BODY_BYTES: i64 = 256 * 1024;
 /// How many characters of a key are shown. More do not fit into a sentence.
 const MAX_KEY_CHARS: usize = 80;
 
-/// Lists up to 20 blocked keys with their values.
+/// Lists up to 20 keys whose deliveries wait behind a failing one, with the keys' values.
 ///
 /// # Errors
 /// If a statement fails.
@@ -33,8 +35,9 @@ pub async fn blocked_keys(
     Ok(keys)
 }
 
-/// Reads a delivery's key from its event, escaped and shortened. None if it is not visible, if its
-/// partition is locked, or if a changed setting now gives another one.
+/// Reads a delivery's key from its event, escaped and shortened. Returns None if the key contains a
+/// credential, if the event's partition is locked, or if the setting `ordering_key` has changed and
+/// now yields a different key.
 ///
 /// # Errors
 /// If a statement fails.
@@ -66,8 +69,8 @@ pub async fn key_of_delivery(
     Ok(value.as_deref().map(fit_into_sentence))
 }
 
-/// Shortens a part of an event, and escapes invisible characters and the backticks that would end a
-/// quotation.
+/// Prepares a value from an event for quoting in a sentence. Shortens it, and escapes invisible
+/// characters as well as backticks, which would end the quotation.
 pub fn fit_into_sentence(value: &str) -> String {
     let mut characters = value.chars();
     let mut text = String::new();
@@ -102,7 +105,7 @@ pub fn visible_key(
             !credentials.contains("") && !names.iter().any(|name| credentials.contains(name))
         }
         _ => {
-            // The key is no credential if masking the request leaves it unchanged.
+            // The key contains no credential if masking the request leaves the key unchanged.
             let target = locations.masked_target(&event.target);
             let headers = locations.masked_headers(&event.target, &event.headers);
             let masked = hooks_filter::EventParts {

@@ -1,4 +1,5 @@
-//! Decides whether a stored event may be sent to a subscription (ADR 33).
+//! Applies a subscription's filter and ordering key to stored events, before they are replayed or
+//! retried (ADR 33).
 
 use super::error::OperatorError;
 use super::store::statements::{RECIPIENT, RECIPIENTS};
@@ -18,7 +19,7 @@ use uuid::Uuid;
 pub struct Recipient {
     /// Id of the subscription.
     pub id: SubscriptionId,
-    /// Changes whenever the filter or the rule for keys does.
+    /// Identifies the current filter and ordering key, and changes whenever either of them does.
     pub filter_id: Option<Uuid>,
     filter: Option<Value>,
     /// The paths of the fields that make up the ordering key.
@@ -41,12 +42,13 @@ impl Recipient {
         Ok(db.list(query!(RECIPIENTS { source })).await?)
     }
 
-    /// Whether it has a filter or an ordering key, which need an event's headers and body.
+    /// Whether the subscription has a filter or an ordering key, so that events must be read with
+    /// their headers and bodies.
     pub fn reads_events(&self) -> bool {
         self.filter.is_some() || self.ordering_key.is_some()
     }
 
-    /// Whether its filter matches a parsed event.
+    /// Whether the subscription's filter matches a parsed event. True if there is no filter.
     pub fn accepts(&self, document: &Document) -> bool {
         let Some(filter) = &self.filter else {
             return true;
@@ -54,7 +56,7 @@ impl Recipient {
         Filter::try_from(filter).is_ok_and(|filter| filter.matches(document))
     }
 
-    /// How its deliveries get their keys, if they have any.
+    /// The rule that gives the subscription's deliveries their keys, if they have keys.
     pub(super) fn key_rule(&self) -> Option<KeyRule> {
         let ordering_key = self.ordering_key.clone().map(OrderingKey::from);
         KeyRule::new(ordering_key, self.is_debounced)
@@ -65,7 +67,7 @@ impl Recipient {
         self.key_rule()?.hash(&self.id, document)
     }
 
-    /// Computes the `key_hash` for a delivery of the event.
+    /// Reads the event, and computes the `key_hash` for its delivery.
     pub(super) async fn key_hash(
         &self,
         db: &Connection,
@@ -78,8 +80,8 @@ impl Recipient {
         }
     }
 
-    /// Whether the subscription's filter matches the event. It does not if the filter or the event
-    /// cannot be read.
+    /// Reads the event, and checks whether the subscription's filter matches it. Returns false if
+    /// the filter or the event cannot be read.
     pub(super) async fn matches(
         &self,
         db: &Connection,

@@ -56,9 +56,9 @@ impl Rights {
     }
 }
 
-/// Checks the rights that the actor has now, and returns their role. Call it in each transaction
-/// after the lock, so that a demotion also stops an action that is waiting or running. An actor
-/// outside of a request may do everything.
+/// Checks the actor's current rights, and returns the actor's role. Call it in each transaction
+/// after locking the subscription, so that a demotion also stops an action that is waiting or
+/// running. An actor outside of any HTTP request may do everything.
 pub(super) async fn authorize(
     db: &Connection,
     actor: &Actor,

@@ -36,7 +36,7 @@ pub(super) fn fit_secret(signing: &SigningScheme, secret: Secret) -> Result<Secr
 
 /// Returns the secret as `whsec_` and base64, or `None` if it is not base64.
 ///
-/// That is the only format that all Standard Webhooks verifiers read alike.
+/// This is the only format that all Standard Webhooks verifiers interpret in the same way.
 fn standard_secret(secret: &Secret) -> Option<Secret> {
     let text = secret.expose_secret();
     let text = text.strip_prefix("v1,").unwrap_or(text);

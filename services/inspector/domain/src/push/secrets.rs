@@ -18,12 +18,12 @@ use hooks_verify::carries_several;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// Rotates a subscription's secret; without `secret`, creates a random one. The old one stays valid
-/// for `overlap`: see [`rotation`].
+/// Replaces a subscription's secret with `secret`, or with a random one if that is None. The old
+/// secret stays valid for `overlap`: see [`rotation`].
 ///
 /// # Errors
 /// [`OperatorError::Invalid`] if the secret does not fit the signing scheme, and
-/// [`OperatorError::Sealed`] if the current one is to stay valid, and cannot be decrypted.
+/// [`OperatorError::Sealed`] if the current secret must stay valid but cannot be decrypted.
 pub async fn rotate_secret(
     db: &Connection,
     context: &SettingsContext,
@@ -46,9 +46,10 @@ pub async fn rotate_secret(
         let secret = fit_secret(&signing, secret.unwrap_or_else(mint_secret))?;
         let sealed_secret = context.keyring.seal(&secret, secret_location(id));
 
-        // A second rotation within the overlap replaces the current secret. The receiver still has
-        // the previous one, so keep that. Without an overlap, the current secret is not decrypted,
-        // so that it can be replaced after its key was lost.
+        // If an earlier rotation's overlap is still running, the receiver may still use the secret
+        // from before that rotation, so that secret stays the previous one. With an overlap of
+        // zero, the current secret is not decrypted, so it can be replaced even if its key was
+        // lost.
         let is_within_overlap: bool = row.get("previous_holds");
         let previous_secret = if is_within_overlap || overlap.is_zero() {
             None
@@ -82,7 +83,8 @@ pub async fn rotate_secret(
     Ok(secret)
 }
 
-/// Where a subscription's signing secret is stored. Encryption binds the secret to that place.
+/// The row and column of a subscription's signing secret. The ciphertext is bound to this location,
+/// and can't be decrypted for any other.
 pub(super) fn secret_location(id: &SubscriptionId) -> Location<'_> {
     Location {
         row: id,

@@ -47,12 +47,12 @@ pub struct CreatedSubscription {
     pub secret: Secret,
 }
 
-/// Creates a subscription, with a random secret unless it has one.
+/// Creates a subscription. If the request has no secret, a random one is generated.
 ///
 /// # Errors
 /// [`OperatorError::Invalid`] lists every invalid setting, including a destination that the policy
-/// does not allow. [`OperatorError::NameTaken`], and [`OperatorError::NoSource`] if the source has
-/// no log.
+/// does not allow. [`OperatorError::NameTaken`] if the name is in use, and
+/// [`OperatorError::NoSource`] if the source does not exist.
 pub async fn create(
     db: &Connection,
     context: &SettingsContext,
@@ -90,7 +90,8 @@ pub async fn create(
 async fn check_new(context: &SettingsContext, new: &NewSubscription) -> Result<(), OperatorError> {
     let mut errors = new.errors();
 
-    // A mask stands for a stored secret. Nothing is stored yet, so every mask is an error.
+    // The mask `***` means "keep the stored secret". Nothing is stored yet, so any mask is an
+    // error.
     if let Err(mask_errors) = new
         .settings
         .clone()
@@ -170,7 +171,7 @@ async fn write_settings(
     }
 }
 
-/// Tells a name that is taken from any other error of the database.
+/// Turns a duplicate name into [`OperatorError::NameTaken`], and passes other database errors on.
 fn write_error(error: tokio_postgres::Error) -> OperatorError {
     let constraint = error.as_db_error().and_then(|error| error.constraint());
     if error.code() == Some(&SqlState::UNIQUE_VIOLATION) && constraint == Some("subscriptions_name")
@@ -264,7 +265,8 @@ async fn edit(
         }
     };
 
-    // Settings that the request leaves out are masked too, so the rules for `***` apply to them.
+    // Start from the masked settings, so that a secret which the request leaves out is subject to
+    // the same rules as a secret which it sends as `***`.
     let requested = settings
         .clone()
         .with_encrypted(stored.masked())
@@ -294,8 +296,8 @@ async fn edit(
 /// taken.
 ///
 /// # Errors
-/// [`OperatorError::Invalid`], and [`OperatorError::UnreadableSettings`] unless `changes` replaces
-/// them all.
+/// [`OperatorError::Invalid`], and [`OperatorError::UnreadableSettings`] if the encrypted settings
+/// cannot be decrypted and `changes` does not replace them all.
 pub async fn dry_run(
     db: &Connection,
     context: &SettingsContext,
@@ -325,7 +327,8 @@ async fn check(
     Ok(edit)
 }
 
-/// The origin that gets the signing secret itself, if the signing scheme sends it.
+/// The origin that receives the signing secret, if the scheme sends the secret itself instead of a
+/// signature.
 fn secret_recipient(settings: &SubscriptionSettings) -> Option<String> {
     if !sends_secret(&settings.signing.as_str().into()) {
         return None;
@@ -334,8 +337,8 @@ fn secret_recipient(settings: &SubscriptionSettings) -> Option<String> {
 }
 
 impl Edit {
-    /// Rejects an edit that would send the signing secret itself to an origin that does not get it
-    /// now.
+    /// Rejects an edit that would reveal the signing secret to an origin that doesn't already get
+    /// it.
     fn disclosure_error(&self) -> Option<FieldError> {
         let recipient = secret_recipient(&self.after)?;
         if secret_recipient(&self.before).as_ref() == Some(&recipient) {
@@ -350,7 +353,7 @@ impl Edit {
         Some(FieldError::new("signing", message))
     }
 
-    /// The rule for keys, if it takes the place of `ordered`.
+    /// The new rule for keys, if the edit replaces `ordered` with an ordering key or `debounce`.
     fn rule_replacing_ordered(&self) -> Option<KeyRule> {
         if !self.before.ordered {
             return None;
@@ -365,7 +368,7 @@ impl Edit {
         self.after.url != self.before.url
     }
 
-    /// Runs the fast checks. Reports `earlier` errors together with theirs.
+    /// Runs the fast checks, and reports their errors together with the `earlier` errors.
     async fn check(
         &self,
         db: &Connection,
@@ -391,8 +394,9 @@ impl Edit {
     }
 }
 
-/// Changes settings. They apply to every attempt from now on. After a change of the URL, waiting
-/// deliveries are due. If no setting differs, nothing is written, not even an audit entry.
+/// Changes settings, which apply to every attempt from now on. Changing the URL makes deliveries
+/// that wait for a retry due at once. If no setting differs, nothing is written, not even an audit
+/// entry.
 ///
 /// # Errors
 /// As [`dry_run`], and [`OperatorError::NameTaken`].
@@ -409,7 +413,7 @@ pub async fn update(
 
     let edit = transaction(db, async {
         lock(db, id).await?;
-        // Another edit may have come in between.
+        // Apply the changes again, because another edit may have been saved before we got the lock.
         let edit = edit(db, context, id, changes).await?;
         edit.check(db, context, id, Vec::new()).await?;
         if edit.changed.is_empty() {
@@ -446,8 +450,8 @@ pub async fn update(
     })
 }
 
-/// Rejects a signing scheme that needs the current secret in another format. Converting it would
-/// break receivers that check `X-Hooks-Signature`.
+/// Rejects a signing scheme that needs the current secret in another format. Converting the secret
+/// would break receivers that check `X-Hooks-Signature`.
 async fn check_current_secret(
     db: &Connection,
     context: &SettingsContext,
@@ -475,9 +479,9 @@ async fn check_current_secret(
     Err(FieldError::new("signing", message).into())
 }
 
-/// Removes credentials for the audit log. The path or query of a URL may be a credential of the
-/// receiver. An encrypted setting appears only if it has `changed`: as a mask, or as null if it was
-/// removed.
+/// Returns the changes without credentials, for the audit log. A URL is cut to its origin, because
+/// its path or query may be a credential. An encrypted setting appears only if `changed` lists it,
+/// and then as a mask, or as null if it was removed.
 fn without_credentials(changes: &Map<String, Value>, changed: &[String]) -> Value {
     let mut details = changes.clone();
 
@@ -559,7 +563,8 @@ async fn set_state(
     .await
 }
 
-/// Deletes a subscription and cancels its deliveries, even those being sent. Returns their number.
+/// Deletes a subscription and cancels its deliveries, even those being sent. Returns how many
+/// deliveries were cancelled.
 ///
 /// # Errors
 /// [`OperatorError::NoSubscription`] if it does not exist or is deleted already.

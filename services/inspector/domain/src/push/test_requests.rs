@@ -1,5 +1,5 @@
-//! Tests of a subscription: single requests that a push-worker sends, outside order, health and
-//! alerts.
+//! Tests of a subscription. A test is a single request that a push-worker sends. It ignores the
+//! order of deliveries, and affects neither the receiver's health nor alerts.
 
 use super::error::OperatorError;
 use super::rights::{Action, authorize};
@@ -15,8 +15,8 @@ use hooks_inspector_api::push::SubscriptionTest;
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use time::OffsetDateTime;
 
-/// Asks the push-workers for a test, also if the subscription is paused or disabled. Returns its
-/// id.
+/// Asks the push-workers to send a test, even if the subscription is paused or disabled. Returns
+/// the test's id.
 ///
 /// # Errors
 /// If the subscription does not exist, or the actor lacks the rights.
@@ -53,8 +53,8 @@ pub async fn request(
 
 /// Reads a test and its result.
 ///
-/// Only administrators get the response and the details of an error. Both can repeat the path of
-/// the URL.
+/// Only administrators get the response and the details of an error, because both can repeat the
+/// URL's path, which may be a credential.
 ///
 /// # Errors
 /// If a statement fails.

@@ -1,4 +1,4 @@
-//! The first step of every operator's transaction.
+//! Locks a subscription, which is the first step in the transaction of every operator's action.
 
 use super::error::OperatorError;
 use super::store::statements::LOCK_CURSOR;
@@ -7,8 +7,8 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::query;
 use hooks_push_api::SubscriptionState;
 
-/// Locks a subscription's cursor row and returns the subscription's state. Waits for a running
-/// claim.
+/// Locks a subscription's row in `subscription_cursors` and returns the subscription's state.
+/// Claims lock the same row, so this waits for a running claim.
 pub(super) async fn lock(
     db: &Connection,
     subscription_id: &SubscriptionId,

@@ -1,4 +1,4 @@
-//! The audit log. Rows are only added.
+//! Reads the audit log. Rows are only ever added, so their ids rise with time.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
@@ -21,7 +21,7 @@ hooks_core::statements! {
     /// The first row with an id of at least `$id`.
     AT = "select id, at from hooks_relay.audit where id >= $id order by id limit 1";
 
-    /// What was done to each of the given subjects, at most 20 rows each.
+    /// The newest 20 actions on each of the given subjects, without rejected actions.
     FOR_SUBJECTS =
         "select entry.*
          from unnest($subjects::text[]) as requested (subject)
@@ -39,8 +39,8 @@ hooks_core::statements! {
 
 /// How many rows are read for one page if no index leads to the matching rows.
 const SCAN_LIMIT: i64 = 20_000;
-/// How far the order of times may deviate from the order of ids. Both are set in one statement, so
-/// this only covers clocks that were set back.
+/// How much older a row may be than a row with a lower id. Time and id are set in one statement, so
+/// this only has to allow for a clock that was set back.
 const CLOCK_TOLERANCE: Duration = Duration::minutes(1);
 
 /// An entry of the audit log as it is stored.
@@ -177,7 +177,7 @@ async fn list(
     Ok(db.list(query).await?)
 }
 
-/// What was done to these subjects.
+/// Reads the newest 20 actions on each of these subjects, without rejected actions.
 pub(crate) async fn by_subjects(
     db: &Connection,
     subjects: &[String],
@@ -199,8 +199,8 @@ async fn all_ids(db: &Connection) -> Result<Option<Range<i64>>, StoreError> {
     }
 }
 
-/// The first id in [low, high) whose row was written at `timestamp` or later, else `high`. A binary
-/// search, since ids rise with time.
+/// The first id in [low, high) whose row was written at `timestamp` or later, or `high` if there is
+/// none. Ids rise with time, so this is a binary search.
 async fn first_at(
     db: &Connection,
     mut low: i64,
@@ -225,7 +225,7 @@ async fn first_at(
     Ok(low)
 }
 
-/// The names of actors and targets by their ids or email addresses. Unknown ones are missing.
+/// Maps the ids or email addresses of actors and targets to names. Unknown ids are left out.
 pub(crate) async fn names(
     db: &Connection,
     ids: &[&str],

@@ -1,5 +1,5 @@
--- What users call the users, tokens, subscriptions and deliveries with these ids. Users are also
--- found by their email address, in lower case.
+-- The display names of the users, tokens, subscriptions and deliveries with these ids. Users are
+-- also found by their email address, in lower case.
 select id::text as id, name from hooks_relay.users where id = any($uuids::uuid[])
 union all
 select lower(email), name from hooks_relay.users where lower(email) = any($texts::text[])

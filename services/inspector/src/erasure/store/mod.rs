@@ -19,7 +19,7 @@ hooks_core::statements! {
          where source = $source and sequence = $sequence
              and received_at >= $day_start and received_at < $day_end and erased_at is null";
 
-    /// The next rejected requests. An empty list of sources means all, and a null bound is open.
+    /// The next rejected requests. An empty list of sources means all, and a null time is no limit.
     REJECTED =
         "select id, target, headers, body, reasons from hooks_relay.rejected_requests
          where id > $after_id and (cardinality($sources::text[]) = 0 or source = any($sources))
@@ -39,7 +39,7 @@ hooks_core::statements! {
 
 /// How many events a scan has in memory at most.
 const BATCH_EVENTS: i64 = 200;
-/// About how many bytes of their bodies it has in memory at most.
+/// About how many bytes of event bodies a scan has in memory at most.
 const BATCH_BYTES: i64 = 8 << 20;
 /// How many rejected requests a scan has in memory. Each has at most 64 KiB of its body.
 const BATCH_REJECTED: i64 = 50;
@@ -54,7 +54,7 @@ pub(super) struct EventContent {
     pub body: Vec<u8>,
 }
 
-/// The next events after a sequence. `received` lies within one day.
+/// Reads the next events after a sequence. `received` must lie within one day.
 pub(super) async fn contents(
     db: &Connection,
     source: &str,
@@ -123,7 +123,8 @@ pub(crate) async fn find(
     Ok(intact_event)
 }
 
-/// A day between the times whose events cannot be read now, but will return to the log.
+/// Finds a day between `from` and `until` whose partition is detached, but will be attached again
+/// because a replay needs it. A plan would miss that day's events.
 pub(super) async fn returning_day(
     db: &Connection,
     from: Option<Timestamp>,
@@ -150,7 +151,7 @@ pub(super) async fn erase(
         .map(|event| (event.source.as_str(), event.sequence))
         .unzip();
 
-    // The index comes first, because deliveries wait from the next statement on.
+    // Update the search index first, because the next statement blocks deliveries until the commit.
     index::remove(db, &erasure.events).await?;
 
     let query = query!(ERASE {

@@ -1,5 +1,5 @@
--- A day whose partition maintenance has detached, but will attach again because a replay needs it.
--- The day overlaps [$from, $until), where a null bound is open.
+-- Finds a day whose partition was detached by maintenance, but will be attached again because a
+-- replay needs it. The day overlaps [$from, $until), where a null bound means no limit.
 with
 -- The partitions that are detached, or being detached. Usually there is none, so the statement
 -- reads only the catalog.

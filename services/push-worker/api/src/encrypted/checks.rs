@@ -1,4 +1,5 @@
-//! The checks that need no network, TLS library or script engine. No message contains a value.
+//! Validates the encrypted settings, as far as that is possible without the network, a TLS library
+//! or the script engine. No error message quotes a value, because it may be a secret.
 
 use super::{BasicAuth, EncryptedSettings, Headers, OAuth2, Tls};
 use crate::SigningScheme;
@@ -11,17 +12,19 @@ use url::Url;
 
 /// The maximum number of headers, and also of `scopes` and of `params`.
 const MAX_ENTRIES: usize = 32;
-/// The size of all header names and values together. By default, nginx accepts a header line of
-/// this size.
+/// The maximum size of all header names and values together. By default, nginx accepts a header
+/// line of this size.
 const MAX_HEADER_BYTES: usize = 8 * 1024;
-/// The size of `basic_auth` or `oauth2`. In Base64, this still fits a header line.
+/// The maximum size of `basic_auth` or `oauth2`. Encoded in Base64, this still fits into a header
+/// line.
 const MAX_CREDENTIAL_BYTES: usize = 5 * 1024;
-/// The size of each member of `tls`: about 40 certificates.
+/// The maximum size of each member of `tls`, which is enough for about 40 certificates.
 const MAX_PEM_BYTES: usize = 64 * 1024;
-/// The size of a script's source text.
+/// The maximum size of a script's source text.
 const MAX_SCRIPT_BYTES: usize = 64 * 1024;
 
-/// Headers that describe the connection or the framing of the body, besides `Proxy-…`.
+/// Headers that users can't set, because they describe the connection or the framing of the body.
+/// The same applies to all `Proxy-…` headers.
 const CONNECTION_HEADERS: [&str; 10] = [
     "accept-encoding",
     "connection",
@@ -34,7 +37,7 @@ const CONNECTION_HEADERS: [&str; 10] = [
     "transfer-encoding",
     "upgrade",
 ];
-/// The parameters of a token request that other members set.
+/// The token request parameters that `params` must not contain, because the relay sets them itself.
 const STANDARD_PARAMETERS: [&str; 4] = ["grant_type", "scope", "client_id", "client_secret"];
 
 impl EncryptedSettings {
@@ -89,7 +92,8 @@ impl EncryptedSettings {
         if self.basic_auth.is_some() {
             setters.push("basic_auth");
         }
-        // `header_errors` reports a conflict between these two.
+        // Count only one of `headers` and `signing`, because `header_errors` already reports a
+        // conflict between them.
         if has_header {
             setters.push("headers.Authorization");
         } else if signing_headers.iter().any(|name| name == "authorization") {
@@ -112,8 +116,8 @@ fn has_control(text: &str) -> bool {
     text.contains(char::is_control)
 }
 
-/// Returns the path of a header in errors. An invalid name is left out, because it may be a
-/// misplaced secret.
+/// Returns the field that an error about a header names, such as `headers.X-Api-Key`. An invalid
+/// name is left out, because it may be a misplaced secret.
 pub(super) fn header_field(name: &str) -> String {
     if is_token(name.as_bytes()) {
         format!("headers.{name}")
@@ -199,7 +203,8 @@ pub(super) fn sign_example(preset: &str) -> Option<SigningChanges> {
         now: OffsetDateTime::UNIX_EPOCH,
     };
 
-    // Schemes need different secrets. The first one here is valid as text, hex and Base64.
+    // Schemes need secrets in different formats, so try two. The first is valid as text, hex and
+    // Base64.
     let secrets = ["0123456789abcdef".repeat(4), "user:password".to_owned()].map(Secret::from);
     secrets.iter().find_map(|secret| {
         Signer::new(&preset.into(), secret)

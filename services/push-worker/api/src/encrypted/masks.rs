@@ -1,4 +1,5 @@
-//! Replaces secrets with `***` for responses, and `***` in requests with the stored secrets.
+//! Masks secrets as `***` in API responses, and restores the stored secret where an API request
+//! contains `***`.
 
 use super::{EncryptedSettings, MASK, SecretText};
 use crate::settings::SubscriptionSettings;
@@ -91,12 +92,12 @@ impl EncryptedSettings {
 }
 
 impl SubscriptionSettings {
-    /// Replaces every [`MASK`] with the secret that `stored` has in the same place.
+    /// Replaces every [`MASK`] with the secret that `stored` has in the same field.
     ///
     /// # Errors
-    /// One for each mask without a stored secret, and for each whose secret would go to a new
-    /// origin. Otherwise whoever may edit a subscription could read its secrets by sending them to
-    /// their own server.
+    /// One error for each mask that has no stored secret, or whose secret would be sent to a new
+    /// origin. Without the second rule, anybody who may edit a subscription could read its secrets
+    /// by changing the URL to their own server.
     pub fn unmasked(self, stored: &SubscriptionSettings) -> Result<Self, Vec<FieldError>> {
         let has_new_origin = !is_same_origin(&self.url, &stored.url);
         let has_new_token_origin = match (&self.oauth2, &stored.oauth2) {

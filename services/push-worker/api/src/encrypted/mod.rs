@@ -121,8 +121,9 @@ impl From<GivenTls> for Tls {
 }
 
 impl Tls {
-    /// Removes private keys from `ca` and `cert`, which users can read back. The one in `cert`
-    /// becomes the key, unless `key` has a new one.
+    /// Removes private keys from `ca` and `cert`, because the API returns those two fields
+    /// unmasked. A private key in `cert` is used as `key`, unless the caller has passed a new
+    /// `key`.
     pub fn new(ca: Option<String>, cert: Option<String>, key: Option<SecretText>) -> Self {
         let has_new_key = key.as_ref().is_some_and(|key| !key.is_mask());
         let key = match &cert {

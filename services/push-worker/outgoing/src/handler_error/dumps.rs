@@ -1,7 +1,8 @@
-//! Recognises where a response lists the handler's environment or the request, whose secrets nobody
-//! can mask.
+//! Recognises a *dump*: the part of an error response that lists the handler's environment, its
+//! variables or the request's headers. Dumps must not be stored, because they can contain secrets
+//! that we don't know and so can't mask.
 
-/// What such lists are called.
+/// The words that dumps are titled with.
 const DUMP_WORDS: [&str; 9] = [
     "cookies",
     "env",
@@ -13,14 +14,15 @@ const DUMP_WORDS: [&str; 9] = [
     "variables",
     "vars",
 ];
-/// What may stand beside those words, as in "Request headers" and `rawHeaders`.
+/// Words that may accompany the [`DUMP_WORDS`], as in "Request headers" and `rawHeaders`.
 const QUALIFIERS: [&str; 10] = [
     "data", "dump", "http", "local", "rack", "raw", "req", "request", "response", "server",
 ];
-/// Django's name for the request's headers and the environment. In lower case, it is too common.
+/// Django's name for its dump of headers and environment. Only upper case counts, because "meta" is
+/// too common.
 const DJANGO_DUMP: &str = "META";
 
-/// Whether a heading, or the name of an element or a JSON member, announces such a list.
+/// Whether a heading, or the name of an element or a JSON member, introduces a dump.
 pub(super) fn is_dump_name(name: &str) -> bool {
     if name.trim() == DJANGO_DUMP {
         return true;
@@ -42,7 +44,7 @@ fn is_dump_word(word: &str) -> bool {
         .any(|before| before.is_empty() || QUALIFIERS.contains(&before))
 }
 
-/// Whether a line of text begins such a list, as `HEADERS`, `headers: {` and `Cookies: a=1` do. A
+/// Whether a line of text begins a dump, as `HEADERS`, `headers: {` and `Cookies: a=1` do. A
 /// sentence such as `Session: expired` doesn't.
 pub(super) fn begins_dump(line: &str) -> bool {
     let (name, value) = line.split_once([':', '=']).unwrap_or((line, ""));
@@ -52,7 +54,7 @@ pub(super) fn begins_dump(line: &str) -> bool {
     announces_list && is_dump_name(name)
 }
 
-/// The lines of a plain text before its first such list. A text of one line is always a message.
+/// The lines of a plain text before its first dump. A single line always counts as a message.
 pub(super) fn before_dump(text: &str) -> &str {
     if !text.trim().contains('\n') {
         return text;

@@ -1,4 +1,4 @@
-//! Takes the message out of a body in any format.
+//! Extracts the error message and the first stack frame from a JSON, HTML or plain-text response.
 
 use super::lines::{self, BlockKind, Line};
 use super::markup::Page;
@@ -6,7 +6,7 @@ use super::text::{one_line, trimmed};
 use super::traceback::reversed_traceback;
 use super::{dumps, frames, json};
 
-/// How a body is written. Only its text can tell, because no content type is stored.
+/// The format of a response. It is guessed from the text, because the content type isn't stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Format {
     Json,
@@ -27,8 +27,8 @@ impl Format {
     }
 }
 
-/// The beginning of a body that lists neither variables nor headers. Nothing is left of a page that
-/// has such a list, because only its extract can be stored.
+/// The part of a body before its first dump (a list of variables or headers). For an HTML page with
+/// a dump, the result is empty, so that only the page's extract can be stored.
 pub(super) fn before_dump(body: &str) -> &str {
     match Format::of(body) {
         Format::Json => json::before_dump(body),
@@ -41,7 +41,7 @@ pub(super) fn before_dump(body: &str) -> &str {
 /// The part of a body that describes its error.
 #[derive(PartialEq, Eq)]
 pub(super) struct Extract {
-    /// The headline before it is cut.
+    /// The error message in one line, before it is shortened to a headline.
     pub message: String,
     /// The lines of a page that may be stored with the message. Empty for other formats.
     pub details: String,
@@ -53,8 +53,8 @@ impl Extract {
     pub fn of(body: &str) -> Self {
         let mut extract = Self::read(body);
 
-        // A message can itself be JSON or markup. Quotes keep it from being read as such once it is
-        // stored.
+        // The message may itself look like JSON or markup. Quote it in that case, or it would be
+        // parsed a second time when the stored text is read.
         if Self::read(&extract.message).message != extract.message {
             extract.message = format!("'{}'", extract.message);
         }
@@ -62,7 +62,7 @@ impl Extract {
     }
 
     pub fn masked(self, mask: &dyn Fn(&str) -> String) -> Self {
-        // The line break keeps `mask` from taking the last word for a secret that was cut off.
+        // Append a line break, so that `mask` doesn't mistake the last word for a truncated secret.
         let mask_lines = |text: &str| mask(&format!("{text}\n")).trim_end().to_owned();
         Self {
             message: mask_lines(&self.message),

@@ -1,12 +1,14 @@
-//! Finds the function that raised an error, which tells apart bugs that have the same message.
+//! Finds the function that raised an error in a stack trace. The function's name distinguishes bugs
+//! that have the same message.
 
 use super::text::is_word_character;
 
-/// What a function's name may contain besides words, as in `Shop::Order#paid?` or once it is masked.
+/// The punctuation allowed in a function's name, as in `Shop::Order#paid?`. `*` is included because
+/// part of the name may be masked.
 const NAME_PUNCTUATION: &str = ".:#<>$|`[],+?!=*";
-/// The length of the longest name, which is enough for a generated one with its namespace.
+/// The maximum length of a name. It is enough for a compiler-generated name with its namespace.
 const MAX_NAME_BYTES: usize = 200;
-/// What the names that compilers generate contain, as `<Main>b__0_2` and `lambda$pay$0` do.
+/// Substrings that mark a compiler-generated name, such as `<Main>b__0_2` or `lambda$pay$0`.
 const GENERATED_MARKS: [&str; 3] = ["__", "$", "lambda_method"];
 
 /// The first frame of a stack trace among these lines. Empty if there is none.
@@ -14,7 +16,7 @@ pub(super) fn first_frame<'a>(lines: impl Iterator<Item = &'a str>) -> String {
     let lines: Vec<&str> = lines.map(str::trim).collect();
 
     for (at, line) in lines.iter().enumerate() {
-        // The first frame of such a trace is the server's, whatever the bug.
+        // Python lists the outermost frame first, which is in the web server whatever the bug is.
         if line.contains("most recent call last") {
             break;
         }
@@ -28,7 +30,8 @@ pub(super) fn first_frame<'a>(lines: impl Iterator<Item = &'a str>) -> String {
     String::new()
 }
 
-/// The function of a frame, without anything that changes when code moves. `None` if it has no name.
+/// The name of a frame's function, without the file, line or generated numbers, which change when
+/// code moves. `None` if the function is anonymous.
 pub(super) fn function(frame: &str) -> Option<String> {
     // Earlier words only qualify the name, as in "async pay" and "block (2 levels) in pay".
     let name = written_name(frame)?.split_whitespace().last()?;
@@ -38,14 +41,15 @@ pub(super) fn function(frame: &str) -> Option<String> {
         return None;
     }
 
-    // Compilers number what they generate, so the numbers change when a lambda is added.
+    // Drop the digits of a generated name, because compilers renumber these when a lambda is added.
     if GENERATED_MARKS.iter().any(|mark| name.contains(mark)) {
         return Some(name.replace(|next: char| next.is_ascii_digit(), ""));
     }
     Some(name.to_owned())
 }
 
-/// The part of a frame that names its function, which may be empty. `None` if the line is no frame.
+/// The part of a stack frame that names its function. Empty for an anonymous function, and `None`
+/// if the line is not a stack frame.
 fn written_name(line: &str) -> Option<&str> {
     // at pay (/app/shop.js:5:9)
     // at Shop.Pay(Order order) in /app/Shop.cs:line 5
@@ -60,16 +64,18 @@ fn written_name(line: &str) -> Option<&str> {
     }
 
     // shop.rb:5:in `pay'
-    let (place, quoted) = line.split_once(":in ")?;
-    if !ends_with_line_number(place) {
+    let (location, quoted) = line.split_once(":in ")?;
+    if !ends_with_line_number(location) {
         return None;
     }
     quoted.strip_prefix(['`', '\''])?.strip_suffix('\'')
 }
 
-/// The name in what follows the "at" of a frame. `None` for a sentence such as "at least 2 (not 1)".
+/// The function name in the text after a frame's "at". `None` if the text is an ordinary sentence,
+/// such as "at least 2 (not 1)".
 fn called_name(call: &str) -> Option<&str> {
-    // An anonymous function has only its place, whereas .NET writes "Shop.cs:line 5".
+    // The frame of an anonymous function has only a location, as in "at /app/shop.js:5:9". .NET's
+    // frames don't match here, because they end like "Shop.cs:line 5".
     if ends_with_line_number(call) {
         return Some("");
     }
@@ -86,12 +92,13 @@ fn called_name(call: &str) -> Option<&str> {
     Some(name)
 }
 
-fn ends_with_line_number(place: &str) -> bool {
-    let (_, number) = place.rsplit_once(':').unwrap_or_default();
+fn ends_with_line_number(location: &str) -> bool {
+    let (_, number) = location.rsplit_once(':').unwrap_or_default();
     number.parse::<u32>().is_ok()
 }
 
-/// Joins a frame that begins these lines as a list, as on Sinatra's page, in the way that Ruby writes it.
+/// Sinatra's error page shows a frame as three labelled values: `file:`, `location:` and `line:`.
+/// If the lines begin that way, returns the frame in Ruby's usual form, `shop.rb:5:in 'pay'`.
 fn labelled_frame(lines: &[&str]) -> Option<String> {
     /// Three labels, whose values may be on lines of their own.
     const MAX_LIST_LINES: usize = 6;

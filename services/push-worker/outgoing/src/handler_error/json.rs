@@ -1,4 +1,5 @@
-//! Finds the message in JSON. It scans the strings instead of parsing, because the body may be cut off.
+//! Finds the error message in a JSON response. The code scans for strings instead of parsing the
+//! JSON, because the body may be cut off.
 
 use super::dumps::{begins_dump, is_dump_name};
 use super::frames;
@@ -19,11 +20,12 @@ const MESSAGE_NAMES: [&str; 11] = [
     "path",
     "field",
 ];
-/// The members in which Pydantic and Zod list the steps to an invalid field.
+/// The members in which Pydantic and Zod give the path of an invalid field, as a list of names.
 const PATH_NAMES: [&str; 2] = ["loc", "path"];
 /// The members whose string may be a stack trace.
 const TRACE_NAMES: [&str; 4] = ["stack", "stacktrace", "trace", "details"];
-/// The member in which Pydantic repeats the event, which may have a `message` of its own.
+/// The member in which Pydantic echoes the event. It is skipped, because the event may have a
+/// `message` of its own.
 const INPUT_NAME: &str = "input";
 /// How many strings are joined: enough for an exception's name, its message and a field.
 const MAX_PARTS: usize = 3;
@@ -75,7 +77,7 @@ pub(super) fn message(json: &str) -> Option<String> {
     Some(parts.join(": "))
 }
 
-/// The first frame of a stack trace in a string. Empty if there is none.
+/// The first frame of a stack trace in one of the [`TRACE_NAMES`] members. Empty if there is none.
 pub(super) fn first_frame(json: &str) -> String {
     let mut traces = Vec::new();
     let mut is_in_trace = false;
@@ -116,7 +118,8 @@ pub(super) fn before_dump(json: &str) -> &str {
     json
 }
 
-/// Turns a leading `["items", 0, "id"]` into `items.id`. Indexes would split one bug into several.
+/// Turns a leading `["items", 0, "id"]` into `items.id`. Indexes are dropped, because they would
+/// split the errors of one bug into several groups.
 fn dotted_path(json: &str) -> Option<String> {
     let list = json.trim_start().strip_prefix('[')?;
     let end = list.find(['[', '{', ']']).unwrap_or(list.len());
@@ -172,15 +175,15 @@ fn next_string(json: &str) -> Option<(&str, &str)> {
     Some((content, ""))
 }
 
-/// Decodes the first line of a string, and also the second if the first only says where the error
-/// is. `None` if the string is empty or invalid.
+/// Decodes a JSON string and returns its first line. Appends the second line if the first only says
+/// where the error is. `None` if the string is empty or invalid.
 fn summary(escaped: &str) -> Option<String> {
     let text = decode(escaped)?;
     let mut lines = text.trim().lines();
     let first = lines.next()?;
     let second = lines.next().unwrap_or_default();
 
-    // Quoted source code is indented or begins with a line number.
+    // This excludes quoted source code, which is indented or begins with a line number.
     let is_sentence = second.starts_with(char::is_alphabetic) && !begins_dump(second);
     // Webpack names its loader first, as in "Module build failed (from ./loader.js):".
     let announces_error = first.ends_with(':') && second.starts_with("Error:");

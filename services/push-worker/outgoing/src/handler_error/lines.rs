@@ -1,9 +1,9 @@
-//! Chooses the message among the lines of a page or of plain text.
+//! Chooses the line of an HTML page or a plain text that is most likely the error message.
 
 use super::pattern::is_filler;
 use super::text::{is_place, is_word_character};
 
-/// How many lines may be the message. Later ones are mostly stack traces and source code.
+/// How many lines are considered as the message. Later lines are mostly stack traces and code.
 const MAX_CANDIDATES: usize = 5;
 /// A heading of up to this many words only introduces the message, as "KeyError at /hook" does.
 const MAX_INTRODUCTION_WORDS: usize = 4;
@@ -23,7 +23,7 @@ pub(super) enum BlockKind {
 /// A line that is not empty.
 pub(super) struct Line {
     pub text: String,
-    /// The number that the lines of one block share.
+    /// Identifies the block, such as a paragraph, that the line belongs to.
     block: usize,
     kind: BlockKind,
 }
@@ -37,9 +37,9 @@ impl Line {
         }
     }
 
-    /// Whether the line only announces the message, as the first cell of a row does.
+    /// Whether the line is just the label "Message", such as the first cell of a table row.
     pub fn is_message_label(&self) -> bool {
-        // This runs for every later tag, so it must not read a long line.
+        // This can run again for each tag that follows, so its cost must not depend on line length.
         let label = self.text.strip_suffix(':').unwrap_or(&self.text);
         label.eq_ignore_ascii_case("message")
     }
@@ -64,7 +64,7 @@ impl Line {
         rest.is_some_and(|rest| !rest.starts_with(is_word_character))
     }
 
-    /// Whether the message continues on the next candidate.
+    /// Whether the line only introduces the message, which continues on the next candidate line.
     fn is_introduction(&self) -> bool {
         let is_bare_exception = self.first_name() == self.text && is_exception(&self.text);
         let is_short = self.text.split_whitespace().count() <= MAX_INTRODUCTION_WORDS;
@@ -103,7 +103,8 @@ pub(super) fn choose<'a>(lines: &'a [Line], title: &str) -> Option<Choice<'a>> {
         end = next;
     }
 
-    // Without an exception's name the choice may be wrong, so the later candidates stay too.
+    // If the chosen line names no exception, it may be the wrong line, so keep the later candidates
+    // as details.
     let is_guess = !chosen.begins_with_exception();
     let mut details = Vec::new();
     for (at, line) in lines.iter().enumerate().skip(end + 1) {

@@ -1,4 +1,5 @@
-//! Reads the visible text of a page, up to where it begins to list data.
+//! Reads the visible text of an HTML or XML error page. Reading stops at the first *dump*, a list
+//! of variables or headers, because dumps can contain secrets.
 
 use super::dumps::{before_dump, begins_dump, is_dump_name};
 use super::lines::{BlockKind, Line};
@@ -6,7 +7,8 @@ use super::pattern::is_filler;
 use super::text::one_line;
 use html5gum::{DefaultEmitter, StartTag, Token, Tokenizer};
 
-/// Elements whose text is never the message. That of the last two arrives with its tags.
+/// Elements whose text is never the message. `noscript` and `iframe` are listed because the
+/// tokenizer returns their content as raw text, including tags.
 const SKIPPED_ELEMENTS: [&str; 7] = [
     "script", "style", "svg", "nav", "title", "noscript", "iframe",
 ];
@@ -23,7 +25,7 @@ pub(super) struct Page {
     pub title: String,
     /// The content of the scripts whose type is `application/json`.
     pub json: String,
-    /// Whether the page goes on to list data.
+    /// Whether reading stopped at a dump, or at a table that might be one.
     pub has_dump: bool,
 }
 
@@ -66,7 +68,7 @@ struct Reader {
     block_text: String,
     block_kind: BlockKind,
     skipped: Option<Skipped>,
-    /// Whether any line so far is more than filler.
+    /// Whether any line so far says more than a status such as "Internal Server Error".
     has_content: bool,
     /// Whether the current row of a table has a cell already.
     row_has_cell: bool,
@@ -100,7 +102,7 @@ impl Reader {
             self.end_block();
             self.block_kind = block_kind(&name);
             self.page.has_dump |= self.has_content && self.begins_data(&name);
-            // XML names its lists in its tags.
+            // In XML, the tag itself names the dump, as in `<headers>`.
             self.page.has_dump |= is_dump_name(&name);
 
             if matches!(name.as_str(), "tr" | "th" | "td") {
@@ -109,9 +111,9 @@ impl Reader {
         }
     }
 
-    /// Whether an element that follows text may list source code, variables or headers.
-    ///
-    /// The message can itself be in a table, but a value beside any other name is not the message.
+    /// Whether an element probably starts a list of source code, variables or headers. That is
+    /// assumed of a new table, and of the value in any name-value pair unless the name is
+    /// "Message".
     fn begins_data(&self, element: &str) -> bool {
         let is_value = element == "dd" || (element == "td" && self.row_has_cell);
         let is_message = self.page.lines.last().is_some_and(Line::is_message_label);
@@ -145,7 +147,8 @@ impl Reader {
         let kind = std::mem::take(&mut self.block_kind);
         let block = self.page.lines.len();
 
-        // Before the message, a word such as "Headers" is mostly the label of a tab.
+        // Before the message, a word such as "Headers" is usually just the label of a tab, so there
+        // it only counts as a dump if it is a heading.
         let is_dump = is_dump_name(&text) || begins_dump(&text);
         if is_dump && (self.has_content || kind == BlockKind::Heading) {
             self.page.has_dump = true;

@@ -1,4 +1,8 @@
-//! Finds a handler's error in its response, without knowing which framework wrote it.
+//! Finds a handler's error in its response, without knowing which framework wrote it (ADR 61).
+//!
+//! The *headline* is the error message in one line, and the *key* is a hash that groups similar
+//! errors. A *dump* is a list of variables or headers, as debug pages have. Dumps are never stored,
+//! because they can contain secrets that we don't know and so can't mask.
 //!
 //! Every step takes linear time, and none is recursive. The results are as untrusted as the
 //! response, so they must be escaped wherever they are shown.
@@ -19,9 +23,10 @@ use extract::{Extract, Format, before_dump};
 use hooks_verify::mask::Secrets;
 use text::{cut, cut_between_words, indented, one_line, without_last_word};
 
-/// How much of an error to read. Symfony's message follows 21 KiB of styles and icons.
+/// How much of an error response to read. It is this large because Symfony's error page has 21 KiB
+/// of styles and icons before the message.
 pub const MAX_READ_BYTES: usize = 64 << 10;
-/// The length of the longest headline, which is enough for two or three sentences.
+/// The maximum length of a headline, which is enough for two or three sentences.
 pub const MAX_HEADLINE_BYTES: usize = 300;
 
 /// What a handler's response says about its error.
@@ -29,10 +34,9 @@ pub const MAX_HEADLINE_BYTES: usize = 300;
 pub struct HandlerError {
     /// The error in one line, as [`headline`] finds it in `stored`. Empty if there is no text.
     pub headline: String,
-    /// The text to store: the body if it fits and lists no variables or headers, and otherwise an
-    /// extract.
+    /// The text to store: the whole body if it fits and contains no dump, and otherwise an extract.
     pub stored: String,
-    /// The headline before it was cut.
+    /// The whole error message, before it was shortened to a headline.
     message: String,
     /// The first frame of the stack trace, even if `stored` has no room for it.
     frame: String,
@@ -42,8 +46,8 @@ impl HandlerError {
     /// Finds the error in the first [`MAX_READ_BYTES`] of a body. `is_cut_off` says that the body
     /// was not read to its end.
     ///
-    /// Like [`Secrets::mask`], `mask` must also find a secret that is escaped,
-    /// and the beginning of a secret at the end of a text.
+    /// `mask` replaces the secrets in a text. Like [`Secrets::mask`], it must also recognise a
+    /// secret that is escaped, or that is cut off by the end of the text.
     pub fn find(
         body: &[u8],
         is_cut_off: bool,
@@ -67,10 +71,11 @@ impl HandlerError {
         }
     }
 
-    /// What the errors of one bug share, whichever event caused them. `None` if nothing is stored,
-    /// or if the response says no more than its status, like "Internal Server Error".
+    /// A hash that is the same for all errors of one bug, whichever event caused them. `None` if
+    /// nothing is stored, or if the response only restates its status ("Internal Server Error").
     ///
-    /// Whoever sees a key can check guesses with it, so it doesn't depend on the `hidden` texts.
+    /// The `hidden` secrets are masked before hashing. Otherwise, anyone who can see the key could
+    /// use it to test guesses of those secrets.
     pub fn key(&self, hidden: &Secrets) -> Option<i64> {
         if self.stored.is_empty() {
             return None;
@@ -81,21 +86,22 @@ impl HandlerError {
     }
 }
 
-/// The headline of a stored response, which must already be masked for its reader.
+/// The headline of a stored response. The caller must first mask any secrets that the viewer may
+/// not see.
 pub fn headline(stored: &str) -> String {
     let extract = Extract::of(cut(stored, MAX_READ_BYTES));
     cut_between_words(&extract.message, MAX_HEADLINE_BYTES).to_owned()
 }
 
-/// The function that raised the error, such as `Shop.Orders.Pay`, in a stored response that is
-/// already masked for its reader. It is part of the key, so it tells apart groups with one headline.
+/// The function that raised the error, such as `Shop.Orders.Pay`. It is part of the key, so it
+/// distinguishes groups that have the same headline. `stored` must be masked as for [`headline`].
 pub fn first_function(stored: &str) -> Option<String> {
     let extract = Extract::of(cut(stored, MAX_READ_BYTES));
     frames::function(&extract.frame)
 }
 
-/// Masks further secrets in a stored response. If its markup hides one from `mask`, only its
-/// message and the lines that belong to it remain.
+/// Masks further secrets in a stored response. Tags or escapes can hide a secret from `mask`. In
+/// that case, the result is only the masked message and its details, without the markup.
 pub fn mask_stored(stored: &str, mask: &dyn Fn(&str) -> String) -> String {
     let masked = mask(stored);
     let extract = Extract::of(&masked).masked(mask);
@@ -105,8 +111,8 @@ pub fn mask_stored(stored: &str, mask: &dyn Fn(&str) -> String) -> String {
     extract.text()
 }
 
-/// A stored response for people to read. A page that was stored whole gives its message and the
-/// lines that belong to it, and any other response is only trimmed.
+/// Makes a stored response readable. An HTML page is reduced to its message and the details that
+/// follow the message. Any other response is only trimmed.
 pub fn without_markup(stored: &str) -> String {
     if Format::of(stored) != Format::Markup {
         return stored.trim().to_owned();
@@ -121,22 +127,26 @@ pub fn is_error(status: impl Into<i64>) -> bool {
     status >= 400
 }
 
-/// Decodes and masks the part of a body that is read.
+/// Decodes and masks the first [`MAX_READ_BYTES`] of a body.
 fn masked_text(body: &[u8], is_cut_off: bool, mask: &dyn Fn(&str) -> String) -> String {
     let text = String::from_utf8_lossy(&body[..body.len().min(MAX_READ_BYTES)]);
     if !is_cut_off {
         return mask(&text);
     }
 
-    // Half of a character would keep `mask` from seeing that the text ends inside a secret.
+    // The cut may have split a character. Remove what is left of it, or `mask` would not notice
+    // that the text ends in the middle of a secret.
     let masked = mask(text.trim_end_matches(char::REPLACEMENT_CHARACTER));
-    // The last word may be too little of a secret to be recognised.
+    // The last word may be the start of a secret, but too short for `mask` to recognise.
     without_last_word(&masked).to_owned()
 }
 
-/// Chooses the text that is closest to the body, among those in which [`headline`] finds the message.
+/// Chooses the text to store. In order of preference, that is the body or its beginning, a reversed
+/// traceback, the message with further lines, or the message alone. The headline isn't stored
+/// separately, so a candidate is used only if [`headline`] finds the right message in it.
 ///
-/// The message is not cut to a headline's length, because a reader may have more secrets to mask.
+/// The message is not shortened to a headline here, because more secrets may have to be masked in
+/// it when it is shown.
 fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) -> String {
     let message = &extract.message;
     let expected = cut_between_words(message, MAX_HEADLINE_BYTES);
@@ -160,14 +170,16 @@ fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) ->
         }
     }
 
-    // Debug pages go on to list source code, variables and headers, so they never fill the space.
+    // Don't fill the remaining space with more of an HTML page, because debug pages continue with
+    // source code, variables and headers.
     let rest = if is_page {
         extract.details.as_str()
     } else {
         beginning
     };
 
-    // If a later line would be taken for the headline, indenting it prevents that.
+    // If `headline` picks a line of `rest` instead of the message, try again with `rest` indented,
+    // because indented lines are not candidates.
     for rest in [rest.to_owned(), indented(rest)] {
         let joined = format!("{message}\n{rest}");
         let stored = cut(&joined, max_bytes).trim_end();
@@ -178,7 +190,7 @@ fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) ->
     cut(message, max_bytes).to_owned()
 }
 
-/// Puts the first frame below the message if the text to store has lost it, and if it fits.
+/// Inserts the first stack frame below the message, if `stored` lacks that frame and it fits.
 fn with_frame(stored: String, extract: &Extract, max_bytes: usize) -> String {
     let function = frames::function(&extract.frame);
     if function.is_none() || first_function(&stored) == function {

@@ -1,10 +1,13 @@
-//! Reduces a message to its pattern, which is what stays the same from one event to the next.
+//! Computes the key that groups similar errors. The key is based on a message's *pattern*, which is
+//! the message without the words that vary between events: "Order 42 not found" has the pattern
+//! "Order # not found".
 
 use sha2::{Digest as _, Sha256};
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
-/// The words of HTTP's error phrases, old and new, and "exception".
+/// The words of HTTP's reason phrases for errors, old and new, plus "exception". A text that has
+/// only these words is *filler*: it says no more than the status code.
 const FILLER_WORDS: &str = "\
     a acceptable allowed also authentication bad conflict content dependency detected early \
     entity error exception expectation extended failed fields for forbidden found gateway gone \
@@ -13,7 +16,8 @@ const FILLER_WORDS: &str = "\
     request requested requests required satisfiable server service storage supported teapot \
     timeout too type unauthorized unavailable unprocessable unsupported upgrade uri variant \
     version";
-/// What production pages say about every error. As single words, these would make real messages filler.
+/// Sentences that production error pages show for every error. They are matched as a whole, because
+/// adding their words to [`FILLER_WORDS`] would make real messages count as filler.
 const APOLOGIES: [&str; 5] = [
     "The server encountered an internal error and was unable to complete your request",
     "Either the server is overloaded or there is an error in the application",
@@ -21,13 +25,13 @@ const APOLOGIES: [&str; 5] = [
     "If you're the application owner check the logs for more information",
     "Something went wrong",
 ];
-/// How much of a pattern tells bugs apart. Longer messages tend to go on with the event's data.
+/// Patterns are cut to this length, because long messages tend to continue with the event's data.
 const MAX_PATTERN_CHARACTERS: usize = 120;
-/// What stands in a pattern for words that vary.
+/// Replaces the words that vary, such as ids.
 const PLACEHOLDER: char = '#';
 
-/// The first 64 bits of the SHA-256 of a message's pattern and the function that raised it. `None` if
-/// the message names no error.
+/// Hashes a message's pattern and the function that raised the error, and returns the first 64 bits
+/// of that SHA-256. `None` if the message is generic, like "Something went wrong".
 pub(super) fn key(message: &str, function: Option<&str>) -> Option<i64> {
     if !names_an_error(message) {
         return None;
@@ -44,7 +48,7 @@ pub(super) fn key(message: &str, function: Option<&str>) -> Option<i64> {
     Some(i64::from_be_bytes(bytes))
 }
 
-/// Whether a message has more than filler and apologies.
+/// Whether a message says anything besides [`FILLER_WORDS`] and [`APOLOGIES`].
 fn names_an_error(message: &str) -> bool {
     let mut rest = message.replace('’', "'");
     for apology in APOLOGIES {
@@ -64,7 +68,7 @@ pub(super) fn is_filler(text: &str) -> bool {
 }
 
 fn pattern(message: &str) -> String {
-    // An object's dump differs for every event.
+    // Ignore a printed object, such as ` {id: 7}`, and what follows it, because it varies by event.
     let before_dump = message.split(" {").next().unwrap_or_default();
 
     let mut pattern = String::new();
@@ -100,7 +104,8 @@ fn ends_word(character: char) -> bool {
     !character.is_ascii_alphanumeric() && !"_.+@:/%-".contains(character)
 }
 
-/// Whether a word looks like a number, an address, or an id such as `cus_NffrFeUf`.
+/// Whether a word is likely to differ between events: a number, an email address, a URL, or an id
+/// such as `cus_NffrFeUf`.
 fn varies(word: &str) -> bool {
     let has_digit = word.bytes().any(|byte| byte.is_ascii_digit());
     let is_address = word.contains('@') || word.contains("://");

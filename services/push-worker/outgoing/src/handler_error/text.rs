@@ -24,6 +24,7 @@ pub(super) fn indented(text: &str) -> String {
     format!("  {}", text.replace('\n', "\n  "))
 }
 
+/// Truncates a text to at most `max_bytes`, without splitting a character.
 pub(super) fn cut(text: &str, max_bytes: usize) -> &str {
     &text[..text.floor_char_boundary(max_bytes)]
 }
@@ -40,9 +41,10 @@ pub(super) fn cut_between_words(line: &str, max_bytes: usize) -> &str {
     }
 }
 
-/// Removes the word that a text ends in, unless it is the only one or too long to be a token.
+/// Removes the last word of a text that was cut off, because it may be the start of a secret. The
+/// word stays if it is the only one, or too long to be a secret.
 pub(super) fn without_last_word(text: &str) -> &str {
-    /// Enough for an API key. A longer word may be all that the text has to say.
+    /// Enough for an API key. A longer word is kept, because it may be the whole error message.
     const MAX_WORD_BYTES: usize = 256;
 
     let is_in_word = |last: char| !last.is_whitespace() && !"\"<>{}*".contains(last);

@@ -1,15 +1,16 @@
-//! Reads a Python traceback, which has the error and the place where it was raised at its end.
+//! Reads Python tracebacks. Unlike other stack traces, they put the exception and the frame that
+//! raised it at the end.
 
 const HEADING: &str = "Traceback (most recent call last):";
 const GROUP_HEADING: &str = "Exception Group Traceback (most recent call last):";
-/// How many lines of an exception's message are kept. Pydantic's third says what is wrong.
+/// How many lines of an exception's message to keep. Pydantic says what is wrong only in line 3.
 const MAX_MESSAGE_LINES: usize = 3;
 
-/// Puts a traceback into the order of other languages: the exception, and then its frames from the
-/// innermost one, without their source code. Of chained exceptions, only the last one remains,
-/// and an `ExceptionGroup` gives way to the last exception inside it.
+/// Reorders a traceback as other languages print it: first the exception, then the frames from the
+/// innermost outwards, without their source code. For chained exceptions or an `ExceptionGroup`,
+/// only the last exception is kept.
 ///
-/// `None` if the body is no traceback, or is cut off before the exception.
+/// `None` if the body is not a traceback, or is cut off before the exception.
 pub fn reversed_traceback(body: &str) -> Option<String> {
     if !body.lines().next()?.ends_with(HEADING) {
         return None;
@@ -29,8 +30,8 @@ pub fn reversed_traceback(body: &str) -> Option<String> {
     Some(reversed.join("\n"))
 }
 
-/// The lines of the last traceback, without its heading. That of a group only shows the code that
-/// waited for a task, so it is used only if there is no other.
+/// The lines of the last traceback, without its heading. The traceback of an `ExceptionGroup`
+/// itself only shows the code that waited for a task, so it is used only if there is no other.
 fn last_traceback(body: &str) -> Vec<&str> {
     let lines: Vec<&str> = body.lines().collect();
     let is_heading = |line: &&str| line.ends_with(HEADING) && !line.ends_with(GROUP_HEADING);
@@ -43,7 +44,7 @@ fn last_traceback(body: &str) -> Vec<&str> {
         .collect()
 }
 
-/// The indented bar that begins every line inside a group. Empty for other lines.
+/// The indented `| ` that starts each line inside an `ExceptionGroup`. Empty for other lines.
 fn margin(line: &str) -> &str {
     match line.trim_start().strip_prefix("| ") {
         Some(text) => &line[..line.len() - text.len()],

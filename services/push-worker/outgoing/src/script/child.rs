@@ -1,4 +1,4 @@
-//! The main loop of a child process.
+//! The main loop of a child process that runs scripts.
 
 use super::engine::{Engine, HandlerOutput, Prelude};
 use super::protocol::{CHILD_ARGUMENT, Job, Reply, frame};
@@ -8,11 +8,11 @@ use std::io::{self, Read, Write};
 use std::os::fd::FromRawFd;
 use std::time::Duration;
 
-/// The engine gets this much more time to stop a script itself, which preserves the line, the logs
-/// and the process.
+/// How long after [`TIME_LIMIT`] the kernel kills the child. The delay lets the engine interrupt
+/// the script first, which preserves the error's line number, the logs and the process.
 const GRACE: Duration = Duration::from_millis(200);
 
-/// Runs scripts and never returns, if a [`Runner`](super::Runner) started this process. Otherwise
+/// If a [`Runner`](super::Runner) started this process, runs scripts and never returns. Otherwise
 /// does nothing.
 ///
 /// Call it first in `main`, before any thread starts or any file opens.

@@ -1,4 +1,4 @@
-//! Runs one script for one event in QuickJS. Only children use this module.
+//! Runs one script for one event in QuickJS. Only child processes use this module.
 
 use super::payload::Payload;
 use super::protocol::{HandlerResult, Job, Logs, MAX_RETURNED_BYTES};
@@ -108,6 +108,7 @@ impl Engine {
     }
 }
 
+/// The JavaScript context in which a script is loaded and called, with the prelude's exports.
 struct Script<'js> {
     ctx: Ctx<'js>,
     exports: Object<'js>,
@@ -166,10 +167,10 @@ impl<'js> Script<'js> {
         parse_output(&returned, body)
     }
 
-    /// Describes the pending exception.
+    /// Converts an engine error, usually a pending JavaScript exception, into a [`ScriptError`].
     ///
-    /// A `SyntaxError` gets the kind `syntax_kind`. While the script loads, it is about the script.
-    /// In a handler, it is about data, such as the argument of `JSON.parse`.
+    /// `syntax_kind` is the kind to report for a `SyntaxError`. While the script loads, that error
+    /// means that the script is invalid. In a handler, it comes from bad data, as in `JSON.parse`.
     fn explain(&self, error: rquickjs::Error, syntax_kind: ErrorKind) -> ScriptError {
         if !error.is_exception() {
             return engine_error(error);

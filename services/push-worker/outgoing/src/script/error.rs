@@ -107,8 +107,8 @@ impl fmt::Display for ScriptError {
 
 impl std::error::Error for ScriptError {}
 
-/// One line of at most `limit` characters. Control characters become spaces, because terminals
-/// execute them and databases reject NUL.
+/// Turns a text into one line of at most `limit` characters. Control characters become spaces,
+/// because terminals execute them and databases reject NUL.
 pub(crate) fn printable(text: &str, limit: usize) -> String {
     let mut line: String = text
         .chars()

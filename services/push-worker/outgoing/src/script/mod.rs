@@ -1,7 +1,7 @@
 //! Runs a JavaScript function that changes a request, in a child process that cannot open files or
 //! sockets.
 
-// Windows has no child, which alone uses some parts of the errors and the protocol.
+// Parts of `error` and `protocol` are used only with a child process, and Windows never starts one.
 #![cfg_attr(windows, allow(dead_code))]
 
 #[cfg(unix)]
@@ -33,11 +33,12 @@ use std::time::Duration;
 
 /// Whether this platform can isolate a script. If not, every run fails with [`Error::Unavailable`].
 pub const IS_SUPPORTED: bool = cfg!(unix);
-/// The longest script. A script is compiled again for every event.
+/// The maximum size of a script, which is compiled anew for every event.
 pub const MAX_SCRIPT_BYTES: usize = 64 << 10;
 /// The longest body that a script can receive, after decompression, or return.
 pub const MAX_BODY_BYTES: usize = 1 << 20;
-/// The processor time for one event. Time in which other processes run does not count.
+/// The processor time that a script may use for one event. Waiting for the processor doesn't count.
 pub const TIME_LIMIT: Duration = Duration::from_secs(1);
-/// The memory for one event. Parsed JSON needs up to about 30 times the size of its text.
+/// The memory that a script may use for one event. Parsed JSON needs up to about 30 times the size
+/// of its text.
 const MAX_MEMORY_BYTES: usize = 64 << 20;

@@ -4,7 +4,7 @@ use super::ScriptError;
 use super::protocol::JobOutput;
 use std::io;
 
-/// A child process, which never exists.
+/// A stand-in for the child process. It has no values, because `spawn` always fails.
 #[derive(Debug)]
 pub enum Process {}
 

@@ -13,7 +13,8 @@ const UNSAFE_DIGITS: usize = 16;
 #[derive(Debug)]
 pub struct Payload {
     pub text: String,
-    /// Whether filters could read the body. If not, the script receives the text.
+    /// Whether `text` is JSON, which includes a form that was converted to JSON as for filters. If
+    /// not, the script receives `text` as a string.
     pub is_json: bool,
 }
 
@@ -43,10 +44,11 @@ impl Payload {
         Ok(Self { text, is_json })
     }
 
-    /// The JSON with every number as a string, from which `prelude.js` restores the numbers' text.
+    /// A copy of the JSON with every number in quotes. `prelude.js` uses it to write numbers back
+    /// as they were received, so that `1.50` doesn't become `1.5`.
     ///
-    /// Returns None if JavaScript would write all numbers unchanged, because restoring is several
-    /// times slower.
+    /// Returns None if JavaScript would write all numbers unchanged anyway, because preserving them
+    /// is several times slower.
     pub fn with_quoted_numbers(&self) -> Option<String> {
         if !self.is_json || !self.numbers().any(|number| may_change(&self.text[number])) {
             return None;
@@ -90,8 +92,8 @@ impl Payload {
     }
 }
 
-/// Whether JavaScript may write this number differently. It writes those below 0.000001 with an
-/// exponent.
+/// Whether JavaScript may write this number differently than it was received. For example, it
+/// writes numbers below 0.000001 with an exponent.
 fn may_change(number: &str) -> bool {
     let has_exponent = number.contains(['e', 'E']);
     let has_trailing_zero = number.contains('.') && number.ends_with('0');

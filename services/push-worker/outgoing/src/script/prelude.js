@@ -23,7 +23,7 @@ const DATE_HINT = "use toISOString(), or getUTCHours() and the like with your ow
 const NUMBER_HINT = "use toFixed() or String(), and replace() for separators";
 
 let hookdeckHandler;
-// Set when the result is invalid, to tell that from an exception of the script.
+// Why the handler's result is invalid. It distinguishes that case from the script's own exceptions.
 let invalidResult;
 
 // Defines the globals that scripts can use. `log` receives each line of console output.
@@ -69,8 +69,8 @@ function restrictLocales() {
   };
 }
 
-// Replaces a method by one that accepts only "en-US". `adjust` turns the result of QuickJS into
-// that of Node.
+// Replaces a method with a version that accepts only the locale "en-US". `adjust` converts the
+// result of QuickJS into what Node would return.
 function onlyEnglish({ prototype }, name, alternative, adjust = String) {
   const original = prototype[name];
   function value(locale = "en-US", options) {
@@ -97,8 +97,8 @@ function englishNumber(text) {
   return sign + groupedWhole + decimals;
 }
 
-// Describes an exception. If it is about a global of another runtime, adds an alternative. Such
-// globals stay undefined, so that `typeof` can test for them.
+// Describes an exception. If the script used a global of another runtime, such as `fetch`, suggests
+// an alternative. We don't define stubs for those globals, so that `typeof` can test for them.
 export function explain(thrown) {
   const message = show(thrown);
   const missing = /^ReferenceError: (\S+) is not defined$/.exec(message)?.[1];
@@ -138,8 +138,8 @@ export function explain(thrown) {
   return message;
 }
 
-// Makes reading a member throw instead of yielding undefined. For those that only Svix or Hookdeck
-// provide.
+// Makes reading a member throw a helpful error instead of yielding undefined. Used for members that
+// Svix or Hookdeck provide but we don't.
 function forbidMember(object, name) {
   const get = () => {
     throw new TypeError(`${name} is not available; ${ENVIRONMENT_HINT}`);
@@ -190,22 +190,22 @@ function parsePayload(text, isJson, quoted) {
   return isJson ? parse(text) : text;
 }
 
-// The key under which `parseExactly` remembers the text of a number: its value for a fraction, and
-// also its name for an integer. An integer in a list has none.
+// The key under which `parseExactly` remembers how a number was written. A fraction is keyed by its
+// value, and an integer by its value and member name. An integer in a list gets no key.
 function label(holder, key, number) {
   if (!Number.isSafeInteger(number)) return number;
   if (Array.isArray(holder)) return undefined;
   return `${number} ${key}`;
 }
 
-// Parses the payload, and makes JSON.stringify write its numbers as they were received. Numbers
-// have no identity, so one counts as unchanged if the payload had its value at the same place, or
-// else under the same name. A fraction can come from anywhere. An integer cannot, or a script's own
-// 1 would turn into 1.0, which typed receivers reject.
+// Parses the payload, and makes JSON.stringify write its numbers as received (1.50, not 1.5). A
+// number gets its original text if the payload had the same value at the same position. Otherwise,
+// a fraction matches that value anywhere, but an integer only under the same member name. Without
+// that limit, a script's own 1 could turn into 1.0, which typed receivers reject.
 function parseExactly(json, quoted) {
-  // For each object or list of the payload, a twin that has strings instead of numbers.
+  // Maps each object or list of the payload to its "twin": a copy with numbers as original text.
   const twins = new Map();
-  // The text for each `label`, or null if the payload has several.
+  // The original text for each `label`, or null if the payload spells that number in several ways.
   const texts = new Map();
 
   // Fills `twins` and `texts`, and turns integers that have lost precision into BigInts.
@@ -246,7 +246,7 @@ function parseExactly(json, quoted) {
       return text && Object.is(+text, value) ? rawJSON(text) : value;
     }
 
-    // A new object at the place of an original one counts as its copy, and gets its twin.
+    // A new object at the position of an original object counts as its copy, so it gets that twin.
     const replacesObject = twin && typeof twin === "object" && typeof value === "object";
     if (replacesObject && !twins.has(value)) twins.set(value, twin);
     return value;
@@ -356,9 +356,9 @@ function encode(value) {
   return { kind: "Json", text: stringify(value), value };
 }
 
-// Encodes the result's body, if it has that member.
-// An undefined body usually comes from a missing field. It does not count as omitted, which would
-// send the original.
+// Encodes the result's body, if the result has that member. An explicit `undefined` is an error,
+// because it usually comes from reading a missing field. Treating it as omitted would send the
+// original body.
 function body(result, name) {
   if (!(name in result)) return undefined;
 

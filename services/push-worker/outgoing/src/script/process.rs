@@ -1,4 +1,4 @@
-//! The parent's end of one child process. Nothing that a child sends is trusted.
+//! Starts a child process for scripts, and talks to it. Nothing that the child sends is trusted.
 
 use super::protocol::{CHILD_ARGUMENT, JobOutput, MAX_PART_BYTES, Reply};
 use super::sandbox::{HAS_SECCOMP, PROCESS_NAME};
@@ -16,17 +16,18 @@ use tokio::time::timeout;
 /// How long a child may take to start and read a job. It needs milliseconds, except on an
 /// overloaded machine.
 const START_LIMIT: Duration = Duration::from_secs(20);
-/// The wall-clock limit of a script. A child limits itself to one second of processor time, unless
-/// it is stopped or compromised. This limit allows that second even with only a fifth of a core.
+/// The wall-clock limit of a script, in case the child is suspended or compromised and doesn't
+/// enforce its own limit of one second of processor time. Five seconds let a script use that second
+/// even if it gets only a fifth of a core.
 const CLOCK_LIMIT: Duration = Duration::from_secs(5);
 /// On Linux, this is the running program even after an upgrade has replaced or deleted its file.
 const OWN_EXECUTABLE: &str = "/proc/self/exe";
 
 static EXECUTABLE: OnceLock<PathBuf> = OnceLock::new();
 
-/// Starts all later children from this program, which must call
-/// [`run_if_child`](super::run_if_child). For tests, whose own executable does not. Only the first
-/// call has an effect.
+/// Sets the program from which child processes are started. That program must call
+/// [`run_if_child`](super::run_if_child). Tests need this, because a test executable doesn't make
+/// that call. Only the first call to this function has an effect.
 pub fn use_executable(path: impl Into<PathBuf>) {
     EXECUTABLE.get_or_init(|| path.into());
 }
@@ -78,12 +79,13 @@ impl Process {
         })
     }
 
-    /// Sends the frame of a job. After an error, the script has not run.
+    /// Sends an encoded job, and waits until the child confirms it. After an error, the script has
+    /// not run.
     pub async fn start(mut self, job: &[u8]) -> io::Result<Self> {
         let exchange = async {
             let write_result = self.input.write_all(job).await;
-            // A child that cannot isolate itself exits without reading, and its reply has the
-            // reason.
+            // Read the reply even if the write failed: a child that cannot enter its sandbox exits
+            // without reading the job, and its reply says why.
             match self.read().await {
                 Ok((Reply::Started, _)) => write_result,
                 Ok((Reply::Unavailable(reason), _)) => Err(io::Error::other(reason)),
@@ -101,13 +103,14 @@ impl Process {
     pub async fn finish(mut self) -> Result<(Self, JobOutput), ScriptError> {
         let reply = timeout(CLOCK_LIMIT, self.read()).await;
         if let Ok(Ok((Reply::Done { logs, result }, body))) = reply {
-            // Rebuilding the error bounds and cleans the child's message.
+            // The child's message is untrusted, so rebuild the error, which truncates the message
+            // and removes control characters.
             let result =
                 result.map_err(|error| ScriptError::new(error.kind, error.message).at(error.line));
             return Ok((self, JobOutput { logs, result, body }));
         }
 
-        // This does not change the status of a child that is already exiting.
+        // If the child is already exiting, killing it doesn't change its exit status.
         let _ = self.child.start_kill();
         let status = self.child.wait().await;
         let signal = status.ok().and_then(|status| status.signal());

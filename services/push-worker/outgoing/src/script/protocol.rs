@@ -1,8 +1,8 @@
 //! The messages between parent and child. The parent sends a [`Job`]. The child replies with
 //! [`Reply::Started`] and then [`Reply::Done`].
 //!
-//! A frame has two parts, the message as JSON and a body. Each part follows its length, a
-//! big-endian `u32`.
+//! Each message is sent as a *frame* of two parts: the message as JSON, and a body. Each part is
+//! preceded by its length, a big-endian `u32`.
 
 use super::ScriptError;
 use super::error::printable;
@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
 
-/// The only argument of a child.
+/// The command-line argument that makes the program run as a child.
 pub const CHILD_ARGUMENT: &str = "--run-scripts";
-/// The longest [`HandlerResult`], as JSON. It can repeat all headers of the event.
+/// The maximum size of a [`HandlerResult`] as JSON. It must have room for all headers of an event.
 pub const MAX_RETURNED_BYTES: usize = 256 << 10;
 /// The most lines of `console.log` output, about two screens.
 const MAX_LOG_LINES: usize = 100;
@@ -36,14 +36,14 @@ pub struct Job {
 pub struct JobEvent {
     /// The JSON that `prelude.js` turns into the handler's argument.
     pub webhook: String,
-    /// `Content-Type` and `Content-Encoding`.
+    /// The headers `Content-Type` and `Content-Encoding`, which say how to decode the body.
     pub format: Vec<Header>,
 }
 
 /// A message from a child to its parent.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Reply {
-    /// The child is isolated and has read the job. The script is responsible for any later failure.
+    /// The child is in its sandbox and has read the job. Any later failure is blamed on the script.
     Started,
     /// The child cannot run scripts, for this reason.
     Unavailable(String),
@@ -54,7 +54,7 @@ pub enum Reply {
     },
 }
 
-/// The reply to a job.
+/// A [`Reply::Done`] together with the body of its frame.
 #[derive(Debug)]
 pub struct JobOutput {
     pub logs: Logs,
@@ -62,7 +62,7 @@ pub struct JobOutput {
     pub body: Vec<u8>,
 }
 
-/// What the handler returned. `None` means unchanged.
+/// What the handler returned. A field is `None` if that part of the request is unchanged.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HandlerResult {
@@ -72,9 +72,9 @@ pub struct HandlerResult {
     /// All headers that the script wants, in its order and spelling. A header without a value is
     /// removed.
     pub headers: Option<Vec<(String, Option<String>)>>,
-    /// Hookdeck's path, to append to the subscription's URL.
+    /// The path that a Hookdeck-style script returned. It is appended to the subscription's URL.
     pub path: Option<String>,
-    /// Hookdeck's query, without `?`.
+    /// The query that a Hookdeck-style script returned, without `?`.
     pub query: Option<String>,
     pub body: Option<BodyKind>,
 }
@@ -88,7 +88,8 @@ pub enum BodyKind {
 /// Headers by their lower-case names.
 pub type HeaderMap = BTreeMap<String, String>;
 
-/// Lines from `console.log`. The limits also apply to lines that are deserialized.
+/// Lines from `console.log`, limited in number and length. Deserializing applies the limits again,
+/// because the parent doesn't trust the child.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(from = "Vec<String>")]
 pub struct Logs(pub Vec<String>);

@@ -11,11 +11,11 @@ use std::collections::BTreeMap;
 use url::Url;
 
 const METHODS: [&str; 4] = ["POST", "PUT", "PATCH", "DELETE"];
-/// The limits for the headers that a script sets. Apache accepts 100 headers, and nginx 32 KiB, by
-/// default.
+/// The limits for the headers that a script sets. By default, Apache accepts 100 headers and nginx
+/// accepts 32 KiB of headers.
 const MAX_HEADERS: usize = 100;
 const MAX_HEADER_BYTES: usize = 32 << 10;
-/// These describe the original bytes, so they are wrong for a new body.
+/// Headers that describe the original body's bytes. They are removed if a script replaces the body.
 const BODY_HEADERS: [&str; 5] = [
     CONTENT_ENCODING,
     "content-md5",
@@ -150,7 +150,7 @@ fn new_url(view: &ScriptView<'_>, returned: &HandlerResult) -> Result<Url, Scrip
         return Ok(original.clone());
     };
 
-    // A `blob:` URL has the origin of the URL that it contains.
+    // Check the scheme too, because a `blob:` URL has the origin of the URL that it contains.
     if url.scheme() != original.scheme() || url.origin() != original.origin() {
         return Err(ScriptError::invalid(
             "url must keep its scheme, host and port",
@@ -161,7 +161,7 @@ fn new_url(view: &ScriptView<'_>, returned: &HandlerResult) -> Result<Url, Scrip
             "url must not contain a user or password; use basic_auth",
         ));
     }
-    // Parsing encodes characters, which makes a URL longer.
+    // Check the length again, because parsing percent-encodes characters, which lengthens the URL.
     check_length(url.as_str())?;
 
     url.set_fragment(None);
@@ -177,8 +177,9 @@ fn check_length(url: &str) -> Result<(), ScriptError> {
     Ok(())
 }
 
-/// Appends the script's path and query. The event's own are used only if the subscription preserves
-/// them.
+/// Appends the path and query from a Hookdeck-style script to the subscription's URL. For a part
+/// that the script left unchanged, the event's own is used, but only if the subscription preserves
+/// paths.
 fn hookdeck_url(view: &ScriptView<'_>, returned: &HandlerResult) -> Result<Url, ScriptError> {
     let is_preserved = view.input.url != view.input.base_url;
     let fallback = if is_preserved {
@@ -215,8 +216,8 @@ fn restore_hidden_parameters(view: &ScriptView<'_>, url: &mut Url) {
 
 /// The differences between the headers that the script received and those that it returned.
 fn header_edits(view: &ScriptView<'_>, returned: Vec<(String, Option<String>)>) -> HeaderEdits {
-    // A header is removed unless the script returns it. The content type is an exception: scripts
-    // for Svix assign a new object to add a header, and do not expect to lose it.
+    // A header is removed unless the script returns it. `Content-Type` is an exception: scripts
+    // written for Svix add a header by assigning a new object, and expect the content type to stay.
     let mut edits = HeaderEdits::new();
     for name in view.headers.keys().filter(|name| *name != CONTENT_TYPE) {
         let removal = HeaderEdit {

@@ -1,4 +1,5 @@
-//! Shares the child processes among callers.
+//! Runs scripts in a small pool of child processes, which all callers share fairly. Each call has a
+//! *key*, such as a subscription's id, and calls with the same key run one after another.
 
 use super::process::Process;
 use super::protocol::{Job, JobEvent, JobOutput, frame};
@@ -14,10 +15,10 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 
-/// The number of child processes. One key uses one at a time, so a slow script leaves a child for
-/// the others.
+/// The maximum number of child processes. A key uses only one child at a time, so a slow script
+/// leaves a child free for the other keys.
 pub const CHILDREN: usize = 2;
-/// How long [`Runner::check`] waits for a free child. A person waits for its result.
+/// How long [`Runner::check`] waits for a free child, while a user waits for the response.
 const CHECK_WAIT: Duration = Duration::from_secs(15);
 /// All checks share this key.
 const CHECK_KEY: &str = "";
@@ -37,8 +38,8 @@ struct ChildPool {
     queues: Mutex<HashMap<String, Weak<Semaphore>>>,
     /// The keys whose last run exceeded the limit on time or memory.
     runaways: Mutex<HashSet<String>>,
-    /// Those keys share all children but one. Otherwise two endless loops would leave the others
-    /// two runs per second.
+    /// Keeps the keys in `runaways` from occupying every child. Otherwise, two scripts with endless
+    /// loops would slow all other scripts down to two runs per second in total.
     children_for_runaways: Semaphore,
     children: Semaphore,
     idle: Mutex<VecDeque<Process>>,
@@ -135,8 +136,7 @@ impl Runner {
     /// Waits for a free child and runs a job. Returns its output and how long it occupied the
     /// child.
     ///
-    /// `make_frame` is called only after the wait, so that waiting calls have no copy of their
-    /// body.
+    /// `make_frame` copies the event's body, so it is called only after the wait, to save memory.
     async fn execute(
         &self,
         key: &str,
@@ -204,10 +204,11 @@ impl Runner {
         queue
     }
 
-    /// Starts another child if there are fewer than [`CHILDREN`]. The caller holds a permit, and has
-    /// not taken its child yet.
+    /// Starts another child if there are fewer than [`MAX_CHILDREN`]. The caller must hold a
+    /// permit, and must not have taken its child from `idle` yet.
     ///
-    /// Idle children take turns, so one replaces its runtime while the other runs a script.
+    /// This speeds up even a single key: the children take turns, so one child prepares a fresh
+    /// JavaScript runtime while the other runs a script.
     fn add_spare_child(&self) {
         let mut idle = self.0.idle.lock();
         let is_only_caller = self.0.children.available_permits() == CHILDREN - 1;
@@ -215,14 +216,14 @@ impl Runner {
             return;
         }
 
-        // Without it, scripts are only slower.
+        // Ignore a failure, because scripts still run without the spare child, only more slowly.
         if let Ok(process) = Process::spawn() {
             idle.push_back(process);
         }
     }
 
-    /// Sends a job to an idle or a new child. One that has died since its last job is replaced,
-    /// because that is not this script's fault.
+    /// Sends a job to an idle child, or to a new one. If the idle child has died since its last
+    /// job, it is replaced without an error, because that is not this script's fault.
     async fn start(&self, job: &[u8]) -> io::Result<Process> {
         let idle = self.0.idle.lock().pop_front();
         if let Some(process) = idle

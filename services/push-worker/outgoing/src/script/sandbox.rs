@@ -1,4 +1,5 @@
-//! What a child gives up before it reads its first script, and how it measures processor time.
+//! The sandbox that a child process enters before it reads its first script, and the functions that
+//! measure and limit its processor time.
 
 use std::io;
 use std::time::Duration;
@@ -10,16 +11,17 @@ pub const HAS_SECCOMP: bool = cfg!(all(
 ));
 /// The name of a child in `ps` and `top`.
 pub const PROCESS_NAME: &std::ffi::CStr = c"hooks-script";
-/// Standard input, output and error come before it.
+/// The first file descriptor after standard input, output and error.
 const FIRST_INHERITED_DESCRIPTOR: libc::c_int = 3;
-/// Linux's default for the highest limit on open files. Bounds the loop if there is no limit.
+/// The most descriptors to close one by one, in case the process has no limit on open files. It is
+/// Linux's default ceiling for that limit.
 const MAX_DESCRIPTORS: libc::c_int = 1 << 20;
 
 /// Isolates this process for the rest of its life. Call it while there is one thread and no open
 /// file.
 pub fn enter() -> io::Result<()> {
-    // Ctrl-C and systemd signal all processes of a service. The parent still needs its children
-    // while it drains.
+    // Ignore shutdown signals. Ctrl-C and systemd send them to all processes of a service, but the
+    // parent still needs its children to finish its remaining work.
     for signal in [libc::SIGINT, libc::SIGTERM, libc::SIGHUP] {
         // SAFETY: ignoring a signal installs no handler.
         unsafe { libc::signal(signal, libc::SIG_IGN) };
@@ -38,8 +40,8 @@ pub fn enter() -> io::Result<()> {
     // SAFETY: the name ends in NUL and outlives the call. The signal is a plain number.
     unsafe {
         libc::prctl(libc::PR_SET_NAME, PROCESS_NAME.as_ptr());
-        // If the parent has died already, standard input is at its end, and the child exits for
-        // that reason.
+        // Have the kernel kill this child when its parent dies. If the parent is already dead, the
+        // child reads EOF from standard input and exits anyway.
         check_status(libc::prctl(
             libc::PR_SET_PDEATHSIG,
             libc::SIGKILL as libc::c_ulong,
@@ -86,8 +88,8 @@ fn close_inherited_descriptors() {
     }
 }
 
-/// Makes the kernel end this process with `SIGPROF` after `limit` more processor time. Zero cancels
-/// that.
+/// Makes the kernel kill this process with `SIGPROF` once it has used `limit` more processor time.
+/// A limit of zero cancels the timer.
 pub fn end_after(limit: Duration) -> io::Result<()> {
     let timer = libc::itimerval {
         it_interval: libc::timeval {
@@ -175,7 +177,7 @@ mod seccomp {
             (libc::SYS_write, vec![argument(0, Eq, libc::STDOUT_FILENO)?]),
             (libc::SYS_mmap, vec![not_executable.clone(), anonymous]),
             (libc::SYS_mprotect, vec![not_executable]),
-            // With higher values, root can take physical memory offline.
+            // Deny `MADV_HWPOISON` and above, with which root can take physical memory offline.
             (
                 libc::SYS_madvise,
                 vec![argument(2, Lt, libc::MADV_HWPOISON)?],

@@ -1,4 +1,4 @@
-//! What a script may see of a request.
+//! Builds the `webhook` argument of a script: the request without its credentials.
 
 use super::protocol::{HeaderMap, JobEvent};
 use crate::plan::{CREDENTIAL_HEADERS, is_among};
@@ -31,13 +31,14 @@ pub struct Input<'a> {
     /// Path and query as received, with `***` for credentials, such as
     /// `/ingest/shop/eu?x=1&key=***`. Empty for a published event.
     pub masked_target: &'a str,
-    /// Selects the headers to withhold from the script, besides `Authorization` and `Cookie`. They
-    /// stay in the request.
+    /// Selects the headers to hide from the script, besides `Authorization` and `Cookie`. Hidden
+    /// headers are still sent.
     #[debug(skip)]
     pub is_credential: &'a (dyn Fn(&[u8]) -> bool + Sync),
 }
 
-/// An [`Input`] without its credentials. The script's result is compared with it.
+/// What a script sees of a [`ScriptInput`], which is everything but the credentials. The script's
+/// result is compared with this view to find out what the script changed.
 #[derive(Debug)]
 pub struct ScriptView<'a> {
     pub input: &'a Input<'a>,
@@ -73,7 +74,7 @@ impl<'a> ScriptView<'a> {
         }
     }
 
-    /// Describes the event for a child.
+    /// Converts the view into the form that is sent to a child process.
     pub fn event(&self) -> JobEvent {
         let webhook = json!({
             "method": self.input.request.method,
@@ -132,7 +133,7 @@ fn visible_headers(input: &Input<'_>) -> HeaderMap {
     headers
 }
 
-/// Turns a query into an object. As for filters, a name that occurs several times has a list.
+/// Turns a query into an object. A repeated name gets a list of values, as it does in filters.
 fn parse_query(query: &str) -> Map<String, Value> {
     let mut parameters = Map::new();
     for (name, value) in form_urlencoded::parse(query.as_bytes()) {

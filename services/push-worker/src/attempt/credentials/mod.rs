@@ -20,8 +20,8 @@ use std::sync::Arc;
 use token_cache::TokenCache;
 use tokio::time::Instant;
 
-/// The settings `headers`, `basic_auth`, `oauth2` and `tls`, ready for use. An edit of the
-/// subscription replaces them, and so discards its token, TLS sessions and connections.
+/// The settings `headers`, `basic_auth`, `oauth2` and `tls`, ready for use. Editing a subscription
+/// creates new `Credentials`, which discards its OAuth2 token, TLS sessions and connections.
 #[derive(Debug, Default)]
 pub struct Credentials {
     /// The headers to add, including the `Authorization` of `basic_auth`.
@@ -29,7 +29,7 @@ pub struct Credentials {
     oauth2: Option<(oauth2::Client, TokenCache)>,
     /// None uses the system trust store and no client certificate.
     pub tls: Option<TlsClient>,
-    /// What must be masked in responses.
+    /// The secrets to mask if a response repeats them.
     secrets: Secrets,
 }
 
@@ -53,8 +53,9 @@ impl Credentials {
         for value in headers.values() {
             secrets.add_header(value.expose());
         }
-        // The inspector masks the path for members. It cannot mask the query, which attempts do not
-        // store.
+        // The URL's query can contain a secret, and must be masked now: attempts don't store it, so
+        // the inspector couldn't mask it later. The inspector does mask the path for
+        // non-administrators.
         secrets.add_query(&settings.url);
 
         let pem = settings.tls.as_ref().map(pem);
@@ -91,7 +92,7 @@ impl Credentials {
             return Ok(None);
         };
 
-        // Boxed, so that the attempts of other subscriptions do not carry this future's state.
+        // Boxed, so that this large future doesn't enlarge the futures of attempts without OAuth2.
         let token = Box::pin(cache.get(client.request_token(network, config, deadline), deadline));
         Ok(Some(token.await?))
     }

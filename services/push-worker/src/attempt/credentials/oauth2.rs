@@ -28,7 +28,8 @@ const MAX_LIFETIME: Duration = Duration::from_secs(365 * 86_400);
 pub struct Client {
     settings: OAuth2,
     tls: Option<TlsClient>,
-    /// Whether to form-encode Basic credentials first.
+    /// Whether to form-encode the id and the secret for Basic authentication. RFC 6749 requires
+    /// that, but many servers don't decode them, so this remembers which encoding has worked.
     form_encodes: AtomicBool,
 }
 
@@ -43,8 +44,8 @@ impl Client {
 
     /// Requests a new token.
     ///
-    /// If the server rejects Basic credentials, tries their other form once, and remembers it if it
-    /// works.
+    /// If the server rejects Basic credentials, tries once more with the other encoding (see
+    /// `form_encodes`), and keeps using that encoding if it works.
     pub async fn request_token(
         &self,
         network: &Network,
@@ -153,7 +154,7 @@ impl Client {
         }
     }
 
-    /// Reads the token from a response, or the reason why it has none.
+    /// Reads the token from a response, or returns an error that says why there is no token.
     fn read(&self, response: &Response, now: OffsetDateTime) -> Result<Token, TokenError> {
         let status = response.status;
         let secrets = self.secrets();
@@ -207,7 +208,7 @@ fn is_header_value(token: &str) -> bool {
     !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
-/// Returns one error after both forms of the credentials have failed. Either response can have the
+/// Merges the errors from both encodings of the credentials, because either response may name the
 /// real cause.
 fn combine(mut first: TokenError, second: TokenError) -> TokenError {
     if !second.may_be_about_credentials() {

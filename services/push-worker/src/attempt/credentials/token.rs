@@ -6,14 +6,15 @@ use hooks_push_api::encrypted::SecretText;
 use hooks_verify::mask::Secrets;
 use std::time::Duration;
 
-/// The longest response to a token request. A token with hundreds of groups has tens of kilobytes.
+/// The maximum size of a token response. A token that lists hundreds of a user's groups can take
+/// tens of kilobytes.
 pub(super) const MAX_RESPONSE_BYTES: usize = 256 << 10;
 
 /// An access token.
 #[derive(Debug)]
 pub struct Token {
     pub value: SecretText,
-    /// The token in the form in which it is masked in responses.
+    /// The token as a secret to mask, in case a response repeats it.
     pub(super) secrets: Secrets,
     pub(super) lifetime: Duration,
 }
@@ -31,8 +32,8 @@ impl Token {
     }
 }
 
-/// Why a token request failed. The message has only the response's status, its `error` code and a
-/// redirect's origin.
+/// Why a token request failed. Non-administrators can read the message, so it quotes only the
+/// response's status, its `error` code and a redirect's origin. [`Self::detail`] has the rest.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
     #[error("{0}")]
@@ -77,7 +78,8 @@ impl TokenError {
         }
     }
 
-    /// Whether the server may have misread the id or the secret.
+    /// Whether the server may have misread the client's id or secret, so that another encoding of
+    /// them is worth trying.
     pub(super) fn may_be_about_credentials(&self) -> bool {
         let Self::Rejected { status, code, .. } = self else {
             return false;

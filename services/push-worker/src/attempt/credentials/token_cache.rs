@@ -1,4 +1,7 @@
-//! Caches the OAuth2 token of one subscription, or the failure to get it.
+//! Caches the OAuth2 token of one subscription, or the error if the token request failed.
+//!
+//! If the receiver rejects the token with 401, the token is *discarded*, so that the next attempt
+//! requests a new one. The *pause* is the minimum time between two discards.
 
 use super::token::{Token, TokenError};
 use parking_lot::Mutex;
@@ -6,14 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
-/// The share of its lifetime after which a token is renewed. The rest covers requests that are
-/// under way.
+/// The fraction of its lifetime after which a token is renewed. Renewing early keeps the token from
+/// expiring during a request.
 const RENEW_AFTER: f64 = 0.8;
-/// How long a failure is cached, and the shortest time between two discards. A backlog with wrong
-/// credentials would otherwise send one token request for each delivery.
+/// How long a failure is cached, and also the shortest pause between two discards. Without this
+/// limit, a subscription with wrong credentials would send a token request for each delivery.
 const MIN_PAUSE: Duration = Duration::from_secs(5);
-/// The pause between discards doubles up to this, because servers have quotas for tokens. Also
-/// limits their `Retry-After`.
+/// The pause between discards doubles up to this limit, because token servers have quotas. A token
+/// server's `Retry-After` is capped at the same value.
 const MAX_PAUSE: Duration = Duration::from_secs(900);
 
 type TokenResult = Result<Arc<Token>, TokenError>;
@@ -31,14 +34,14 @@ struct CacheState {
     /// The last result, and until when it is used.
     cached: Option<(TokenResult, Instant)>,
     discarded_at: Option<Instant>,
-    /// How long after `discarded_at` a rejected token is kept. Zero if the receiver has accepted
-    /// one since.
+    /// How long after `discarded_at` the next discard is allowed. Reset to zero when the receiver
+    /// accepts a token, but `MIN_PAUSE` always applies.
     pause: Duration,
 }
 
 impl TokenCache {
-    /// Returns the cached result. Runs `request` only if there is none and no other attempt is
-    /// requesting one.
+    /// Returns the cached result, or runs `request` if nothing is cached. If another attempt is
+    /// already requesting a token, waits for its result instead.
     pub async fn get(
         &self,
         request: impl Future<Output = Result<Token, TokenError>>,

@@ -1,9 +1,16 @@
-//! Applies the filters of subscriptions to new events. A matching event gets a delivery, which the
-//! claiming loop then finds due. For others, only the cursor moves. Ordering keys are read here
-//! too. `fan_out.sql` serves subscriptions with neither.
+//! The filter task, which applies the filters of subscriptions to new events. It creates a delivery
+//! for each matching event, which the claiming loop then claims, and moves the cursor past all
+//! other events. It also serves subscriptions with an ordering key, because the key is read from
+//! the event. Subscriptions with neither a filter nor a key get their deliveries from
+//! `fan_out.sql`.
 //!
-//! Every worker does this for all subscriptions. Filters are applied outside of transactions;
-//! `pass_events.sql` accepts the result only if cursor and filter are still the same.
+//! The task works in *rounds*. Each round finds the subscriptions with new events, reads those
+//! events in *pages*, and writes the result. A subscription is *full*, and is skipped, while too
+//! many of its deliveries wait for their first attempt.
+//!
+//! Every worker runs this task for all subscriptions, and applies the filters outside of any
+//! transaction. That is safe because `pass_events.sql` accepts a result only if the cursor and the
+//! filter are still the same.
 //!
 //! # Invariant: each event is filtered once
 //!
@@ -43,21 +50,22 @@ const PAGE: PageLimit = PageLimit {
     events: 200,
     bytes: 4 << 20,
 };
-/// How many deliveries one statement creates, unless a single subscription has more.
+/// The most deliveries that one statement creates. The matches of a single subscription are never
+/// split, so they may exceed this.
 const MAX_CREATED: usize = 2_000;
-/// How many matches a subscription with a backlog collects before they are written. Each write
-/// competes with claims for the cursor row, and a subscription that was full has room for 500.
+/// How many matches a subscription with a backlog collects before they are written. Few large
+/// writes are better, because each competes with claims for the cursor row. But a subscription that
+/// was full is only sure to have room for 500 deliveries (`filtered.sql`).
 const MAX_UNWRITTEN: usize = 400;
 /// How often to write cursors if nothing matches.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
-/// When to look again at subscriptions whose cursor was locked, or which had too many open
-/// deliveries.
+/// When to look again at subscriptions that were full, or whose cursor was locked.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
-/// How long a round reads the newest events of a source before it stores its progress. Only large
-/// events take this long.
+/// How long a round may read the newest events of a source before it writes its progress. Only
+/// large events take this long.
 const MAX_ROUND: Duration = Duration::from_millis(250);
-/// How long a round works on backlogs. Beginning a round reads all cursors, which costs more than a
-/// page.
+/// How long a round works on backlogs. It does several pages if it can, because starting a round
+/// reads all cursors, which costs more than a page.
 const CATCH_UP_TIME: Duration = Duration::from_millis(50);
 
 /// How many compiled filters stay in memory.
@@ -71,13 +79,13 @@ struct SourceWork {
     subscriptions: Vec<Progress>,
 }
 
-/// What the batches of one round share.
+/// The state that the batches of one round share. A round has one batch for each source.
 struct Round {
     /// Whether to write cursors even if nothing has matched.
     is_write_due: bool,
     /// When to stop working on backlogs.
     catch_up_until: Instant,
-    /// Whether some subscriptions have more events.
+    /// Whether any subscription still has events left after this round.
     is_behind: bool,
 }
 
@@ -92,19 +100,20 @@ pub struct Filtering {
     metrics: Metrics,
     backoff: ReconnectBackoff,
     isolation: Isolation,
-    /// Whether any subscription has a filter. Without one, notifications are ignored.
+    /// Whether any subscription has a filter or a key. If not, the task ignores notifications.
     any_filter_exists: bool,
     /// The compiled rules, by `filter_id`.
     filters: HashMap<Uuid, Arc<Rules>>,
     pages: Pages,
-    /// The version of the log from which `pages` and `unwritten` were read.
+    /// The version of the log from which `pages` and `unwritten` were read. The version changes
+    /// whenever the log may have lost events, as after a failover.
     log_version: i64,
     /// The progress that has not been written yet, because nothing matched.
     unwritten: HashMap<SubscriptionId, Progress>,
     written_at: Instant,
     /// Subscriptions that had no room for more deliveries.
     full: HashSet<SubscriptionId>,
-    /// Whether a cursor was locked or had moved.
+    /// Whether this round failed to write a cursor, usually because it was locked or had moved.
     is_contended: bool,
     /// Counts the rounds, so that the subscriptions with a backlog take turns to catch up.
     round_number: usize,
@@ -138,8 +147,8 @@ impl Filtering {
         }
     }
 
-    /// Runs until shutdown, on a thread of its own: large bodies and many filters would delay
-    /// running requests.
+    /// Runs until shutdown. The task gets its own thread, because large bodies and many filters
+    /// would otherwise delay the requests in flight.
     pub fn start(
         self,
         essential: EssentialTasks,
@@ -161,12 +170,12 @@ impl Filtering {
         shutdown: &CancellationToken,
     ) {
         while !shutdown.is_cancelled() {
-            let began = Instant::now();
+            let started_at = Instant::now();
             match self.round().await {
                 Ok(is_behind) => {
                     self.backoff.reset();
                     tokio::select! {
-                        () = self.wait(new_events, listen, began.elapsed(), is_behind) => {}
+                        () = self.wait(new_events, listen, started_at.elapsed(), is_behind) => {}
                         () = shutdown.cancelled() => {}
                     }
                 }
@@ -182,8 +191,9 @@ impl Filtering {
         }
     }
 
-    /// Waits for new events. Without a backlog, pauses at least as long as the last round took, so
-    /// that the next one serves more events at once.
+    /// Waits until the next round should start. Even if new events arrive at once, it first pauses
+    /// for as long as the last round took, up to [`RETRY_INTERVAL`], so that the next round serves
+    /// more events together.
     async fn wait(
         &self,
         new_events: &Notify,
@@ -191,7 +201,7 @@ impl Filtering {
         round_duration: Duration,
         is_behind: bool,
     ) {
-        // A backlog fills every round anyway.
+        // With a backlog, the next round has enough events already, so it starts at once.
         if is_behind && !self.is_contended {
             return;
         }
@@ -212,7 +222,7 @@ impl Filtering {
             if self.any_filter_exists {
                 new_events.notified().await;
             } else {
-                // Only the poll looks for the first filter.
+                // Ignore notifications. The poll below notices when the first filter is added.
                 std::future::pending::<()>().await;
             }
         };
@@ -224,7 +234,7 @@ impl Filtering {
         }
     }
 
-    /// Applies filters to the next events. Returns true if some subscriptions have more.
+    /// Applies filters to the next events. Returns true if any subscription has events left.
     async fn round(&mut self) -> Result<bool, StoreError> {
         let connection = self.pool.get().await?;
         if !self.any_filter_exists {
@@ -248,7 +258,7 @@ impl Filtering {
             .into_iter()
             .partition(|subscription| isolated_ids.contains(&subscription.id));
         let regular = self.group_by_source(regular);
-        // All subscriptions of an isolated batch have failed in the batch of one source.
+        // An isolated batch is split off from the batch of one source, so there is only one group.
         let suspects = self.group_by_source(suspects).pop_first();
 
         self.round_number += 1;
@@ -266,7 +276,7 @@ impl Filtering {
         }
 
         if let Some((source, work)) = suspects {
-            // Writing may be what fails.
+            // Always write, because the write may be the step that failed before.
             round.is_write_due = true;
             self.run_batch(&connection, &source, work, &mut round, isolated)
                 .await?;
@@ -278,8 +288,8 @@ impl Filtering {
         Ok(round.is_behind)
     }
 
-    /// Serves subscriptions of one source. Fails only in an outage (invariant
-    /// "subscriptions are isolated").
+    /// Serves subscriptions of one source. If that fails, they are isolated, so this returns an
+    /// error only during a database outage (invariant "subscriptions are isolated").
     async fn run_batch(
         &mut self,
         connection: &Connection,
@@ -288,7 +298,7 @@ impl Filtering {
         round: &mut Round,
         isolated: Option<IsolatedBatch>,
     ) -> Result<(), Error> {
-        let began = Instant::now();
+        let started_at = Instant::now();
         let positions: Vec<_> = work
             .subscriptions
             .iter()
@@ -304,7 +314,7 @@ impl Filtering {
             }
             let groups = group_by_position(positions.into_iter());
             self.isolation
-                .note_failure(isolated.as_ref(), groups, &error, began.elapsed());
+                .note_failure(isolated.as_ref(), groups, &error, started_at.elapsed());
         } else if let Some(isolated) = isolated {
             self.isolation.readmit(isolated);
         }
@@ -360,8 +370,8 @@ impl Filtering {
         Ok(subscriptions)
     }
 
-    /// Discards the pages and the progress from another version of the log, because those events
-    /// may be gone.
+    /// Discards the cached pages and the unwritten progress if the version of the log has changed,
+    /// because the events that they came from may be gone.
     fn adopt_log_version(&mut self, log_version: i64) {
         if log_version != self.log_version {
             self.log_version = log_version;
@@ -408,8 +418,8 @@ impl Filtering {
         Ok(())
     }
 
-    /// Groups the subscriptions that have room for deliveries and wait for no isolated batch. Each continues
-    /// its unwritten progress, if that is still valid.
+    /// Groups subscriptions by source, and leaves out those that are full or isolated. Each
+    /// subscription continues from its unwritten progress, if that is still valid.
     fn group_by_source(
         &mut self,
         subscriptions: Vec<FilteredSubscription>,
@@ -440,8 +450,8 @@ impl Filtering {
 
     /// Applies the filters of some subscriptions that are more than a page behind.
     ///
-    /// Each round works from one of their positions, and only until `deadline`. So a long backlog
-    /// delays nobody else.
+    /// Each round picks one of their positions in rotation, and works from there only until
+    /// `deadline`, so that a long backlog does not hold up other subscriptions.
     async fn advance_backlog(
         &mut self,
         connection: &Connection,
@@ -473,8 +483,8 @@ impl Filtering {
         source: &str,
         work: &mut SourceWork,
     ) -> Result<(), Error> {
-        let began = Instant::now();
-        while began.elapsed() < MAX_ROUND
+        let started_at = Instant::now();
+        while started_at.elapsed() < MAX_ROUND
             && let Some(position) = work.first_position_in_newest_page()
         {
             self.apply_page(connection, source, position, work).await?;
@@ -505,7 +515,8 @@ impl Filtering {
             }
         };
 
-        // A body is parsed when a filter first needs it, so the difference counts each one once.
+        // A body is parsed when a filter first needs it, and only then turns out to be broken.
+        // Counting before and after therefore counts each broken body once.
         let broken_before = count_broken_bodies(&page);
         for progress in &mut work.subscriptions {
             if page.continues_from(progress.reached) {
@@ -577,7 +588,8 @@ impl Filtering {
         Ok(())
     }
 
-    /// Counts the events up to the new cursor that were excluded, replaced, or have no key.
+    /// Adds to the metrics of excluded events, events without a key, and replaced deliveries.
+    /// Counts only up to the new cursor, because later events will be filtered again.
     fn update_metrics(&self, progress: &Progress, moved: &MovedCursor) {
         let name = &moved.name;
 
@@ -642,7 +654,8 @@ fn count_broken_bodies(page: &Page) -> u64 {
         .count() as u64
 }
 
-/// Returns how many of the first subscriptions fit into one statement. The very first always does.
+/// Returns how many subscriptions from the start of the list fit into one statement, but at least
+/// one.
 fn chunk_length(subscriptions: &[&Progress]) -> usize {
     let mut deliveries = 0;
     for (index, progress) in subscriptions.iter().enumerate() {

@@ -1,16 +1,16 @@
-//! Keeps the newest events that were read, so that each is read and parsed once for all
-//! subscriptions.
+//! Caches the pages of events that the filter task has read most recently, so that each event is
+//! read and parsed only once for all subscriptions.
 
 use crate::store::Page;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// How many pages stay in memory. A look-up may search all of them.
+/// How many pages stay in memory at most. A look-up may have to search all of them.
 const MAX_PAGES: usize = 500;
-/// The total size of the requests in memory. Parsing a body takes up to four times its size in
-/// addition.
+/// The limit for the total size of the cached events. A parsed body needs up to four times its size
+/// on top of that.
 const MAX_BYTES: usize = 16 << 20;
-/// The memory that an event needs besides its request.
+/// The memory that an event needs besides its target, headers and body.
 const OVERHEAD_BYTES: usize = 1 << 10;
 
 /// Pages of all sources. The oldest are dropped first.
@@ -22,7 +22,7 @@ pub struct Pages {
 }
 
 impl Pages {
-    /// Returns a page with the next event after this sequence.
+    /// Returns a cached page that covers the next sequence after `sequence`.
     pub fn find_page_after(&self, source: &str, sequence: i64) -> Option<Arc<Page>> {
         self.pages
             .iter()

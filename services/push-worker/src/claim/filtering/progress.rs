@@ -1,4 +1,5 @@
-//! Tracks how far the filter of a subscription was applied.
+//! Applies the filter of one subscription to pages of events, and collects the matches until they
+//! are written to the database.
 
 use crate::store::{CursorMove, FilteredSubscription, MatchingEvent, Page};
 use hooks_core::event::delivery::SubscriptionId;
@@ -7,14 +8,16 @@ use hooks_push_api::KeyRule;
 use std::sync::Arc;
 use uuid::Uuid;
 
-/// What a `filter_id` stands for: which events get a delivery, and with which key.
+/// A subscription's compiled filter and key rule, which decide which events get a delivery, and
+/// with which ordering key. A `filter_id` identifies one version of these rules.
 #[derive(Debug)]
 pub struct Rules {
     pub filter: Option<Filter>,
     pub key: Option<KeyRule>,
 }
 
-/// The events after a subscription's cursor to which its filter was applied.
+/// How far beyond its stored cursor a subscription's filter has been applied, and which events
+/// matched.
 #[derive(Debug)]
 pub struct Progress {
     pub id: SubscriptionId,
@@ -25,7 +28,7 @@ pub struct Progress {
     /// The sequence up to which the filter was applied.
     pub reached: i64,
     pub matching: Vec<MatchingEvent>,
-    /// For each matching event, how many were excluded before it.
+    /// For each matching event, how many events the filter had excluded in all before that match.
     excluded_before: Vec<u64>,
     /// How many events the filter has excluded in all.
     excluded: u64,
@@ -93,7 +96,8 @@ impl Progress {
         self.reached = page.last;
     }
 
-    /// Counts the excluded events up to the cursor.
+    /// Counts the excluded events up to `cursor`, which is where the write has left the cursor.
+    /// That is before `new_cursor` if the subscription had no room for all the matches.
     pub fn excluded_until(&self, cursor: i64) -> u64 {
         let next_match = self
             .matching
@@ -104,8 +108,8 @@ impl Progress {
             .unwrap_or(self.excluded)
     }
 
-    /// Counts the matching events up to the cursor that have no key. Returns None without an
-    /// `ordering_key`.
+    /// Counts the matching events up to `cursor` that have no ordering key. Returns None if the
+    /// subscription does not use keys.
     pub fn without_key_until(&self, cursor: i64) -> Option<u64> {
         let without_key = self
             .matching
@@ -119,8 +123,8 @@ impl Progress {
         }
     }
 
-    /// Returns this progress as the store writes it. `newest` is the sequence of the source's
-    /// newest event.
+    /// Returns the request that writes this progress to the database. `newest` is the sequence of
+    /// the source's newest event.
     pub fn cursor_move(&self, newest: i64) -> CursorMove<'_> {
         CursorMove {
             subscription: &self.id,

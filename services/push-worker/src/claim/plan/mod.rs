@@ -1,5 +1,10 @@
-//! Decides how much a claim may take of a subscription, and when to look at it again. The rules are
-//! pure functions of the facts that the claim has measured, and of the worker's [`Quota`].
+//! Decides how many deliveries a claim may take from a subscription, and when to look at the
+//! subscription again. The rules are pure functions of the facts that the claim has read from the
+//! database ([`LockedSubscription`]) and of the worker's [`Quota`].
+//!
+//! A delivery is *untried* until it has used some of its retry budget. The request for an untried
+//! delivery is a *first attempt*, and any later request is a *retry*. *New events* are the events
+//! after the cursor, which have no delivery yet.
 //!
 //! # Invariant: limits hold across workers
 //!
@@ -14,12 +19,13 @@ use crate::store::{Ceilings, LockedSubscription, Plan, SearchLimits};
 use hooks_push_api::WindowReason;
 use std::time::Duration;
 
-/// The most deliveries of one subscription in one claim. The worker sends these while the database
-/// claims more. With one large claim, each would wait for the other.
+/// The most deliveries of one subscription in one claim. With small claims, the worker sends one
+/// batch while the database claims the next. With large claims, they would wait for each other.
 pub const MAX_PER_SUBSCRIPTION: usize = 100;
 
-/// A broken receiver is throttled once this many of its deliveries wait for a retry. Otherwise a
-/// long backlog would move from the log into `deliveries`, only to fail (ADR 21).
+/// A subscription with a broken receiver is *throttled* once this many of its deliveries wait for a
+/// retry, which means that its first attempts are slowed down. Otherwise a long backlog would move
+/// from the log into `deliveries`, only to fail there (ADR 21).
 const THROTTLE_BACKLOG: i32 = 1000;
 /// A receiver that has worked before counts as broken after it has failed for this long.
 const THROTTLE_DELAY: Duration = Duration::from_secs(60);
@@ -28,47 +34,50 @@ const THROTTLE_INTERVAL: Duration = Duration::from_millis(100);
 /// If the database's clock was set back by more than this, the throttle doesn't wait for it.
 const MAX_CLOCK_STEP: Duration = Duration::from_secs(60);
 
-/// How many first attempts the search for retries looks past. Every claim pays for reading them.
+/// `claim_due.sql` looks for retries among the deliveries that are due first, where first attempts
+/// can be in the way. It therefore reads this many more deliveries than it may claim. The number is
+/// small, because every claim pays for reading them.
 const LOOKAHEAD: usize = 20;
-/// The same if first attempts move slowly, so that retries would wait long behind them. It covers
-/// all the deliveries that a filter creates in advance.
+/// Replaces [`LOOKAHEAD`] while first attempts start slowly, because retries would otherwise wait
+/// behind them for a long time. It covers all the deliveries that a filter creates in advance.
 const LONG_LOOKAHEAD: usize = 1000;
-/// In a window that is smaller than its initial size, first attempts move slowly.
+/// First attempts count as slow if the window is below this size, at which every window starts.
 const SMALL_WINDOW: usize = 10;
 
-/// The shortest wait for a rate limit. With a higher rate, each claim takes several deliveries.
+/// The shortest wait for a rate limit. If the rate allows more than one request in this time, each
+/// claim takes several deliveries.
 const MIN_RATE_DELAY: Duration = Duration::from_millis(10);
 /// The longest wait for a rate limit, before the worker looks again.
 const MAX_RATE_DELAY: Duration = Duration::from_secs(1);
 
-/// When to look again if a planned delivery was skipped. Locks on deliveries are brief, but a
-/// shorter wait would spin if one is not.
+/// When to look again if the claim had to skip a due delivery. Deliveries are usually locked only
+/// briefly, but with a shorter delay, a lock that lasts would cause a busy loop.
 const SKIPPED_DELAY: Duration = Duration::from_millis(50);
 
-/// How many events the search for the newest untried one examines. See [`should_try_newest`].
+/// How many events to examine when looking for the newest untried event ([`should_try_newest`]).
 pub const NEWEST_SEARCH_STEPS: i64 = 1000;
 
-/// How far a claim counts when it measures.
+/// How many deliveries a claim reads at most when it measures a subscription.
 pub const SEARCH_LIMITS: SearchLimits = SearchLimits {
     due: MAX_PER_SUBSCRIPTION as i32,
     waiting_retries: THROTTLE_BACKLOG,
-    // Untried deliveries can lie between them.
+    // Larger than the number to find, because untried deliveries can lie between the retries.
     waiting: 3 * THROTTLE_BACKLOG,
 };
 
 /// What this worker can offer a subscription.
 #[derive(Debug, Clone, Copy)]
 pub struct Quota {
-    /// Its share of the worker's free slots.
+    /// The subscription's share of the worker's free slots.
     pub slots: usize,
-    /// Its window as this worker knows it, which may be smaller than the stored one.
+    /// The subscription's window as this worker knows it, which may be smaller than the stored one.
     pub window: usize,
-    /// Whether the queue of scripts has reduced `slots`.
+    /// Whether `slots` was reduced because the script queue has no room for more deliveries.
     pub is_limited_by_script: bool,
 }
 
-/// Plans the claim of one subscription. Unless it is ordered, the ceilings `due` and `new_events`
-/// add up to at most its [`room`].
+/// Plans the claim for one subscription. Unless the subscription is ordered, the ceilings `due` and
+/// `new_events` add up to at most its [`room`].
 pub fn plan(subscription: &LockedSubscription, quota: Quota) -> Plan<'_> {
     let ceilings = if subscription.ordered {
         ordered_ceilings(subscription, quota)
@@ -84,12 +93,13 @@ pub fn plan(subscription: &LockedSubscription, quota: Quota) -> Plan<'_> {
     }
 }
 
-/// How many requests may start now, whatever their kind.
+/// How many requests may start now, retries and first attempts together.
 pub fn room(subscription: &LockedSubscription, quota: Quota) -> usize {
     allowance(subscription, quota).min(free_window(subscription, quota))
 }
 
-/// How many requests could start now if the window were empty.
+/// How many requests the worker's slots and the rate limit allow now, regardless of how full the
+/// window is. Zero during a pause.
 fn allowance(subscription: &LockedSubscription, quota: Quota) -> usize {
     if let Some(until) = subscription.paused_until
         && until > subscription.measured_at
@@ -117,26 +127,28 @@ fn free_window(subscription: &LockedSubscription, quota: Quota) -> usize {
     window(subscription, quota).saturating_sub(subscription.in_flight as usize)
 }
 
-/// How many requests the rate limit allows now. What was not used is saved up, but only for a second
-/// or, at a lower rate, for one request.
+/// How many requests the rate limit allows now, or None without a limit. This is a token bucket
+/// that holds one second's worth of requests, but at least one request.
 fn rate_left(subscription: &LockedSubscription) -> Option<f32> {
     let rate = subscription.rate?;
 
-    // A step back of the clock counts as elapsed time. Otherwise nothing would be sent until the
-    // clock has caught up.
+    // If the clock was set back, count the step as elapsed time. Otherwise nothing would be sent
+    // until the clock has caught up.
     let elapsed = (subscription.measured_at - subscription.rate_at).abs();
     let saved = subscription.rate_left + elapsed.as_seconds_f32() * rate;
     Some(saved.min(rate.max(1.0)))
 }
 
-/// Whether it may have a due delivery. With keys, that is known only after their turns were passed.
+/// Whether the subscription may have a due delivery. This is always true with ordering keys,
+/// because the claim advances the keys only after measuring, and that can make deliveries due.
 pub fn may_have_due(subscription: &LockedSubscription) -> bool {
     let has_due = subscription.due_retries > 0 || subscription.due_first_attempts > 0;
     has_due || subscription.needs_reclaim || subscription.has_key
 }
 
-/// An ordered subscription gets its oldest open delivery, or a new event if it has none. Only the
-/// statements can tell which, or whether a request is still open (`claim_oldest.sql` says why).
+/// An ordered subscription gets its oldest unfinished delivery, or a new event if there is no such
+/// delivery. The ceilings allow both, because only the statements can tell which case applies, and
+/// whether a request is still in flight (`claim_oldest.sql` says why).
 fn ordered_ceilings(subscription: &LockedSubscription, quota: Quota) -> Ceilings {
     if allowance(subscription, quota) == 0 {
         return Ceilings::default();
@@ -149,14 +161,14 @@ fn ordered_ceilings(subscription: &LockedSubscription, quota: Quota) -> Ceilings
     }
 }
 
-/// Gives the room to retries first, then to the first attempts that are due, and then to new events.
+/// Divides the [`room`]: retries come first, then due first attempts, and then new events.
 fn unordered_ceilings(subscription: &LockedSubscription, quota: Quota) -> Ceilings {
     let room = room(subscription, quota);
     if room == 0 {
         return Ceilings::default();
     }
 
-    // The most that each kind may get.
+    // The upper limits for first attempts and for retries.
     let max_first_attempts = room.min(throttle_limit(subscription));
     let max_retries = if max_first_attempts > 0 && may_have_untried(subscription) {
         room.min(retry_share(subscription, quota))
@@ -164,8 +176,9 @@ fn unordered_ceilings(subscription: &LockedSubscription, quota: Quota) -> Ceilin
         room
     };
 
-    // What each kind gets, if exactly the counted deliveries are due. With new events, the claim has
-    // counted up to the window or `MAX_PER_SUBSCRIPTION`, and the room is never larger than that.
+    // Divide the room, assuming that exactly the counted deliveries are due. If there are new
+    // events, the counts go high enough for that: they stop at the window or at
+    // `MAX_PER_SUBSCRIPTION`, and the room is never larger than either.
     let retries = max_retries.min(subscription.due_retries as usize);
     let room_for_untried = max_first_attempts.min(room - retries);
     let first_attempts = room_for_untried.min(subscription.due_first_attempts as usize);
@@ -175,7 +188,8 @@ fn unordered_ceilings(subscription: &LockedSubscription, quota: Quota) -> Ceilin
     let lookahead = if is_slow { LONG_LOOKAHEAD } else { LOOKAHEAD };
 
     if new_events > 0 {
-        // Another statement takes the new events, so this one must leave exactly their room.
+        // `fan_out.sql` takes the new events without knowing what `claim_due.sql` has taken, so
+        // `claim_due.sql` must not take more than was counted.
         Ceilings {
             due: retries + first_attempts,
             retries,
@@ -185,7 +199,8 @@ fn unordered_ceilings(subscription: &LockedSubscription, quota: Quota) -> Ceilin
             oldest: false,
         }
     } else if may_have_due(subscription) {
-        // More may be due than was counted, and it can have all the room.
+        // No room is needed for new events, so due deliveries may use all of it, even if more of
+        // them are due than were counted.
         Ceilings {
             due: room,
             retries: max_retries,
@@ -209,8 +224,9 @@ fn may_have_untried(subscription: &LockedSubscription) -> bool {
 /// How many more retries may start while untried events wait. Retries get half of the window, so
 /// that events which the receiver rejects don't block later ones.
 fn retry_share(subscription: &LockedSubscription, quota: Quota) -> usize {
-    // In a window of one, retries and first attempts alternate. They don't between pauses, because a
-    // retry that crashes the receiver would cause another pause (ADR 21).
+    // A window of one cannot be halved, so retries and first attempts alternate instead. While the
+    // receiver keeps causing pauses, retries do not get that share, because a retry that crashes
+    // the receiver would cause yet another pause (ADR 21).
     let follows_first_attempt = subscription.last_new_at >= subscription.last_claimed_at;
     let is_retry_next = follows_first_attempt && subscription.backoff_seconds == 0.0;
 
@@ -241,10 +257,11 @@ fn throttle_limit(subscription: &LockedSubscription) -> usize {
     usize::from(is_over)
 }
 
-/// Whether to try the newest event next, because the oldest ones may crash the receiver's handler.
+/// Whether to send the newest untried event next. A receiver that does not respond may be down, but
+/// it may also be crashing on the oldest events, which would then hold up all others (ADR 21).
 ///
-/// This is true after every second pause for no response: each pause increases the window's version
-/// by one.
+/// The newest event is tried after every second pause that a missing response has caused. Each
+/// pause increases the window's version by one, so an even version marks every second pause.
 pub fn should_try_newest(subscription: &LockedSubscription, quota: Quota) -> bool {
     let has_paused = subscription.window_reason == Some(WindowReason::NoResponse)
         && subscription.backoff_seconds > 0.0;
@@ -254,13 +271,13 @@ pub fn should_try_newest(subscription: &LockedSubscription, quota: Quota) -> boo
     is_second_pause && may_start && !subscription.ordered
 }
 
-/// What a claim has taken of one subscription.
+/// How much a claim has taken from one subscription.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Taken {
     pub deliveries: usize,
-    /// Whether one of them was tried or claimed before.
+    /// Whether any of these deliveries is a retry, or was taken over after a lost claim.
     pub has_retry: bool,
-    /// By how much the cursor has moved.
+    /// How many sequences the cursor has moved forward.
     pub cursor_steps: i64,
 }
 
@@ -273,15 +290,15 @@ pub enum Revisit {
     AfterResult,
 }
 
-/// Says when to look at a subscription again after a claim. Whichever comes first applies. Empty if
-/// it has nothing more to send.
+/// Says when to look at a subscription again after a claim. If the list has several entries, the
+/// first to occur applies. It is empty if the claiming loop need not schedule anything.
 pub fn revisits(subscription: &LockedSubscription, quota: Quota, taken: Taken) -> Vec<Revisit> {
     let has_new_events = subscription.new_events > taken.cursor_steps;
     if !has_new_events && !may_have_due(subscription) {
         return Vec::new();
     }
 
-    // The queue of scripts puts such a subscription on the work list when it has room.
+    // The script queue itself puts this subscription back on the work list once it has room.
     if quota.is_limited_by_script && taken.deliveries >= quota.slots {
         return Vec::new();
     }
@@ -292,7 +309,8 @@ pub fn revisits(subscription: &LockedSubscription, quota: Quota, taken: Taken) -
     }
 }
 
-/// How soon a subscription can claim more. None if one of its requests must end first.
+/// How soon a claim can take more from the subscription. None if one of its requests must end
+/// first.
 fn revisit_delay(
     subscription: &LockedSubscription,
     quota: Quota,
@@ -300,7 +318,8 @@ fn revisit_delay(
 ) -> Option<Duration> {
     let has_claimed = taken.deliveries > 0;
 
-    // The cursor has only passed gaps or events that had a delivery, so no result will follow.
+    // The cursor has passed only gaps, or events that already had a delivery. Nothing was claimed,
+    // so no result will trigger the next claim.
     if !has_claimed && taken.cursor_steps > 0 {
         return Some(Duration::ZERO);
     }
@@ -308,15 +327,16 @@ fn revisit_delay(
         return None;
     }
 
-    // The retries may have left room for a turn that did not pass. The claim has deleted the changed
-    // keys, so the next one gives them all the room.
+    // The plan held retries back in case advancing the keys made first attempts due, and that room
+    // may have stayed unused. This claim has cleared the changed keys, so the next claim can give
+    // the retries all the room.
     let has_room = !subscription.ordered && room(subscription, quota) > 0;
     if has_room && subscription.has_changed_keys && subscription.due_retries > 0 {
         return Some(Duration::ZERO);
     }
 
-    // A claim that stays below its slots has taken all due deliveries. Retries are the exception:
-    // they leave room for first attempts, so more of them may be due.
+    // If the claim has not used all its slots, it has normally taken every due delivery. Retries
+    // are the exception: they are capped to leave room for first attempts, so more may be due.
     let may_have_more = taken.deliveries >= quota.slots
         || taken.has_retry
         || subscription.new_events > taken.cursor_steps;
@@ -334,7 +354,8 @@ fn revisit_delay(
         return Some(THROTTLE_INTERVAL);
     }
 
-    // New events have left their room to a due delivery, which was then locked or had ended.
+    // The plan gave the room to due deliveries instead of new events, but the claim skipped those
+    // deliveries because they were locked or had just finished.
     if has_room && !has_claimed && subscription.new_events > 0 {
         return Some(SKIPPED_DELAY);
     }

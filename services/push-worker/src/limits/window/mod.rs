@@ -1,6 +1,8 @@
-//! Adaptive concurrency: the windows of all subscriptions in this worker (README.md, "The window").
-//! Claims read the shared state and start requests, the recorder adds their results, and [`save`]
-//! writes what they have changed.
+//! Adaptive concurrency: keeps this worker's copy of each subscription's window (README.md, "The
+//! window"). All workers share the window through the database. Claims read it and start requests,
+//! the recorder adds their results, and [`save`] writes the window back if it has changed.
+//!
+//! A *round* is a group of consecutive requests whose results are evaluated together (`rule.rs`).
 
 mod rule;
 #[cfg(test)]
@@ -39,9 +41,9 @@ type SharedEntry = Arc<Mutex<Entry>>;
 #[derive(Debug)]
 struct Entry {
     controller: Controller,
-    /// What the database has, as far as this worker knows. None if it must be read again.
+    /// The window in the database, as far as this worker knows. None if it must be read again.
     stored: Option<StoredWindow>,
-    /// Whether it is in `unsaved`, or is being written.
+    /// Whether the window is queued in `WindowTable::unsaved`, or is being written.
     is_saving: bool,
 }
 
@@ -58,7 +60,8 @@ struct UnsavedWindow {
     entry: SharedEntry,
 }
 
-/// A request's place in a round. If it is dropped without a result, it leaves the round.
+/// A request whose result a round is waiting for. If this is dropped without a result, the round no
+/// longer waits for it.
 #[derive(Debug)]
 pub struct PendingSample {
     windows: Windows,
@@ -74,8 +77,8 @@ impl UnsavedWindow {
         let window = entry.controller.window();
         let stored = entry.stored.unwrap_or_default();
 
-        // A new version makes other workers discard their rounds, so only a new size or pause gets
-        // one.
+        // A new version makes other workers discard their unfinished rounds, so increment it only
+        // if the size or the pause has changed.
         let needs_new_version = window.size != stored.window.size
             || window.backoff_until != stored.window.backoff_until;
 
@@ -143,8 +146,8 @@ impl Windows {
         handle.clone()
     }
 
-    /// Adds a request to a round. `in_flight` counts the open requests of all workers after its
-    /// claim. Returns None for a subscription without a window.
+    /// Adds a request to the current round. `in_flight` counts the subscription's open requests in
+    /// all workers, including those just claimed. Returns None for a subscription without a window.
     pub fn start(
         &self,
         subscription: &SubscriptionId,
@@ -198,8 +201,8 @@ impl Windows {
             .collect()
     }
 
-    /// Ends the saving of a window. `written_ids` are the subscriptions whose change the database
-    /// has accepted.
+    /// Updates the entry of a window after a write, whether or not it succeeded. `written_ids` are
+    /// the subscriptions whose change the database has accepted.
     fn finish_saving(&self, unsaved: &UnsavedWindow, written_ids: &HashSet<SubscriptionId>) {
         let change = &unsaved.change;
         let mut entry = unsaved.entry.lock();
@@ -211,8 +214,8 @@ impl Windows {
                 version: change.new_version,
             })
         } else {
-            // Somebody else may have changed the window first. The next claim adopts theirs, and
-            // discards the rounds.
+            // Another worker or an operator may have changed the window first. The next claim
+            // adopts the stored window, and discards the unfinished rounds.
             None
         };
 
@@ -222,7 +225,7 @@ impl Windows {
 }
 
 impl PendingSample {
-    /// Adds the request's result to its round, by dropping it.
+    /// Adds the request's result to its round. `drop` does the work when this method returns.
     pub fn finish(mut self, sample: Sample) {
         self.sample = Some(sample);
     }
@@ -239,8 +242,8 @@ impl Drop for PendingSample {
     }
 }
 
-/// Writes changed windows until shutdown. This is a task of its own, because it waits for cursor
-/// rows, which operators lock.
+/// Writes changed windows until shutdown. This is a separate task, because a write can have to wait
+/// for a cursor row that an operator has locked.
 pub async fn save(windows: Windows, pool: Pool, work: Arc<WorkList>, shutdown: CancellationToken) {
     loop {
         tokio::select! {

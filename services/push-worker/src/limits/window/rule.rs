@@ -1,17 +1,27 @@
-//! The rule of adaptive concurrency, which sizes the window, without I/O or a clock.
-//! shared/docs/adr/0021-the-window.md says where its numbers come from.
+//! The rule that sizes a subscription's window. It does no I/O and reads no clock.
+//! shared/docs/adr/0021-the-window.md explains where its numbers come from.
+//!
+//! Requests are evaluated in *rounds*, which are groups of consecutive requests. A round is
+//! compared with the *baseline*: the receiver's response time and failure rate at a window of
+//! [`START_SIZE`]. The window grows while rounds match the baseline, and shrinks when they get
+//! worse.
+//!
+//! A *small window* is below [`START_SIZE`], and grows by one request at a time. There, the rule
+//! watches for a *queue* at the receiver: a server with few threads makes requests wait for one
+//! another, so its response time grows with the window until requests time out.
 
 use crate::work::window::{Baseline, START_SIZE, Window};
 use hooks_push_api::WindowReason;
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
-/// The fewest requests in a round, from a window of [`START_SIZE`] on.
+/// The fewest requests in a round, unless the window is small. A round is then as long as the
+/// window.
 const MIN_ROUND_LENGTH: usize = 20;
 /// The most requests in a round.
 const MAX_ROUND_LENGTH: usize = 50;
 
-/// Response times that differ by less count as equal.
+/// Response times that differ by less than this count as equal.
 const NOISE_SECONDS: f64 = 0.01;
 /// How long a baseline is valid.
 const BASELINE_LIFETIME: Duration = Duration::from_secs(600);
@@ -26,23 +36,25 @@ const GROW_FAILURE_MARGIN: f64 = 0.1;
 /// The window shrinks if the share of failures is more than this above the baseline's.
 const SHRINK_FAILURE_MARGIN: f64 = 0.2;
 
-/// A response time above this share of the timeout is long.
+/// A response time above this share of the timeout counts as long.
 const LONG_TIMEOUT_SHARE: f64 = 1.0 / 3.0;
-/// Behind a queue, the mean response time should stay below this share of the timeout, because
-/// single requests take longer.
+/// If the receiver queues requests, the mean response time should stay below this share of the
+/// timeout, because some requests take longer than the mean.
 const QUEUE_TIMEOUT_SHARE: f64 = 2.0 / 3.0;
-/// Behind one thread, the response time grows as much as the window, and without a queue it doesn't
-/// grow at all. More than this share of the window's growth shows a queue.
+/// The receiver has a queue if its response time grows by more than this share of the window's
+/// growth. The share would be 1 for a server with one thread, and 0 for a server that handles all
+/// requests in parallel.
 const QUEUE_GROWTH_SHARE: f64 = 1.0 / 3.0;
-/// How many timeouts behind a queue halve the window. Fewer may be due to their events.
+/// How many timeouts in a round halve the window, if the receiver seems to have a queue. Fewer
+/// timeouts may just be caused by individual events.
 const QUEUE_TIMEOUTS: usize = 3;
-/// How long the quickest success is valid. A receiver may have become slower since, but finding
-/// that out costs a few timeouts.
+/// How long to remember the quickest success. It must expire because the receiver may have become
+/// slower, but not too soon, because measuring it again costs a few timeouts.
 const QUICKEST_LIFETIME: Duration = Duration::from_secs(3600);
 
 /// The first pause at a window of 1. Each further one is twice as long.
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
-/// The longest of these pauses.
+/// The longest pause at a window of 1.
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
 /// The longest pause that `Retry-After` can request for a whole subscription.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(300);
@@ -59,7 +71,7 @@ pub struct Sample {
     pub has_timed_out: bool,
 }
 
-/// Requests that one worker has started one after the other.
+/// The counts for a group of consecutive requests from one worker, which are evaluated together.
 #[derive(Debug, Clone, Copy, Default)]
 struct Round {
     /// How many requests the round has when it is complete.
@@ -72,12 +84,14 @@ struct Round {
     /// The sum of the response times of the successes.
     success_seconds: f64,
     rate_limited: usize,
+    /// How many requests got a 5xx or no response. [`Round::add`] leaves out some retries.
     errors: usize,
     timeouts: usize,
     has_filled_window: bool,
 }
 
-/// How long the receiver takes when a request does not have to wait for others.
+/// The shortest recent response time of a success. It estimates how long the receiver takes when a
+/// request doesn't have to wait for others.
 #[derive(Debug, Clone, Copy)]
 struct QuickestSuccess {
     seconds: f64,
@@ -97,8 +111,8 @@ pub struct Controller {
     /// The unfinished rounds, by number.
     rounds: HashMap<u64, Round>,
     newest_round: u64,
-    /// The one round that may let the window grow. If several did, the quick ones would hide the
-    /// slow ones.
+    /// The only round that is compared with the baseline, and so may let the window grow. Rounds
+    /// overlap, and if all were compared, quick rounds would finish first and hide the slow ones.
     judged_round: u64,
 }
 
@@ -122,8 +136,8 @@ impl Controller {
         self.window
     }
 
-    /// Adopts the stored window, which all workers share. A new size or a first baseline discards
-    /// the rounds.
+    /// Adopts the stored window, which all workers share. Discards the unfinished rounds if the
+    /// size differs, or if the stored window has a baseline and this worker had none.
     pub fn adopt(&mut self, window: Window, max_in_flight: usize) {
         self.max_in_flight = max_in_flight.max(1);
         self.resize(window.size, None);
@@ -191,14 +205,15 @@ impl Controller {
         self.rounds.insert(self.newest_round, round);
     }
 
-    /// Ends a request of a round. Without a sample, the round needs one result less.
+    /// Adds the result of a request to round `number`, and adapts the window if necessary. If
+    /// `sample` is None, the round completes without this request.
     pub fn finish(&mut self, number: u64, sample: Option<Sample>, now: Instant) {
         if let Some(sample) = sample {
             self.update_quickest(sample, now);
         }
 
-        // The request of a discarded round may have gone to a former URL, or have begun before an
-        // operator ended a pause.
+        // Ignore the result if its round was discarded, because the request may have gone to a
+        // former URL, or have begun before an operator ended a pause.
         let Some(round) = self.rounds.get_mut(&number) else {
             return;
         };
@@ -228,7 +243,8 @@ impl Controller {
         }
     }
 
-    /// The response time from which the receiver is no longer far from the timeout.
+    /// The response time above which the receiver is too close to the timeout for the window to
+    /// grow.
     fn long_seconds(&self) -> f64 {
         self.timeout.as_secs_f64() * LONG_TIMEOUT_SHARE
     }
@@ -236,7 +252,9 @@ impl Controller {
     fn update_quickest(&mut self, sample: Sample, now: Instant) {
         let seconds = sample.response_time.as_secs_f64();
 
-        // Handlers respond at once to events that they ignore, which says nothing about the others.
+        // Skip responses so quick that even `START_SIZE` of them in a row would not be long.
+        // Handlers respond at once to events that they ignore, which says nothing about other
+        // events.
         let can_build_queue = seconds * START_SIZE as f64 > self.long_seconds();
         if !matches!(sample.status, Some(200..300)) || !can_build_queue {
             return;
@@ -277,15 +295,16 @@ impl Controller {
         seconds > self.long_seconds() && seconds > SHRINK_TIME_FACTOR * quickest.seconds
     }
 
-    /// Whether the timeouts of a round show that a small window is still too large.
+    /// Whether the timeouts of a round show that a window of [`START_SIZE`] or less is too large.
     fn times_out_in_queue(&self, round: &Round) -> bool {
         let size = self.window.size;
         if size > START_SIZE {
             return false;
         }
 
-        // A server still runs the requests that have timed out, so such a queue never ends by
-        // itself. But retries alone must not lead to a window of 1, where one of them blocks all.
+        // If a whole round has timed out, shrink: a server still runs the requests that have timed
+        // out, so its queue would never empty. But if all of them were retries (`errors` is 0),
+        // don't shrink to 1, where one bad event would block all others.
         if round.timeouts == round.length {
             return round.errors > 0 || size / 2 > 1;
         }
@@ -315,8 +334,8 @@ impl Controller {
         self.pause(wait.min(MAX_RETRY_AFTER), now);
     }
 
-    /// Halves the window of an overloaded receiver, or pauses at a size of 1. `status` is that of
-    /// the round's last result.
+    /// Halves the window of an overloaded receiver, or pauses the subscription if the window is
+    /// already 1. `status` belongs to the round's last result.
     fn back_off(&mut self, reason: WindowReason, status: Option<u16>, now: Instant) {
         let size = self.window.size;
 
@@ -330,8 +349,8 @@ impl Controller {
         let halved = match status {
             None => size.min(START_SIZE) / 2,
             Some(429 | 503) => size / 2,
-            // With a window of 1, a run of bad events that each take a while would delay the good
-            // ones for minutes.
+            // Other errors don't take the window below 5. At a window of 1, a run of bad events
+            // that each take a while would delay the good events for minutes.
             Some(_) => (size / 2).max(size.min(START_SIZE / 2)),
         };
         self.resize(halved, Some(reason));
@@ -372,7 +391,8 @@ impl Controller {
         }
     }
 
-    /// Grows a small window, unless one more request would bring a queue close to the timeout.
+    /// Grows a small window by one, unless the receiver has a queue and one more request would
+    /// bring its response time close to the timeout.
     fn recover_by_one(&mut self, round: &Round) {
         let size = self.window.size;
         let new_size = size + 1;
@@ -385,9 +405,10 @@ impl Controller {
         let expected_seconds = seconds * new_size as f64 / size as f64;
         let max_seconds = self.timeout.as_secs_f64() * QUEUE_TIMEOUT_SHARE;
         if expected_seconds > max_seconds && self.shows_queue(round) {
-            // The first sign may be noise. After that, stepping back costs a server with a queue
-            // nothing, and measures the previous size again. If the window only stayed, one
-            // unusually quick event could keep it small for ever.
+            // The first sign of a queue may be noise, so keep the size. If it repeats, shrink by
+            // one. That costs no throughput on a server with a queue, and it measures the previous
+            // size again. Otherwise one unusually quick event at that size could keep the window
+            // small for ever.
             let next_size = if was_slow { size - 1 } else { size };
             self.resize(next_size, Some(WindowReason::Slow));
             return;
@@ -405,8 +426,8 @@ impl Controller {
     /// Adds a measurement to the baseline. Returns the baseline if it is confirmed, or None if the
     /// measurement has replaced it.
     ///
-    /// A later round must confirm a baseline before the window grows, because the receiver may have
-    /// been cold.
+    /// A later round must confirm a baseline before the window grows, because the first round may
+    /// have been slowed by the receiver's cold start.
     fn update_baseline(&mut self, measurement: Baseline) -> Option<Baseline> {
         let Some(baseline) = &mut self.window.baseline else {
             self.window.baseline = Some(measurement);
@@ -460,8 +481,8 @@ impl Controller {
         }
     }
 
-    /// Sets the size and its reason. A new size discards the rounds, which have measured the old
-    /// one.
+    /// Sets the size and its reason. A change of size discards the unfinished rounds, because they
+    /// have measured the old size.
     fn resize(&mut self, size: usize, reason: Option<WindowReason>) {
         let size = size.clamp(1, self.max_in_flight);
         if size != self.window.size {
@@ -497,7 +518,8 @@ impl Round {
             Some(_) => return None,
         };
 
-        // If these counted, the retries of a few bad events would keep the window at 1.
+        // Failed retries don't count at these sizes, because the retries of a few bad events would
+        // otherwise keep pushing the window down to 1.
         let is_retry_in_small_window = sample.is_retry && (2..=START_SIZE).contains(&size);
         if !is_retry_in_small_window {
             self.errors += 1;
@@ -507,7 +529,7 @@ impl Round {
         is_over_half.then_some(reason)
     }
 
-    /// The mean response time of the successes. The round must have one.
+    /// The mean response time of the successes. The round must have at least one success.
     fn mean_seconds(&self) -> f64 {
         self.success_seconds / self.successes as f64
     }

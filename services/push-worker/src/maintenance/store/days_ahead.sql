@@ -1,8 +1,8 @@
 -- Lists the UTC days that need a partition but have none: from yesterday to a week from now.
 --
--- If the clock was set back, the newest event is in the future, and the same range around it counts
--- too. The days between the two ranges get no partitions: a clock that was wrong by years would
--- otherwise create thousands.
+-- If the clock was set back, the newest event is in the future, so the same range of days around
+-- that event needs partitions too. The days between the two ranges get none, because a clock that
+-- was wrong by years would otherwise create thousands of partitions.
 select distinct day::date as day
 from (
     select now() as around

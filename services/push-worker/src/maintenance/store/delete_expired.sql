@@ -1,5 +1,5 @@
--- Deletes the listed events of a source, except those that push needs. Needs the locks on the
--- cursor rows.
+-- Deletes the listed events of a source, except those that a subscription has yet to receive. The
+-- caller must hold the locks on the source's cursor rows.
 --
 -- It repeats the checks of find_expired.sql, because an operator may have replayed an event since.
 delete from hooks_relay.events

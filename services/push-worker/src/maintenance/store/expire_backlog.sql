@@ -1,5 +1,5 @@
--- Expires the undelivered events that a source has received in a period. Needs the locks on the
--- cursor rows. Returns one row per subscription that lost events.
+-- Expires the undelivered events that a source has received in a period. The caller must hold the
+-- locks on the source's cursor rows. Returns one row per subscription that lost events.
 with
 -- The last event of the period.
 last_event as (
@@ -31,7 +31,7 @@ expired_deliveries as (
     returning delivery.subscription_id
 ),
 
--- Moves the cursors that are before the last event up to it.
+-- Moves each cursor forward to the last event, unless it is already there or further.
 moved_cursor as (
     update hooks_relay.subscription_cursors cursor_row
     set cursor = last_event.sequence

@@ -1,6 +1,6 @@
--- Finds the next batch of a source's expired events. Returns the last sequence, the events' times
--- as [low, high), and the sequences without an open delivery. Returns no row at the end. Locks
--- nothing.
+-- Finds the next batch of a source's expired events. Returns the batch's last sequence, the range
+-- [low, high) in which its events arrived, and the sequences that have no open delivery. Returns no
+-- row if no batch is left. Locks nothing.
 with
 -- The next 1,000 expired events that all cursors have passed.
 page as materialized (

@@ -1,5 +1,5 @@
--- Deletes a source's row in `event_days` if all events of that day are gone. Then also deletes the
--- search index of events before the first day that remains.
+-- Deletes a source's row in `event_days` if all its events of that day are gone. In that case, it
+-- also deletes the search index's rows for events before the source's first remaining day.
 with
 -- The newest day, which has no last sequence, stays, because appending events needs it.
 deleted_day as (

@@ -1,6 +1,6 @@
 -- Checks whether a transaction, a standby or a replication slot may still see the deleted events of
--- a day. The day's row in `partition_usage` was written after they were deleted, so only an older
--- snapshot can. Locks nothing.
+-- a day. The day's row in `partition_usage` was written after the deletion, so only a snapshot that
+-- is older than this row can see them. Locks nothing.
 with
 -- The oldest transaction that each session and slot can see.
 snapshots as (

@@ -1,5 +1,6 @@
--- Checks whether push-workers may read a day: an active subscription has not passed its events, or
--- has an open delivery of one. Locks nothing.
+-- Checks whether push-workers may still read a day's events. That is the case if an active
+-- subscription's cursor has not passed them, or if it has an open delivery for one of them. Locks
+-- nothing.
 select exists (
     select from hooks_relay.subscription_cursors cursor_row
     join hooks_relay.source_heads head on head.source = cursor_row.source

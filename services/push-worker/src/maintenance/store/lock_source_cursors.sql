@@ -1,5 +1,5 @@
--- Locks the cursor rows of a source in sorted order. Fan-outs, claims and replays of its
--- subscriptions then wait or skip them.
+-- Locks the cursor rows of a source's subscriptions, in sorted order to avoid deadlocks. Fan-outs,
+-- claims and replays then either wait for these subscriptions or skip them.
 select subscription_id
 from hooks_relay.subscription_cursors
 where subscription_id = any(array(

@@ -1,5 +1,5 @@
--- Estimates and records how many bytes the events of a day need. Reads no large body, because each
--- row stores the size of its values.
+-- Estimates and records how many bytes the events of a day need. It doesn't have to read large
+-- bodies, because `pg_column_size` finds their size in the row.
 with
 -- The share of the partition to read: all of it, or a sample of 256 MiB.
 partition as (

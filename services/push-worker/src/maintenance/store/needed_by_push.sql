@@ -1,5 +1,5 @@
--- Checks whether push still needs a source's events of one day: a subscription's cursor is before
--- the last of them, or one of them has an open delivery.
+-- Checks whether a subscription has yet to receive any of a source's events of one day: either its
+-- cursor is before the day's last event, or an event has an open delivery.
 select
     exists (
         select from hooks_relay.subscription_cursors cursor_row

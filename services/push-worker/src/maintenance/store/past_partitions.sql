@@ -1,4 +1,5 @@
--- Lists the partitions that ingest no longer reads, oldest first. Locks each for a moment.
+-- Lists the partitions that ingest no longer reads, oldest first. Reading the size of a partition
+-- locks it for a moment.
 select parsed_name.day,
     pg_total_relation_size(day_table.oid) as total_bytes,
     measurement.live_bytes,
@@ -13,6 +14,6 @@ where attachment.inhparent = 'hooks_relay.events'::regclass
     and not attachment.inhdetachpending
     -- Ingest usually reads four days back: the longest `dedupe_window`, and a margin (ADR 44).
     and parsed_name.day < (now() at time zone 'UTC')::date - 4
-    -- A partition with a new file was compacted since it was measured.
+    -- Skip a partition whose file has changed, because it was compacted after its measurement.
     and coalesce(measurement.filenode = day_table.relfilenode, true)
 order by parsed_name.day

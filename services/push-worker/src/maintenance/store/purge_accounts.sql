@@ -1,15 +1,15 @@
--- Deletes old rows of the inspector and its plots.
--- `ended` counts the sessions, pairings and invites among them.
+-- Deletes old rows from the inspector's tables, for sign-ins, API requests and plots. The result
+-- `ended` counts the deleted sessions, pairings and invites.
 with
--- Sessions go as soon as they expire.
+-- Sessions are deleted as soon as they expire.
 ended_sessions as (
     delete from hooks_relay.sessions where expires_at < now() returning 1
 ),
--- So do the requests of single sign-on.
+-- Single sign-on requests are also deleted as soon as they expire.
 ended_requests as (
     delete from hooks_relay.oidc_requests where expires_at < now()
 ),
--- Pairings stay for another day.
+-- Pairings stay for a day after they expire.
 ended_pairings as (
     delete from hooks_relay.pairings where expires_at < now() - interval '1 day' returning 1
 ),
@@ -33,7 +33,8 @@ old_totals as (
     delete from hooks_relay.attempt_totals
     where starts_at < now() - 32 * make_interval(mins => minutes)
 ),
--- A batch that is repeated after eight days adds only to expired totals.
+-- These rows keep a worker from adding a batch to the totals twice. After eight days, that no
+-- longer matters, because the totals have expired.
 old_batches as (
     delete from hooks_relay.counted_batches where added_at < now() - interval '8 days'
 ),

@@ -5,7 +5,8 @@ where terms.source = $source
     and terms.slice = any(array(select generate_series(-1, 63)::smallint))
     -- The row of the last event stays, because the indexer continues after the newest row.
     and terms.last_sequence < $last_sequence
-    -- Begin with the day's first whole block. forget_day.sql deletes one that begins earlier.
+    -- Begin with the day's first whole block. A block that began on an earlier day is left to
+    -- forget_day.sql.
     and terms.last_sequence >= (
         select ((event_day.first_sequence - 1) | 1023) + 1
         from hooks_relay.event_days event_day

@@ -1,5 +1,5 @@
--- Returns those of the listed sources that have events on a day. Also returns the first other
--- source that has some, because one is enough to keep the partition.
+-- Returns the listed sources that have events on a day. Also returns the first unlisted source with
+-- events on that day, because one such source is enough to keep the partition.
 with recursive
 -- Jumps from source to source in the primary key, until it reaches one that is not listed.
 visited_source as (

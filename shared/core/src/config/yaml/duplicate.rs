@@ -1,7 +1,8 @@
 //! Finds both lines of a duplicate key. The YAML library reports only where the mapping begins.
 //!
-//! The library reveals positions only in errors. So one pass numbers the keys and finds the two,
-//! and one more pass for each fails on purpose at its number.
+//! The library reveals positions only in errors, so this takes three passes. The first pass numbers
+//! all keys and finds the two that are equal. Each of the other passes fails on purpose at one of
+//! these two keys, and takes the line from the error.
 
 use super::YamlError;
 use crate::FieldError;

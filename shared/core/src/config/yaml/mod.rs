@@ -1,5 +1,5 @@
-//! Converts YAML to JSON. No other module uses the YAML library, because it is no longer maintained
-//! and may have to be replaced.
+//! Converts YAML to JSON. The YAML library is no longer maintained and may have to be replaced, so
+//! no other module uses it.
 
 mod duplicate;
 
@@ -16,9 +16,9 @@ pub struct YamlError {
 /// The message for a value that YAML reads as a number or boolean although a string is meant.
 pub const NOT_A_STRING: &str = "YAML does not read this value as a string: put it in quotes";
 
-/// How many brackets may be open at the same time. The library has a lower limit, but the time
-/// until it rejects a text grows with the square of their number. This limit is generous because
-/// brackets in strings and comments count, too.
+/// How many brackets may be open at the same time. The library limits nesting too, but takes
+/// quadratic time to reject a text, so we check first. Our limit is higher than the library's,
+/// because our check also counts brackets in strings and comments.
 const MAX_OPEN_BRACKETS: usize = 1000;
 
 /// Parses one YAML document. Resolves anchors and rejects tags.

@@ -86,8 +86,8 @@ fn non_blank(value: &str) -> Option<String> {
     }
 }
 
-/// Checks the collector's address. The exporter would miss some errors and show the whole address
-/// in others, although it can contain a credential.
+/// Checks the collector's address. The exporter's own check misses some errors, and its messages
+/// quote the whole address, which can contain a credential.
 fn check_endpoint(endpoint: &str) -> Result<(), &'static str> {
     let url = Url::parse(endpoint).map_err(|_| "is not a URL")?;
 

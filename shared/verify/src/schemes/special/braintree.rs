@@ -18,8 +18,9 @@ use time::{Duration, OffsetDateTime};
 const SIGNATURE: &str = "bt_signature";
 const PAYLOAD: &str = "bt_payload";
 const CHALLENGE: &str = "bt_challenge";
-/// The challenge that Braintree sends when a webhook is set up. Nothing else may be signed:
-/// notifications use the same digest, so anyone could obtain a valid signature.
+/// The format of the challenge that Braintree sends when a webhook is set up. The handshake must
+/// sign nothing else, because notifications use the same digest, so anyone could obtain a valid
+/// signature for a forged notification.
 const CHALLENGE_PATTERN: &str = r"\A[0-9a-f]{20,32}\z";
 
 #[derive(Debug)]
@@ -53,7 +54,8 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     }))
 }
 
-/// The account's public key, from the table or the first secret. Empty if the secret comes later.
+/// The account's public key, from the setting `public_key` or from the first secret. Empty if the
+/// secret will be set later.
 fn public_key<'c>(context: &CompileContext<'c>) -> Option<&'c str> {
     if let Some(public_key) = context.fields.text("public_key") {
         return Some(public_key);
@@ -111,7 +113,7 @@ impl Check for Braintree {
         Some("hmac")
     }
 
-    /// Reads the notification's `<kind>`. Skips its `<subject>`, which can have such elements too.
+    /// Reads the notification's `<kind>`. Skips `<subject>`, which can contain a `<kind>` too.
     fn event_type(&self, view: &RequestView<'_>) -> Option<String> {
         let mut payload = view.form_value(PAYLOAD).ok()??.into_owned();
         payload.retain(|byte| *byte != b'\n');

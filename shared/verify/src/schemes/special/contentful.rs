@@ -95,7 +95,7 @@ fn signed_lines(mut headers: BTreeMap<String, Vec<u8>>, time: &[u8]) -> Vec<u8> 
     lines.join(&b';')
 }
 
-/// Joins the parts of a request to the text that is signed.
+/// Joins the parts of a request into the text that is signed.
 fn canonical_request(method: &str, path: &str, lines: &[u8], body: &[u8]) -> Vec<u8> {
     [
         method.as_bytes(),
@@ -181,7 +181,7 @@ impl Check for Contentful {
 
     fn sign(&self, message: &Message<'_>, changes: &mut SigningChanges) -> Result<(), SignError> {
         let time = TimeUnit::Millis.write(message.now);
-        // The headers that an earlier signature covered stay signed.
+        // Sign the same headers as an earlier signature did, or else only the two required headers.
         let lines = self
             .header_lines(&message.view(), time.as_bytes())
             .unwrap_or_else(|_| {

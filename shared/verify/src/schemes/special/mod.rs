@@ -21,7 +21,8 @@ use crate::verdict::{Reason, Rejection};
 use std::sync::Arc;
 use time::OffsetDateTime;
 
-/// The certificates of a scheme: a configured one, or those fetched from the provider.
+/// The certificates of a scheme: either one pinned in the configuration, or those fetched from the
+/// provider.
 #[derive(Debug)]
 struct Certificates {
     pinned: Option<Arc<Certificate>>,

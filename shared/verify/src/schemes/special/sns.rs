@@ -45,7 +45,8 @@ const CONFIRMATION: [&str; 7] = [
 
 #[derive(Debug)]
 struct Sns {
-    /// The accepted topics. Anyone with an AWS account can send signed messages for another topic.
+    /// The accepted topics. A valid signature is not enough, because anyone with an AWS account can
+    /// have SNS sign messages for a topic of their own.
     topics: Vec<String>,
     certificates: super::Certificates,
 }

@@ -25,7 +25,8 @@ const BODY_DIGEST: &str = "bodySHA256";
 #[derive(Debug)]
 struct Twilio {
     tokens: Vec<Zeroizing<Vec<u8>>>,
-    /// Keys by the id in the settings header. If empty, `tokens` are used instead.
+    /// The configured `shared_keys`, by the id that the [`SETTINGS`] header names. If there are
+    /// none, `tokens` are used instead.
     shared_keys: BTreeMap<String, Secret>,
     address: Address,
 }
@@ -69,8 +70,8 @@ impl Twilio {
             .collect()
     }
 
-    /// The keys to try, with their hash function, from the settings header. Without that header,
-    /// the account's tokens with SHA-1.
+    /// The HMAC keys to try. The [`SETTINGS`] header selects the key and the hash function. Without
+    /// that header, the account's auth tokens are used with SHA-1.
     fn keys(&self, view: &RequestView<'_>) -> Result<Vec<MacKey>, Rejection> {
         let Some(settings) = view.header(SETTINGS)? else {
             return Ok(self.token_keys(Hash::Sha1));
@@ -121,7 +122,8 @@ fn parameters(view: &RequestView<'_>) -> Option<Vec<u8>> {
     Some(joined)
 }
 
-/// The signed text after the URL. Fails if the signature does not cover the body.
+/// The part of the signed text that follows the URL. Rejects the request if the signature would not
+/// cover its body.
 fn signed_body(view: &RequestView<'_>) -> Result<Vec<u8>, Rejection> {
     let Some(claimed_hex) = view.query_value(BODY_DIGEST)? else {
         view.expect_short_body()?;
@@ -208,7 +210,8 @@ impl Check for Twilio {
             let digest = Encoding::Hex.encode(&Hash::Sha256.digest(message.body));
             let parameter = format!("{BODY_DIGEST}={digest}");
 
-            // With `preserve_path`, the URL already has the digest from Twilio.
+            // A subscription with `preserve_path` keeps Twilio's query, which already has the
+            // digest.
             if !message.url.contains(&parameter) {
                 let separator = if message.url.contains('?') { '&' } else { '?' };
                 text.extend(format!("{separator}{parameter}").into_bytes());

@@ -1,5 +1,6 @@
--- Allows the next handshake of a source to set its secret, for a limited time. The handshake itself
--- ends the permission. Returns no row if the source has no captured secret and expects none.
+-- Allows the next handshake of a source to set its secret, for a limited time. That handshake uses
+-- up the permission. Returns no row if the source neither has nor expects a secret from a
+-- handshake.
 with
 -- A source that has a secret may replace it.
 renewable_secret as (
@@ -8,7 +9,7 @@ renewable_secret as (
     where source = $source
     returning renewable_until
 ),
--- A source that has none yet waits for its first handshake again.
+-- A source that has no secret yet starts waiting for its first handshake again.
 reopened_source as (
     update hooks_relay.sources
     set handshake_opened_at = clock_timestamp()

@@ -1,9 +1,10 @@
--- Counts the deliveries of events, and names the subscription that needs attention most: a
--- failed one, else the open one with the most attempts, else one for which somebody has cancelled
--- the event. It visits every subscription of the source, or only $subscription_id.
+-- Counts each event's deliveries by state, over all subscriptions of its source or only
+-- $subscription_id. Also names the subscription that needs attention most. A failed delivery ranks
+-- first, then the open delivery with the most attempts, then a delivery that a user cancelled.
 --
--- Without a delivery, an event is open until the subscription reaches it, and cancelled if it was
--- in a cancelled backlog. Filters are not applied, because they need the body.
+-- If a subscription has no delivery for an event, the event counts as open until the subscription's
+-- cursor reaches it, and as cancelled if it was part of a cancelled backlog. Filters are not
+-- applied, because they need the body.
 --
 -- A replaced delivery counts neither as cancelled nor as delivered. A cancelled replay counts as
 -- delivered if the subscription has received the event before.
@@ -28,9 +29,9 @@ from (
             as cancelled_by_script,
         count(*) filter (where result.state = 'replaced') as replaced,
         min(delivery.replaced_by) filter (where result.state = 'replaced') as replaced_by,
-        -- An array for each subscription that lacks the event. `undelivered[1]` is the most urgent:
-        -- [1] its name, [2] the delivery, [3] the attempts, [4] why nothing was sent, [5] whether
-        -- its filter may exclude the event.
+        -- One array for each subscription that hasn't received the event, the most urgent first.
+        -- Its elements are [1] the subscription's name, [2] the delivery's id, [3] the number of
+        -- attempts, [4] why no request was sent, and [5] whether a filter may exclude the event.
         array_agg(
             array[subscription.name, delivery.id, delivery.attempts::text, delivery.unsent_reason,
                 result.filter_unchecked::text]
@@ -56,7 +57,7 @@ from (
         where id = cursor_row.subscription_id
         offset 0
     ) subscription
-    -- Read once for each subscription, not for each event.
+    -- The subscription's cancelled backlogs, read once here instead of once for each event.
     cross join lateral (
         select array_agg(int8range(after_sequence, last_sequence, '(]')) as ranges
         from hooks_relay.cancelled_backlogs
@@ -99,7 +100,7 @@ from (
                 where erased.source = requested.source and erased.sequence = requested.sequence))
     group by requested.source, requested.sequence
 ) event
--- The last attempt of the most urgent delivery, unless no request could be sent since.
+-- The last attempt of the most urgent delivery, unless an unsent failure came after it.
 left join hooks_relay.attempts attempt
     on attempt.delivery_id = event.undelivered[1][2]
     and attempt.number = event.undelivered[1][3]::int

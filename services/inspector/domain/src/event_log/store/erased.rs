@@ -17,7 +17,7 @@ hooks_core::statements! {
          where source = $source and sequence = $sequence
              and received_at >= $day_start and received_at < $day_end and erased_at is not null";
 
-    /// Those of the given events that were erased.
+    /// Which of the given events were erased.
     AMONG =
         "select source, sequence from hooks_relay.erased_events
          where (source, sequence) in (
@@ -58,7 +58,7 @@ pub async fn show(
     Ok(events.pop())
 }
 
-/// Returns those of the events, each given by source and sequence, that were erased.
+/// Finds out which of these events were erased. Events are given by source and sequence.
 ///
 /// # Errors
 /// If a statement fails.

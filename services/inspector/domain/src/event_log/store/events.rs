@@ -1,4 +1,5 @@
-//! Reads events of any number of sources, newest first, one day per statement.
+//! Reads stored events for lists, searches and replays. The event log is partitioned by day, so a
+//! statement usually reads only one day.
 
 use bytes::Bytes;
 use hooks_core::db::{Connection, FromRow, StoreError};
@@ -90,7 +91,7 @@ impl EventRow {
         }
     }
 
-    /// The provider's id, else the relay's event id.
+    /// The provider's id, or the relay's event id if the provider gave none.
     pub fn provider_or_event_id(&self) -> &str {
         self.provider_id.as_deref().unwrap_or(&self.event_id)
     }
@@ -137,7 +138,7 @@ impl ListPosition {
     }
 }
 
-/// The order of the list: a position that it shows above another one is less.
+/// Sorts positions in list order, so a position that is shown higher up compares as less.
 impl Ord for ListPosition {
     fn cmp(&self, other: &Self) -> Ordering {
         let own = (Reverse(self.at), &self.source, Reverse(self.sequence));
@@ -166,7 +167,7 @@ pub struct DayFilter<'a> {
     pub below: Option<&'a ListPosition>,
 }
 
-/// Events of one source on one day: those after a sequence, up to and including `last`.
+/// A range of one source's events on one day, from `after` (exclusive) to `last` (inclusive).
 #[derive(Debug, Clone, FromRow)]
 pub struct SequenceRange {
     /// Name of the source.
@@ -177,7 +178,8 @@ pub struct SequenceRange {
     pub last: i64,
 }
 
-/// Finds the sequences of the selected events. Sources without such events are left out.
+/// Finds each source's range of sequences that the filter selects. Sources without such events are
+/// left out.
 ///
 /// # Errors
 /// If a statement fails.
@@ -230,7 +232,7 @@ pub async fn list(
     Ok(events)
 }
 
-/// A candidate from the index, with the data to compare: headers, and the body if it was asked for.
+/// An event that may match a search, with the headers and body that are needed to check it.
 #[derive(Debug, FromRow)]
 pub struct SearchHit {
     /// The event as lists show it.
@@ -241,7 +243,7 @@ pub struct SearchHit {
     /// The body, or nothing if it was not read.
     #[from_row(from = "Vec<u8>")]
     pub body: Bytes,
-    /// How many events there would be without the limit on bytes.
+    /// How many events the statement would have returned without the limit on body bytes.
     pub found: i64,
 }
 
@@ -261,10 +263,11 @@ impl SearchHit {
     }
 }
 
-/// How many bytes of bodies one statement reads. A single event can be larger.
+/// A statement returns no further events once their bodies add up to this size. The last event can
+/// take the total above it.
 const MAX_HIT_BYTES: i64 = 8 << 20;
 
-/// Reads the newest of these events of a day, each given by source and sequence.
+/// Reads the newest `limit` of a day's `candidates`, which are given by source and sequence.
 ///
 /// # Errors
 /// If a statement fails.
@@ -385,8 +388,8 @@ pub async fn duplicates(
     Ok(duplicates::for_event(db, source, sequence).await?)
 }
 
-/// Counts the deliveries of these events, by source and sequence. Events without any are left
-/// out. With a subscription, only its deliveries count.
+/// Counts the deliveries of each event, in a map by source and sequence. Events without deliveries
+/// are left out. If `subscription_id` is given, only that subscription's deliveries count.
 ///
 /// # Errors
 /// If a statement fails.
@@ -462,7 +465,7 @@ pub async fn subscription_choice(
 }
 
 /// Reads the oldest events of a source that lie in `ranges` and on `day`. The ranges must not
-/// overlap. Headers and bodies are read only `with_content`.
+/// overlap. Headers and bodies are read only if `with_content` is true.
 ///
 /// # Errors
 /// If a statement fails.
@@ -491,7 +494,8 @@ pub async fn oldest(
     Ok(db.list(query).await?)
 }
 
-/// The last sequence before a time, or the newest without one. None if the source is unknown.
+/// The sequence of a source's last event before `at`, or of its newest event if `at` is None.
+/// Returns None if the source is unknown.
 ///
 /// # Errors
 /// If a statement fails.

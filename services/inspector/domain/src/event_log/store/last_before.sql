@@ -1,5 +1,5 @@
--- The sequence that separates a source's events before $at from the others. It is 0 if none is
--- older, and the newest sequence if $at is null. Returns no row for an unknown source.
+-- The sequence up to which a source's events were received before $at. It is 0 if no event is that
+-- old, and the newest sequence if $at is null. Returns no row for an unknown source.
 select case when $at::timestamptz is null then head.last_sequence else coalesce((
         select coalesce(
             hooks_relay.sequence_before(

@@ -2,7 +2,8 @@
 -- [$from, $until) and that follow a position in the list. The list is sorted newest first, then by
 -- source.
 --
--- A binary search turns times into sequences, because a source's times never fall.
+-- `sequence_before` turns a time into a sequence by binary search, which works because a source's
+-- arrival times never decrease.
 select event_day.source,
     greatest(
         event_day.first_sequence - 1,
@@ -18,7 +19,8 @@ select event_day.source,
         case
             when $position_at::timestamptz is null or $position_at > $day_end then null
             when event_day.source = $position_source::text then $position_sequence::bigint - 1
-            -- In a later source, the events of the same moment also follow the position.
+            -- If the source's name sorts later, its events of the same instant also follow the
+            -- position.
             when event_day.source > $position_source then coalesce(hooks_relay.sequence_before(
                 event_day.source, $day_start, $day_end, $position_at + interval '1 microsecond'), 0)
             else coalesce(hooks_relay.sequence_before(

@@ -1,8 +1,8 @@
--- The newest $limit of the candidates that the index has found on one day, with their headers.
+-- Reads the newest $limit of the events that the search index has found on one day, with headers.
 --
--- $with_bodies adds their bodies, and stops after $max_bytes of those. `found` counts without that
--- limit. Only the events that are returned are read completely. `limit 1` makes each event a
--- search by key.
+-- If $with_bodies is true, it also reads their bodies, and stops when these reach $max_bytes.
+-- `found` is the number of events before that cut. Only the events that are returned are read
+-- completely. `limit 1` makes PostgreSQL look up each event by its key.
 select event.*, hit.found
 from (
     select *, count(*) over () as found,

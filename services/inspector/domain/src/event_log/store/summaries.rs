@@ -40,7 +40,7 @@ pub struct SummaryInput {
     pub body: Bytes,
 }
 
-/// Reads events of one day. Those that are no longer stored are missing.
+/// Reads events of one day. Events that are no longer stored are left out.
 ///
 /// # Errors
 /// If a statement fails.

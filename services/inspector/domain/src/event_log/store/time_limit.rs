@@ -6,9 +6,10 @@ use std::time::Duration;
 /// How much longer than usual the client waits for such a statement.
 const EXTRA_WAIT: Duration = Duration::from_secs(20);
 
-/// Raises the time limit of the transaction's statements. Keep the result until they have ended.
+/// Raises the time limit for the statements of the current transaction. Keep the returned guard
+/// until they have finished, because it also extends the client's own timeout.
 ///
-/// The new limit stays below the 30 seconds that a handler may take.
+/// The new limit stays below the 30 seconds that the inspector allows for an HTTP request.
 ///
 /// # Errors
 /// If a statement fails.

@@ -1,5 +1,5 @@
--- What a token, or else a session, may do now with a subscription. Returns no row if there is no
--- such subscription. Takes no locks.
+-- What the token $token_id may currently do with a subscription, or the session $session_id if
+-- there is no token. Returns no row if the subscription does not exist. Takes no locks.
 select cursor_row.source, cursor_row.paused_by_admin,
     rights.is_admin is true as is_admin,
     rights.is_operator is true as is_operator,

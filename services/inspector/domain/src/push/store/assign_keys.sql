@@ -1,5 +1,6 @@
--- Gives open deliveries their keys, in a subscription that had none. Requires the lock on its
--- cursor row. Locks deliveries in the same order as the recorders.
+-- Assigns keys to the open deliveries of a subscription that had no keys so far. Requires the lock
+-- on its cursor row. Locks deliveries in id order, as the workers' recorders do, to avoid
+-- deadlocks.
 with
 locked as materialized (
     select id, state, sequence,
@@ -10,7 +11,8 @@ locked as materialized (
     for no key update
 ),
 
--- An open request has its key's turn, or else the earliest event (invariant "one request per key").
+-- The head of each key is the delivery that is being sent, or otherwise the earliest event
+-- (invariant "one request per key").
 queued as materialized (
     select id, state, key_hash,
         row_number() over (partition by key_hash order by state = 'pending', sequence) = 1
@@ -26,7 +28,8 @@ heads as (
     where delivery.id = queued.id and queued.is_head
 )
 
--- A second open request of a key cannot wait, so it gets no key.
+-- The other pending deliveries wait behind their head. If a second delivery of a key is already
+-- being sent, it is too late for it to wait, so it gets no key.
 update hooks_relay.deliveries delivery
 set key_hash = queued.key_hash, next_attempt_at = null
 from queued

@@ -2,7 +2,7 @@
 -- and the events of $source up to $newest. Reads a limited number of rows, and takes no lock.
 select subscription.id, subscription.name, subscription.state, subscription.is_failing,
     (
-        -- Untried deliveries that wait neither for their turn nor for their period.
+        -- Untried deliveries that wait neither behind the head of their key nor for `debounce`.
         with due as materialized (
             select key_hash from (
                 select key_hash, next_attempt_at, period_ends_at from hooks_relay.deliveries
@@ -28,7 +28,7 @@ select subscription.id, subscription.name, subscription.state, subscription.is_f
                 order by key_hash
                 limit 1000)
         ),
-        -- Those of the keys that are not blocked, because their first delivery has not failed.
+        -- The keys that are not blocked, because their head has not failed.
         moving_keys as materialized (
             select key_hash from keys
             where key_hash is not null and (

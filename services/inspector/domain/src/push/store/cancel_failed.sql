@@ -7,7 +7,7 @@ where id = any(array(
             and ($from::timestamptz is null or received_at >= $from)
             and ($until::timestamptz is null or received_at < $until)
             and ($source::text is null or source = $source)
-        -- The order of `deliveries_failed_by_subscription`, so that no plan scans the table.
+        -- Matches the index `deliveries_failed_by_subscription`, so that no plan scans the table.
         order by id
         limit $limit))
     and state = 'failed'

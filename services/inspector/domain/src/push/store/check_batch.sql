@@ -1,5 +1,6 @@
--- Says which events of one day a subscription gets anyway. Leaves out erased and deleted events.
--- Under the lock on the cursor row, no finished delivery can be opened and no event be erased.
+-- Says which events of one day a subscription will get even without a replay, because they are
+-- after its cursor or have an open delivery. Leaves out erased and deleted events. While the caller
+-- locks the cursor row, nobody can reopen a finished delivery or erase an event.
 select requested.sequence,
     cursor_row.source = $source::text and cursor_row.cursor < requested.sequence as is_ahead,
     coalesce((

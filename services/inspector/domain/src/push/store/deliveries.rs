@@ -1,5 +1,5 @@
-//! Reads deliveries. Each request reads a limited number of rows, so lists stay fast however long
-//! the history is.
+//! Reads deliveries. Each page scans a limited number of rows, so lists stay fast however many
+//! deliveries there are.
 
 use crate::push::cause::{Cause, FailureGroup};
 use hooks_core::db::{Connection, FromRow, StoreError};
@@ -72,7 +72,7 @@ hooks_core::statements! {
          where subscription.source = $source
          order by subscription.name, delivery.id";
 
-    /// The subscriptions that had an event in a cancelled backlog.
+    /// Which of the subscriptions skipped this event because their backlog was cancelled.
     SKIPPED_BY =
         "select subscription_id from hooks_relay.cancelled_backlogs
          where subscription_id = any($subscription_ids)
@@ -114,8 +114,8 @@ pub async fn by_ids(db: &Connection, ids: &[DeliveryId]) -> Result<Vec<Delivery>
 /// Selects deliveries, newest first.
 #[derive(Debug, Default)]
 pub struct DeliveryFilter<'a> {
-    /// The subscription's id, and the source of the events. Only a replay sends it those of another
-    /// source than its own.
+    /// Only deliveries of this subscription, for events of this source. The source differs from the
+    /// subscription's own only for events that were replayed from another source.
     pub subscription: Option<(&'a SubscriptionId, &'a str)>,
     /// Only events of these sources.
     pub sources: Option<&'a [String]>,
@@ -136,7 +136,7 @@ pub struct DeliveryFilter<'a> {
 }
 
 impl DeliveryFilter<'_> {
-    /// How many rows to read for a page. It takes more if some of them may not match.
+    /// How many rows to read for a page. More are read if the filter may reject some of them.
     fn scan_limit(&self) -> i64 {
         // The list of a subscription reads only one source, so there is nothing to filter.
         let filters_sources = self.sources.is_some() && self.subscription.is_none();
@@ -313,7 +313,8 @@ pub struct FailureRow {
     pub error_key: Option<i64>,
 }
 
-/// Groups failures by their cause, the most frequent first. Replays from other sources have none.
+/// Groups failures by their cause, the most frequent first. Rows without a cause, such as replays
+/// from other sources, are left out.
 pub fn group_by_cause<'a>(
     rows: impl IntoIterator<Item = &'a FailureRow>,
 ) -> Vec<(Cause, Vec<&'a FailureRow>)> {
@@ -329,7 +330,7 @@ pub fn group_by_cause<'a>(
     causes
 }
 
-/// The failed and open deliveries of a subscription, as far as they were read.
+/// The failed and open deliveries of a subscription, up to a limit.
 #[derive(Debug)]
 pub struct Failures {
     /// The deliveries, newest event first.
@@ -377,7 +378,7 @@ pub async fn ids_by_event(
     rows.iter().map(|row| Ok(row.try_get("id")?)).collect()
 }
 
-/// Finds those of the subscriptions that had this event of their source in a cancelled backlog.
+/// Finds out which of the subscriptions skipped this event because their backlog was cancelled.
 ///
 /// # Errors
 /// If a statement fails.
@@ -437,7 +438,8 @@ pub struct CancelScope<'a> {
     pub from: Option<OffsetDateTime>,
     /// Only events received before this time.
     pub until: Option<OffsetDateTime>,
-    /// Of the pending deliveries, only those that wait for a retry, or only the others.
+    /// Narrows the pending deliveries: `Some(true)` selects only those that wait for a retry, and
+    /// `Some(false)` only the others.
     pub retrying: Option<bool>,
 }
 

@@ -1,5 +1,5 @@
--- Deliveries as users see them, in the order of $ids, each with its last attempt. If no request
--- could be sent since, the reason replaces the result of the last attempt.
+-- Deliveries as users see them, in the order of $ids, each with its last attempt. If an unsent
+-- failure came after that attempt, the failure's reason is returned instead.
 select delivery.id, delivery.subscription_id, subscription.name as subscription_name,
     cursor_row.state as subscription_state, delivery.source, delivery.sequence,
     delivery.received_at, delivery.state, delivery.attempts, delivery.cycle_attempts,

@@ -1,6 +1,6 @@
--- The newest $limit failed deliveries of a subscription, and the $limit open ones that are due
--- last, with their causes, newest event first. Each half reads one range of a partial index. Those
--- that wait for a retry are due after new ones.
+-- A subscription's $limit newest failed deliveries and the $limit open deliveries that are due
+-- last, with their causes, newest event first. Taking those that are due last finds the retries,
+-- which are due later than new deliveries. Each half reads one range of a partial index.
 (select id, source, sequence, received_at, state, cause, error_key
  from hooks_relay.deliveries_with_cause
  where subscription_id = $subscription_id and state = 'failed'

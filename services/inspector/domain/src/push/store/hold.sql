@@ -1,6 +1,6 @@
--- Lets a subscription that keeps an order start no request until a bulk action has ended (invariant
--- "bulk actions act as one"). Every batch renews this, so it also ends if the action breaks off.
--- Requires the lock on the cursor row.
+-- Keeps a subscription that delivers in order from starting requests until a bulk action has ended
+-- (invariant "bulk actions act as one"). The hold lasts 30 seconds and every batch renews it, so it
+-- expires if the action is interrupted. Requires the lock on the cursor row.
 update hooks_relay.subscription_cursors
 set held_until = clock_timestamp() + interval '30 seconds',
     held_by = array_append(

@@ -1,8 +1,8 @@
--- Subscriptions as operators see them: all, those of a $source, or one by its $id. Deleted ones are
--- found only by id. In the list of all, a subscription with nothing pending or failed costs no
--- look-up.
+-- Subscriptions as operators see them: all of them, those of a $source, or one by its $id. Deleted
+-- subscriptions are found only by id. When all are listed, a subscription without pending or failed
+-- deliveries needs no look-up of its own.
 with recursive
--- The subscriptions that have failed deliveries. It skips from one to the next in the index.
+-- The subscriptions that have failed deliveries, found with one index look-up each (a skip scan).
 with_failed (id) as (
     select min(subscription_id) from hooks_relay.deliveries where state = 'failed'
     union all

@@ -1,5 +1,5 @@
--- The $limit open deliveries of these subscriptions that are due last, before a time. Those that
--- wait for a retry are due after new ones, so this finds them behind any number of others.
+-- Of these subscriptions' open deliveries that are due before $due_before, the $limit that are due
+-- last. Retries are due later than new deliveries, so this finds them however large the backlog is.
 select delivery.*
 from unnest($subscription_ids::text[]) as requested (id)
 cross join lateral (

@@ -1,5 +1,5 @@
--- The newest $limit failed deliveries of these subscriptions, before an id. Reads at most as many
--- entries of `deliveries_failed_by_subscription` for each subscription.
+-- The newest $limit failed deliveries of these subscriptions, before an id. Reads at most $limit
+-- entries of the index `deliveries_failed_by_subscription` for each subscription.
 select delivery.*
 from unnest($subscription_ids::text[]) as requested (id)
 cross join lateral (

@@ -1,5 +1,5 @@
--- The open deliveries of these subscriptions in the order of the list of events, from a time back.
--- The last event has all its deliveries, so there can be more than $limit.
+-- The open deliveries of these subscriptions, newest event first, starting below a position in the
+-- list of events. All deliveries of the last event are included, so there can be more than $limit.
 select delivery.id, delivery.subscription_id, delivery.source, delivery.sequence,
     delivery.received_at, delivery.state,
     coalesce(delivery.claim_expires_at, delivery.next_attempt_at) as due_at,
@@ -19,7 +19,7 @@ cross join lateral (
     )
     union all
     (
-        -- The subscription's `max_in_flight` limits these.
+        -- These need no limit, because the subscription's `max_in_flight` bounds their number.
         select * from hooks_relay.deliveries
         where subscription_id = requested.id and state = 'processing'
             and received_at < coalesce($until, 'infinity')

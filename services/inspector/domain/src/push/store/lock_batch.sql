@@ -1,5 +1,6 @@
--- Locks the deliveries of some events in the order of all recorders, which may be adding late
--- attempts to them. Requires the lock on the subscription's cursor row.
+-- Locks the deliveries of some events. A worker's recorder may be adding late attempts to them, so
+-- this locks in id order, as recorders do, to avoid deadlocks. Requires the lock on the
+-- subscription's cursor row.
 select id from hooks_relay.deliveries
 where id = any(array(
     select (

@@ -1,8 +1,9 @@
--- Reads a page of a subscription's deliveries, and returns the newest event of each requested key
--- that was neither cancelled nor erased. The other deliveries form one row without a key, so the
--- greatest sequence is where the page ends.
+-- Reads a page of a subscription's deliveries, and returns the newest sequence of each requested
+-- key, ignoring cancelled deliveries and erased events. All other deliveries are grouped into one
+-- row with a null key, so the greatest sequence in the result is where the page ends.
 with subscription as materialized (
-    -- Without an ordering key, all events have the same key, also those from before the setting.
+    -- With `debounce` but no ordering key, all events share one key. That includes deliveries from
+    -- before `debounce` was set, which don't have that key stored.
     select source, case when ordering_key is null then ($key_hashes::uuid[])[1] end as shared_key
     from hooks_relay.subscriptions
     where id = $subscription_id
@@ -23,7 +24,8 @@ from (
         and source = (select source from subscription)
         and sequence > $after_sequence
     order by sequence
-    -- With a known limit, PostgreSQL may read and sort all later deliveries for each page.
+    -- The subquery hides the limit from the planner, which might otherwise read and sort all later
+    -- deliveries for each page.
     limit (select $limit::bigint)
 ) page
 group by 1

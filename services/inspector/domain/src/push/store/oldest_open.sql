@@ -1,5 +1,5 @@
 -- The claimed deliveries of a subscription, and its oldest pending ones. Leaves out replays from
--- another source, which have no place in the order.
+-- another source, because the subscription's order doesn't apply to them.
 select id, source, sequence
 from (
     (
@@ -16,7 +16,7 @@ from (
     )
 ) delivery
 where not from_other_source and not exists (
-    -- A worker may have read the event before its erasure.
+    -- An erased event can still have an open delivery, if a worker read it before the erasure.
     select from hooks_relay.erased_events erased
     where erased.source = delivery.source and erased.sequence = delivery.sequence
     offset 0)

@@ -1,12 +1,12 @@
--- The next failed deliveries of a subscription. `wanted` says whether each matches the rest of the
--- filter of plan_retry.sql. So a bulk retry reads each delivery only once, however many batches it
--- takes.
+-- The next batch of a subscription's failed deliveries. Deliveries that don't match the filter (the
+-- same as in plan_retry.sql) are returned too, with `wanted` false. The next batch can then start
+-- after them, so a bulk retry reads each delivery only once.
 with
 -- The deliveries of this batch, whether they match or not.
 batch as materialized (
     select id, subscription_id, source, sequence, received_at, state, matched_filter_id, key_hash,
         from_other_source,
-        -- The key comes first, because it excludes more.
+        -- The error key is checked first, because it excludes more rows than the cause does.
         ($error_key::bigint is null or error_key is not distinct from $error_key)
             and ($cause::text is null or cause is not distinct from $cause)
             and ($excluded_keys::bigint[] is null or (error_key = any($excluded_keys)) is not true)

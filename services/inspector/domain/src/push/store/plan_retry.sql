@@ -1,9 +1,9 @@
 -- Counts the deliveries that a retry would send, by subscription and state. A null parameter
 -- matches all. Uses the indexes that contain only failed or only open deliveries.
 --
--- `unchecked` counts those that are not known to match the subscription's current filter. The
--- arrays name the events of 1,000 of them. With $within_sources, `source` is that of the
--- subscription.
+-- `unchecked` counts the deliveries that are not known to match the subscription's current filter,
+-- and `sources` and `sequences` identify the events of up to 1,000 of them. If $within_sources is
+-- set, `source` is the subscription's source.
 select candidate.subscription_id, candidate.state, count(*) as count,
     min(candidate.received_at) as oldest,
     max(candidate.received_at) as newest,
@@ -29,9 +29,10 @@ from (
 
     union all
 
-    -- These wait for a retry or for the end of a pause. With a $cause, this includes retries that
-    -- are due already, as the count of that cause does. So it does with $retrying, which selects
-    -- only those that were tried in this cycle, or only the others. $ids selects any pending one.
+    -- Pending deliveries. By default, only those that wait for a retry or for the end of a backoff
+    -- are selected. With $cause, $retrying or $ids, deliveries that are already due are selected
+    -- too, as they are in the counts that users see. $retrying selects only the deliveries that
+    -- have failed in their current retry cycle if it is true, and only the others if it is false.
     select pending.id, pending.subscription_id, pending.source, pending.sequence,
         pending.received_at, pending.state, pending.from_other_source, pending.matched_filter_id,
         cursor_row.filter_id

@@ -1,8 +1,8 @@
 -- Queues events for a subscription again, oldest first. Requires the lock on its cursor row.
 --
--- A finished delivery is due now and starts a new retry cycle, and a missing one is created. Changes
--- nothing if the delivery is unfinished, or if a subscription that keeps an order has not reached
--- the event yet.
+-- A finished delivery becomes due now and restarts its retry schedule, and a missing delivery is
+-- created. An event is skipped if its delivery is still open, or if the subscription delivers in
+-- order and has not reached the event yet.
 insert into hooks_relay.deliveries as delivery (
     id, subscription_id, source, sequence, received_at, state, next_attempt_at, due_reason,
     replayed, from_other_source, matched_filter_id, key_hash)

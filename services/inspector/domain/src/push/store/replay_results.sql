@@ -1,5 +1,5 @@
--- Counts what has become of replayed events for one subscription (ADR 48). A replay starts a new
--- cycle, so only the current cycle counts. Looks up each event, and takes no lock.
+-- Counts the results of the events that were replayed to one subscription (ADR 48). A replay starts
+-- a new retry cycle, so earlier attempts don't count. Looks up each event, and takes no lock.
 select subscription.id, subscription.name, subscription.state, subscription.is_failing,
     subscription.is_backing_off, counts.delivered, counts.delivered_on_retry, counts.retrying,
     counts.failed, counts.cancelled, counts.replaced, counts.queued,
@@ -32,7 +32,7 @@ cross join (
     cross join lateral (
         select delivery.state, delivery.replaced_by, delivery.completed_at is null as is_open,
             hooks_relay.retry_budget_used(delivery),
-            -- It waits for its turn, and the first delivery of its key has failed.
+            -- Whether the delivery waits behind the head of its key, and that head has failed.
             case when delivery.state = 'pending' and delivery.next_attempt_at is null then (
                 select hooks_relay.retry_budget_used(head) > 0 from hooks_relay.deliveries head
                 where head.key_hash = delivery.key_hash and head.completed_at is null

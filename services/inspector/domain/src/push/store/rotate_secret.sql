@@ -1,5 +1,5 @@
--- Stores a new secret. The previous one stays valid during the overlap; 0 removes it at once.
--- If $previous_secret is null, that column keeps its value.
+-- Stores a new secret. The previous secret stays valid for $overlap_seconds, or is removed at once
+-- if that is 0. Otherwise a null $previous_secret leaves that column unchanged.
 update hooks_relay.subscriptions
 set secret = $secret,
     previous_secret = case when $overlap_seconds::float8 > 0

@@ -1,5 +1,5 @@
--- Sets a subscription to active, paused or disabled. Requires the lock on its cursor row. Becoming
--- active resets the failure counters and ends a pause of the window.
+-- Sets a subscription to active, paused or disabled, and ends any backoff. Becoming active also
+-- resets the failure counters. Requires the lock on the subscription's cursor row.
 update hooks_relay.subscription_cursors
 set state = $state, state_reason = $reason, state_by = $actor, state_at = clock_timestamp(),
     paused_by_admin = ($state = 'paused' and $is_admin),

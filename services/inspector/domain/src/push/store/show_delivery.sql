@@ -1,4 +1,5 @@
--- What determines when deliveries are sent: their subscriptions, and the deliveries before them.
+-- Reads what determines when each of the deliveries is sent: its subscription's state and limits,
+-- and the deliveries that are ahead of it.
 select delivery.id, delivery.lost_claims, delivery.unsent_reason, delivery.erased,
     hooks_relay.retry_budget_used(delivery),
     clock_timestamp() as now, subscription.signing, subscription.ordered, slots.window_size,
@@ -41,8 +42,8 @@ cross join lateral (
     where subscription_id = delivery.subscription_id
     offset 0
 ) slots
--- If its ordering key blocks it: the earlier deliveries with that key, and the first of them.
--- A blocked delivery has no `next_attempt_at`. One that has such a time sorts first, as 0.
+-- If the delivery waits behind the head of its key: how many deliveries of that key are ahead of
+-- it, and the first of them. Only the head has a `next_attempt_at`, and it sorts first, as 0.
 cross join lateral (
     select count(*) as ahead, (array_agg(id))[1] as id, (array_agg(sequence))[1] as sequence,
         (array_agg(failures))[1] as failures

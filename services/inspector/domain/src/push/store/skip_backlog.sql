@@ -1,5 +1,5 @@
--- Moves the cursor of a subscription to the head, and records which events it has skipped.
--- Requires the lock on its cursor row.
+-- Moves a subscription's cursor to its source's newest event, and records the range that was
+-- skipped. Requires the lock on its cursor row.
 with
 backlog as (
     select cursor_row.subscription_id, cursor_row.cursor as after_sequence, head.last_sequence

@@ -9,7 +9,8 @@ hooks_core::statements! {
 
     pub(crate) ROTATE_SECRET = include_str!("rotate_secret.sql");
 
-    /// The sealed secrets of one subscription, or of all (null), and how it signs.
+    /// The encrypted secrets and the signing scheme of one subscription, or of all if `$id` is
+    /// null.
     pub(crate) SECRETS =
         "select id, secret, previous_secret, signing,
              coalesce(previous_secret_until > clock_timestamp(), false) as previous_holds
@@ -26,13 +27,14 @@ hooks_core::statements! {
     pub(crate) ACTOR_RIGHTS = include_str!("actor_rights.sql");
     pub(crate) SET_STATE = include_str!("set_state.sql");
 
-    /// Ends the pause of a subscription's window, if any. Requires the lock on its cursor row.
+    /// Ends a subscription's backoff, so that requests can start. Requires the lock on its cursor
+    /// row.
     pub(crate) END_BACKOFF =
         "update hooks_relay.subscription_cursors
          set backoff_until = null, backoff_seconds = 0, window_version = window_version + 1
          where subscription_id = $subscription_id and backoff_until > clock_timestamp()";
 
-    /// As [`END_BACKOFF`], and forgets what is known about the receiver.
+    /// Like [`END_BACKOFF`], but also resets the window and all that was learnt about the receiver.
     pub(crate) RESET_WINDOW =
         "update hooks_relay.subscription_cursors
          set backoff_until = null, backoff_seconds = 0, window_version = window_version + 1,
@@ -53,20 +55,21 @@ hooks_core::statements! {
     pub(crate) PICK_FAILED = include_str!("pick_failed.sql");
     pub(crate) PICK_WAITING = include_str!("pick_waiting.sql");
 
-    /// Makes the pending deliveries among `$ids` due, in this order. Each starts a new cycle.
-    /// Its period ends, even if it must still wait for its turn.
+    /// Makes the pending deliveries among `$ids` due, in this order, each with a new retry cycle.
+    /// Also ends their `debounce` periods, even if a delivery must still wait behind its key's
+    /// head.
     pub(crate) RETRY_WAITING =
         "update hooks_relay.deliveries delivery
          set next_attempt_at = least(
                  delivery.next_attempt_at,
                  statement_timestamp()
-                     - (cardinality($ids) - locked_row.place) * interval '1 microsecond'),
+                     - (cardinality($ids) - locked_row.ordinal) * interval '1 microsecond'),
              cycle_attempts = 0, due_reason = 'replay', lost_claims = 0, unsent = 0,
              unsent_reason = null, retry_after_until = null,
              period_ends_at = case when delivery.period_ends_at > statement_timestamp()
                  then statement_timestamp() else delivery.period_ends_at end
          from (
-             select id, place from unnest($ids::text[]) with ordinality as requested (id, place)
+             select id, ordinal from unnest($ids::text[]) with ordinality as requested (id, ordinal)
              join hooks_relay.deliveries using (id)
              where state = 'pending'
              order by id collate \"C\"
@@ -87,7 +90,7 @@ hooks_core::statements! {
 
     pub(crate) HOLD = include_str!("hold.sql");
 
-    /// Ends [`HOLD`], unless another action still needs it.
+    /// Ends this action's [`HOLD`]. The subscription stays held if another action also holds it.
     pub(crate) RELEASE =
         "update hooks_relay.subscription_cursors
          set held_by = array_remove(held_by, $action_id::uuid),
@@ -114,7 +117,8 @@ hooks_core::statements! {
 
     pub(crate) SKIP_BACKLOG = include_str!("skip_backlog.sql");
 
-    /// Keeps alerts from reporting a cancellation as a repair. Requires the lock on the cursor row.
+    /// Records the time of a cancellation, so that an alert doesn't report a problem as repaired
+    /// when its deliveries were only cancelled. Requires the lock on the cursor row.
     pub(crate) NOTE_CANCELLATION =
         "update hooks_relay.subscription_cursors set cancelled_at = clock_timestamp()
          where subscription_id = $subscription_id";
@@ -181,7 +185,7 @@ hooks_core::statements! {
         "insert into hooks_relay.subscription_tests (id, subscription_id)
          values ($id, $subscription_id)";
 
-    /// A test of a subscription. Workers start it within a minute or never.
+    /// A test of a subscription. It expires if no worker has started it within a minute.
     pub(crate) SHOW_TEST =
         "select id, requested_at, outcome, status, error_kind, duration_ms, has_provider_signature,
              coalesce(case when $is_admin then admin_error end, error) as error,

@@ -17,8 +17,8 @@ hooks_core::statements! {
         "select count(*) as requests from hooks_relay.deliveries
          where subscription_id = $id and state = 'processing'";
 
-    /// A delivery with its subscription's ordering key. Finds no replay from another source,
-    /// because the caller may not be allowed to see that event.
+    /// A delivery with its subscription's ordering key. Leaves out replays from another source,
+    /// because the caller may not be allowed to see those events.
     KEYED_DELIVERY =
         "select delivery.subscription_id, delivery.source, delivery.sequence, delivery.key_hash,
              subscription.ordering_key
@@ -42,7 +42,7 @@ pub struct Activity {
     pub capacity: i32,
     /// When the first open delivery is due; None if there is none.
     pub next_due: Option<OffsetDateTime>,
-    /// Seconds since then by the database's clock; negative if the time has not come yet.
+    /// Seconds since `next_due` by the database's clock, or negative if it is in the future.
     pub due_seconds: Option<f64>,
     /// Whether that delivery waits only for the period of `debounce`.
     pub waits_for_period: bool,
@@ -102,13 +102,15 @@ pub struct ListedSubscription {
     /// Its settings, with the whole URL.
     #[from_row(from = "StoredSettings")]
     pub settings: SubscriptionSettings,
-    /// Whether it has a filter and no stored delivery, which must not look healthy.
+    /// Whether it has a filter but no stored delivery. The filter may match nothing, so the list
+    /// must not show the subscription as healthy.
     pub has_no_match: bool,
     /// The number of subscriptions on all pages.
     pub total: i64,
 }
 
-/// Reads a part of the list of subscriptions, which has `first_ids` and then the others by name.
+/// Reads the rows at `positions` in the list of subscriptions. The list starts with `first_ids`,
+/// and the other subscriptions follow by name.
 ///
 /// # Errors
 /// If a statement fails.
@@ -147,7 +149,7 @@ pub(crate) async fn keyed_delivery(
     Ok(db.find(query!(KEYED_DELIVERY { id })).await?)
 }
 
-/// Lists up to 20 blocked keys, without their values.
+/// Lists up to 20 keys whose deliveries wait behind a failing one, without the keys' values.
 ///
 /// # Errors
 /// If a statement fails.

@@ -1,5 +1,5 @@
--- The status of subscriptions: running requests, free slots, the next due time, and the results of
--- the newest $limit deliveries of each. It reads only the ends of indexes.
+-- The status of subscriptions: requests in flight, how many more may start, the next due time, and
+-- the results of the newest $limit deliveries of each. It reads only the ends of indexes.
 select slots.subscription_id, slots.in_flight, slots.capacity, first_open.due as next_due,
     extract(epoch from clock_timestamp() - first_open.due)::float8 as due_seconds,
     first_open.waits_for_period is true as waits_for_period,
@@ -13,7 +13,8 @@ cross join lateral (
 -- The delivery that blocks all others.
 left join lateral (
     select id, sequence from (
-        -- A subscription that keeps an order may have stopped after its newest failed delivery.
+        -- A subscription that delivers in order may have been disabled by its newest failed
+        -- delivery.
         (select failed.id, failed.sequence, 1 as rank
          from hooks_relay.deliveries failed
          join hooks_relay.subscription_cursors cursor_row

@@ -1,5 +1,5 @@
 -- One page of subscriptions: first those in $first_ids, in that order, then the others by name.
--- That order changes with the problems, so it pages by offset instead of by key.
+-- $first_ids changes as subscriptions' problems come and go, so this pages by offset, not by key.
 with page as (
     select subscription.id, subscription.name, preferred.position, count(*) over () as total
     from hooks_relay.subscriptions subscription
@@ -12,7 +12,7 @@ with page as (
     limit $limit::bigint offset $offset::bigint
 )
 select subscription.id, subscription.source, page.total,
-    -- The order makes this read the end of one index.
+    -- `order by` makes PostgreSQL read just the last entry of one index.
     subscription.filter is not null and (
         select delivery.sequence from hooks_relay.deliveries delivery
         where delivery.subscription_id = subscription.id and delivery.source = subscription.source

@@ -1,4 +1,4 @@
-//! Reads the totals of attempts (ADR 41).
+//! Reads the totals of attempts, which workers add up per period for plots (ADR 41).
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
@@ -18,9 +18,9 @@ const ALL: &str = "";
 pub enum Subject<'a> {
     /// All attempts.
     Relay,
-    /// Those for the events of these sources.
+    /// The attempts for events of these sources.
     Sources(&'a [String]),
-    /// Those of a subscription, for the events of its own source.
+    /// The attempts of one subscription, for events of its own source.
     Subscription {
         /// Id of the subscription.
         id: &'a SubscriptionId,
@@ -38,7 +38,7 @@ pub struct Total {
     pub succeeded: i64,
     /// Number of failed attempts.
     pub failed: i64,
-    /// Number of tries that failed before a request was sent.
+    /// Number of failures before any request was sent.
     pub unsent: i64,
     /// The sum of the attempts' durations.
     pub seconds: f64,
@@ -48,8 +48,8 @@ pub struct Total {
     pub last_received_at: OffsetDateTime,
 }
 
-/// Reads the totals of the periods that start within `range`, oldest first. Workers write those
-/// with a `length` of two minutes, an hour and six hours.
+/// Reads the totals of the periods that start within `range`, oldest first. `length` must be one of
+/// the period lengths that workers write: two minutes, an hour or six hours.
 ///
 /// # Errors
 /// If a statement fails.

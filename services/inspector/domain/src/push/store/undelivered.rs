@@ -1,5 +1,5 @@
-//! Reads the deliveries that have not arrived, for the tabs Failures and Waiting. Each statement
-//! starts from a partial index, so the number of delivered events does not matter.
+//! Reads failed and open deliveries, for the tabs Failures and Waiting. Each statement starts from
+//! a partial index, so the number of delivered events does not matter.
 
 use crate::event_log::store::events::ListPosition;
 use hooks_core::db::{Connection, FromRow, StoreError};
@@ -13,7 +13,8 @@ hooks_core::statements! {
     DUE = include_str!("listed_due.sql");
     OPEN = include_str!("listed_open.sql");
 
-    /// The places, from 1 on, of those requested events that have a delivery to their subscription.
+    /// Which of the requested events have a delivery to their subscription, as 1-based array
+    /// indexes.
     WITH_DELIVERY =
         "select requested.place
          from unnest($subscription_ids::text[], $sources::text[], $sequences::bigint[])
@@ -25,7 +26,7 @@ hooks_core::statements! {
              limit 1
          ) delivery";
 
-    /// Those of the subscriptions to which events of these other sources were replayed.
+    /// Which of the subscriptions have had events of these other sources replayed to them.
     WITH_REPLAYS_FROM =
         "select requested.id
          from unnest($subscription_ids::text[]) as requested (id)
@@ -53,15 +54,15 @@ pub struct UndeliveredRow {
     pub received_at: OffsetDateTime,
     /// State of the delivery.
     pub state: DeliveryState,
-    /// When it is due, or when its lease ends. None while it waits for its ordering key.
+    /// When it is due, or when its lease ends. None while it waits behind the head of its key.
     pub due_at: Option<OffsetDateTime>,
-    /// How often it was tried since it was created or last retried by an operator.
+    /// Its attempts and unsent failures since it was created, or last retried by an operator.
     pub retry_budget_used: i32,
 }
 
 impl UndeliveredRow {
-    /// Whether a try has failed and the next one is planned or under way. The parameter `$retrying`
-    /// of the bulk statements means the same.
+    /// Whether the delivery has failed before, and its next attempt is planned or under way. The
+    /// parameter `$retrying` of the bulk statements means the same.
     pub fn is_retrying(&self) -> bool {
         !self.state.is_final() && self.retry_budget_used > 0 && self.due_at.is_some()
     }
@@ -114,8 +115,8 @@ pub async fn due(
         .await?)
 }
 
-/// Reads about [`MAX_COUNTED`] open deliveries below a position, in the order of their events.
-/// Those that are being sent can be older than `from`.
+/// Reads about [`MAX_COUNTED`] open deliveries below a position in the list, newest event first.
+/// `from` does not apply to deliveries that are being sent.
 ///
 /// # Errors
 /// If a statement fails.
@@ -168,7 +169,7 @@ pub async fn have_delivery(
     Ok(answers)
 }
 
-/// Finds those of the subscriptions to which events of these other sources were replayed.
+/// Finds out which of the subscriptions have had events of these other sources replayed to them.
 ///
 /// # Errors
 /// If a statement fails.

@@ -1,13 +1,14 @@
-//! Whose notification it is. Apple signs for every developer with the same key, and anybody can
-//! enter any URL for their own app.
+//! Checks that a notification is for the source's own app. A valid signature is not enough, because
+//! Apple signs for every developer with the same key, and any developer can enter any URL.
 
 use crate::config::fields::Fields;
 use crate::request::json::Json;
 use crate::verdict::{Rejection, id_text};
 use serde_json::Value;
 
-/// The claims of which a notification has one, with its app. A signed transaction has the same
-/// values at its top level, and the app's users hold such tokens, so those never count.
+/// Every notification has one of these claims, an object that identifies its app. A signed
+/// transaction has the same fields at its top level instead. Top-level fields are never read,
+/// because the app's users hold transaction tokens and could send them as notifications.
 const SECTIONS: [&str; 4] = ["data", "summary", EXTERNAL_PURCHASE, "appData"];
 /// The only section that does not name its environment.
 const EXTERNAL_PURCHASE: &str = "externalPurchaseToken";
@@ -24,7 +25,8 @@ const FROM_SANDBOX: &str = "The signature is right, but purchases in the sandbox
 const FROM_PRODUCTION: &str = "The signature is right. Add a second source with `environment: \
     production`, and enter its address as the Production Server URL.";
 
-/// Apple's libraries know two more, for which they check no signature.
+/// Apple's libraries know two more environments. They are not accepted here, because those
+/// libraries check no signature for them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Environment {
     Production,
@@ -40,13 +42,13 @@ impl Environment {
 pub(super) struct App {
     bundle_id: String,
     environment: Environment,
-    /// Compared only in production, because the sandbox leaves it out.
+    /// The app's Apple ID. Compared only in production, because sandbox notifications omit it.
     id: Option<u64>,
 }
 
 impl App {
-    /// Reads `bundle_id`, `environment` and `app_id`. The code requires them, not the preset,
-    /// because `null` removes a preset's key.
+    /// Reads `bundle_id`, `environment` and `app_id`. They are required here rather than by the
+    /// preset, because a user can remove a preset's key by setting it to `null`.
     pub(super) fn read(fields: &Fields<'_>) -> Option<Self> {
         let bundle_id = fields.typed(
             "bundle_id",
@@ -143,7 +145,7 @@ fn read_bundle_id(value: &Value) -> Option<&str> {
     Some(id)
 }
 
-/// Reads a number, which a form or a variable gives as text.
+/// Reads the id from a number or a string, because forms and environment variables give strings.
 fn read_app_id(value: &Value) -> Option<u64> {
     match value {
         Value::String(text) => text.parse().ok(),

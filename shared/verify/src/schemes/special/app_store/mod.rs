@@ -19,13 +19,14 @@ mod app;
 
 /// The member of the body that has the token.
 const TOKEN_MEMBER: &str = "signedPayload";
-/// The longest token, which is decoded before it is verified. With a transaction and a renewal
-/// inside, Apple's have about 20 KiB.
+/// The longest token. The limit is needed because a token is decoded before it is verified. Apple's
+/// tokens have about 20 KiB when they contain a transaction and a renewal.
 const MAX_TOKEN_BYTES: usize = 256 * 1024;
 /// The longest header of a token, with its three certificates. Apple's have about 4 KiB.
 const MAX_HEADER_BYTES: usize = 32 * 1024;
 
-// The doctor's usual advice is about secrets, which this scheme does not have.
+// Advice for rejections. Without it, `doctor` would suggest mistakes in the secret, which this
+// scheme does not have.
 const NOT_VERSION_2: &str = "In App Store Connect, choose Version 2 for this URL. Version 1 has \
     no signature.";
 const NOT_FROM_APPLE: &str = "The App Store did not sign this token. It comes from another \
@@ -121,8 +122,9 @@ impl<'v> Token<'v> {
         Json::parse(&self.claims)
     }
 
-    /// The certificates of a header that names ES256 and no extension. `x5c` must have three, of
-    /// which the last is a root that is never trusted.
+    /// The leaf and intermediate certificates from the token's header. `None` unless the header
+    /// names ES256, has no `crit`, and has three certificates in `x5c`. The third is the root,
+    /// which is ignored because a token's own root cannot be trusted.
     fn chain(&self) -> Option<Chain> {
         let header = Json::parse(&self.header)?;
         if header.get("alg")?.text()? != "ES256" || header.get("crit").is_some() {
@@ -149,7 +151,8 @@ impl<'v> Token<'v> {
     }
 }
 
-/// Whether some parser takes this name for [`TOKEN_MEMBER`]. Go's ignores case, even that of `ſ`.
+/// Whether a handler's JSON parser might treat this name as [`TOKEN_MEMBER`]. Go's parser ignores
+/// case, and even matches `ſ` (long s) with `s`.
 fn is_token_member(name: &str) -> bool {
     let letters = name.chars().flat_map(char::to_uppercase);
     letters.eq(TOKEN_MEMBER.chars().flat_map(char::to_uppercase))
@@ -205,8 +208,9 @@ impl Check for AppStore {
             .claims()
             .ok_or_else(|| forged("the token's claims are not JSON"))?;
 
-        // A retry may come after its certificate has expired. The caller limits the token's age, so
-        // a leaked key cannot backdate for long.
+        // Check the certificates at the signed time, because a retry may arrive after they have
+        // expired. The caller limits the token's age, so a leaked key cannot be used for long by
+        // backdating tokens.
         let signed_at = signed_date(claims)?;
         let time = signed_at.unwrap_or(now - OffsetDateTime::UNIX_EPOCH);
         let key = self
