@@ -187,7 +187,7 @@ hooks_core::metrics! {
          worker stalled"
         superseded: Counter;
         #[unstable]
-        "Claims returned without a request"
+        "Claims released without a request"
         released: Counter;
         #[unstable]
         "Results that were not recorded because the delivery no longer exists"

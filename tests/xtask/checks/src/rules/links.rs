@@ -1,5 +1,5 @@
 //! Checks the links between the documents, the paths of documents that programs and comments name,
-//! and the table of the guarantees' tests.
+//! and the tables that name tests.
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +25,8 @@ pub fn check() -> Findings {
         documents.broken_links(),
         hidden_pages(&documents),
         missing_documents(&documents),
-        missing_tests_of_guarantees(),
+        missing_tests("tests", &table_of_guarantees()),
+        missing_tests("services", &section("services/README.md", "The founding")),
         guarantees_without_tests(),
         guarantees_without_quick_tests(),
         advice_to_install_from_npm(),
@@ -197,32 +198,39 @@ fn missing_documents(documents: &Documents) -> Findings {
     findings
 }
 
-/// The section of `tests/README.md` that lists the tests of each guarantee.
-fn table_of_guarantees() -> String {
-    let page = read("tests/README.md");
+/// The section of a page whose heading begins with `heading`.
+fn section(path: &str, heading: &str) -> String {
+    let page = read(path);
     let section = page
         .split("\n## ")
-        .find(|section| section.starts_with("Guarantees"));
+        .find(|section| section.starts_with(heading));
     section.expect("the section").to_owned()
 }
 
-/// The table names a test with a link to its file. The link's text is the test's name, as code.
-fn missing_tests_of_guarantees() -> Findings {
-    let table = table_of_guarantees();
+/// The section of `tests/README.md` that lists the tests of each guarantee.
+fn table_of_guarantees() -> String {
+    section("tests/README.md", "Guarantees")
+}
+
+/// Checks the tests that a table in the README of `folder` names. A table names a test with a link
+/// to its file, whose text is the test's name as code. Other links have a file name as their text.
+fn missing_tests(folder: &str, table: &str) -> Findings {
     let links: Vec<&str> = table.split("[`").skip(1).collect();
     assert!(!links.is_empty(), "the table names no test");
 
-    let folder = root().join("tests");
     let mut findings = Findings::new();
     for link in links {
         let (name, rest) = link.split_once("`](").expect("a link");
         let (file, _) = rest.split_once(')').expect("the end of the link");
-        let code = std::fs::read_to_string(folder.join(file)).unwrap_or_default();
+        if file.ends_with(name) {
+            continue;
+        }
 
+        let code = std::fs::read_to_string(root().join(folder).join(file)).unwrap_or_default();
         let is_in_rust = code.contains(&format!("fn {name}("));
         let is_in_javascript = code.contains(&format!("function {name}("));
         if !is_in_rust && !is_in_javascript {
-            findings.push(format!("tests/README.md: {file} has no test {name}"));
+            findings.push(format!("{folder}/README.md: {file} has no test {name}"));
         }
     }
 
