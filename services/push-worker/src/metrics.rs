@@ -168,7 +168,7 @@ hooks_core::metrics! {
         lag_seconds: Family<SubscriptionLabel, Gauge>;
         "1 while a subscription is lagging"
         lagging: Family<LaggingLabels, Gauge>;
-        "Seconds for which every try of a subscription has failed; the 100 that have failed \
+        "Seconds for which every attempt of a subscription has failed; the 100 that have failed \
          longest"
         failing_seconds: Family<SubscriptionLabel, Gauge<f64, AtomicU64>>;
 
@@ -220,7 +220,7 @@ hooks_core::metrics! {
         "Deliveries that a script cancelled"
         script_cancellations: Counter;
         #[unstable]
-        "Duration of scripts in seconds, without the wait for a turn"
+        "Duration of scripts in seconds, without the wait for a free process"
         script_seconds: Histogram = Histogram::new(exponential_buckets(0.000_25, 2.0, 14));
 
         "Duration of attempts in seconds"

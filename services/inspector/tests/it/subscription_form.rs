@@ -17,6 +17,7 @@ async fn test_needs_a_click_and_an_event_that_the_filter_matches() {
 
     let row = app.db.query_one("select id from subscriptions", &[]).await;
     let path = format!("/subscriptions/{}/test-delivery", row.get::<_, &str>(0));
+    assert!(created.contains(&format!("action=\"{path}\"")), "{created}");
     for (sequence, is_sent) in [("2", false), ("3", false), ("1", true)] {
         let response = app.form(Some(&ada), &path, &[("sequence", sequence)]).await;
         assert_eq!(response.status == 303, is_sent, "{sequence}");

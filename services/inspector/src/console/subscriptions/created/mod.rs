@@ -179,7 +179,7 @@ fn test(context: &RequestContext, subscription: &Subscription, picks: &[Pick]) -
         div {
             h2 { "Test it with a real event" }
             p { "Your handler will act on it, so choose one that is safe to repeat." }
-            form id="test-delivery" method="post" action={ "/subscriptions/" (subscription.id) "/dry_run" } target="_blank" {
+            form id="test-delivery" method="post" action={ "/subscriptions/" (subscription.id) "/test-delivery" } target="_blank" {
                 (csrf(&context.caller))
                 fieldset.picks {
                     legend.sr { "Event to deliver" }
