@@ -15,7 +15,7 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
-/// Whether this is a service of the same Compose project.
+/// Whether hooksctl runs under Compose, and `base` is the address of `service` in that project.
 pub fn is_project_service(service: &str, base: &Url) -> bool {
     in_compose() && base.host_str() == Some(service)
 }

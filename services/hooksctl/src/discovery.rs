@@ -1,7 +1,7 @@
 //! The `.hooks` folder of `hooksctl dev`, as the other commands read it.
 //!
-//! The folder can come with a cloned repository, or be another user's. So its files count only if
-//! they are private, and its addresses only if they are on this machine.
+//! The folder could have come with a cloned repository, or belong to another user. So hooksctl
+//! trusts its files only if they are private, and its addresses only if they are on this machine.
 
 use crate::output::note;
 use crate::platform::HAS_DEV;
@@ -65,8 +65,8 @@ pub fn ingest_url() -> Option<String> {
         .or_else(in_compose)
 }
 
-/// Creates a link that signs in to the inspector of `dev` once. `None` in production, where such
-/// links do not work.
+/// Creates a single-use link that signs in to the inspector of `dev`. Returns `None` in production,
+/// where such links do not work.
 pub fn sign_in_link(folder: &Path, inspector: &str) -> Result<Option<String>> {
     if std::env::var(production::VARIABLE).is_ok_and(|text| text == "production") {
         return Ok(None);
@@ -132,13 +132,13 @@ impl DevFolder {
         self.read(LOCK)?.trim().parse().ok()
     }
 
-    /// True if `dev` runs this service here at the moment.
+    /// Whether `base` is the address that `dev` has saved for this service.
     pub fn runs(&self, service: &str, base: &Url) -> bool {
         let url = self.url(service).and_then(|url| Url::parse(&url).ok());
         url.is_some_and(|url| url == *base)
     }
 
-    /// Creates a link that signs in to this inspector once.
+    /// Creates a single-use link that signs in to this inspector.
     pub fn sign_in_link(&self, inspector: &str) -> Result<Option<String>> {
         sign_in_link(&self.0, inspector)
     }
@@ -164,7 +164,7 @@ impl DevFolder {
         None
     }
 
-    /// Whether `dev` uses this database at the moment, wherever it is.
+    /// Whether `dev` is using the database at `url`, even if that database is on another machine.
     pub fn uses_database(&self, url: &str) -> bool {
         self.read(URLS)
             .and_then(|text| lookup(&text, "database"))

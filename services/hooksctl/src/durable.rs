@@ -1,6 +1,6 @@
 //! Writes files and folders so that they survive a power cut.
 //!
-//! That takes two syncs: one of the file for its contents, and one of its folder for its name.
+//! This takes two syncs: syncing a file saves its contents, and syncing its folder saves its name.
 
 pub use crate::platform::Access;
 

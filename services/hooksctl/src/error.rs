@@ -7,8 +7,8 @@ use std::process::ExitCode;
 #[repr(u8)]
 pub enum Exit {
     Success = 0,
-    /// The command ran, and its result is negative. Also the code of every error that is not a
-    /// [`CommandError`].
+    /// The command ran, but what it did or checked has failed. This is also the code of every error
+    /// that is not a [`CommandError`].
     Failure = 1,
     /// The arguments or the environment are invalid. clap uses the same code.
     Usage = 2,

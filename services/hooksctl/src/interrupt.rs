@@ -4,8 +4,8 @@ use crate::error::{CommandError, Exit};
 use crate::platform::process::Signals;
 use std::time::{Duration, Instant};
 
-/// A signal that follows another within this time is a repetition of it. One Ctrl-C arrives several
-/// times if `timeout` or `npx` passes it on, because the terminal signals the whole process group.
+/// Signals within this time count as one. If `timeout` or `npx` runs hooksctl, one Ctrl-C arrives
+/// several times: the terminal signals the whole process group, and the wrapper passes it on too.
 const REPEAT_WINDOW: Duration = Duration::from_millis(500);
 
 /// Waits for signals that end the command.
@@ -50,8 +50,8 @@ pub(crate) async fn unless_interrupted<T>(
     }
 }
 
-/// Lets signals stop a command between the requests that change something, so that it knows what
-/// it has done.
+/// Delays Ctrl-C until a request that changes something has finished, so that the command can
+/// report exactly what it has done.
 #[derive(Debug)]
 pub struct GracefulStop {
     interrupts: Interrupts,
@@ -67,7 +67,8 @@ impl GracefulStop {
         })
     }
 
-    /// Runs `work` until it ends or a signal arrives. Does not start it after a signal.
+    /// Runs `work` until it ends or a signal arrives. If a signal has already arrived, `work` does
+    /// not start.
     pub async fn abortable<T>(
         &mut self,
         work: impl Future<Output = anyhow::Result<T>>,
@@ -82,8 +83,9 @@ impl GracefulStop {
         Err(CommandError::silent(Exit::Interrupted).into())
     }
 
-    /// Runs `request` to its end, unless two signals arrive. Does not start it after a signal.
-    /// Calls `on_signal` when the first one arrives during the request.
+    /// Runs `request` to its end, even if a signal arrives. The first signal only calls
+    /// `on_signal`, and a second aborts the request. If a signal has already arrived, `request`
+    /// does not start.
     pub async fn finish<T>(
         &mut self,
         request: impl Future<Output = anyhow::Result<T>>,

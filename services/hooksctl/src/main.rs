@@ -1,6 +1,6 @@
 //! `hooksctl`: the relay's command line.
 
-// Windows has no `dev`, which alone uses some parts of the other modules.
+// Some code in the other modules is used only by `dev`, which Windows doesn't have.
 #![cfg_attr(windows, allow(dead_code))]
 
 mod args;
@@ -88,8 +88,8 @@ enum Command {
 }
 
 impl Command {
-    /// Whether the profile is selected before the command runs. The others need none, or select it
-    /// themselves.
+    /// Whether to select the profile before the command runs. The commands listed here need no
+    /// profile, or select it themselves.
     fn needs_profile(&self) -> bool {
         !matches!(
             self,
@@ -126,7 +126,7 @@ async fn run_parent() -> ExitCode {
 
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
-        // clap does not break the long explanations of invalid values.
+        // clap doesn't wrap its long explanations of invalid values, so print them with `note`.
         Err(error) if error.kind() == clap::error::ErrorKind::ValueValidation => {
             output::note(error.to_string().trim_end());
             return Exit::Usage.into();
@@ -151,8 +151,8 @@ async fn run_parent() -> ExitCode {
     }
 }
 
-/// Names the command that an unknown word stands for. clap suggests only commands that are spelled
-/// alike, such as `login` for `listen`.
+/// Suggests the command that the user probably meant, such as `forward` for `listen`. clap compares
+/// only the spelling, so it would suggest `login`.
 fn other_word_advice(error: &clap::Error) -> Option<String> {
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else {
         return None;

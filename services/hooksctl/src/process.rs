@@ -5,15 +5,15 @@ use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use std::process::{Command, Stdio};
 
-/// The position of the start time among the fields of `/proc/PID/stat` that follow the program's
-/// name. proc(5) calls it field 22, and the name field 2.
+/// The index of the start time among the fields of `/proc/PID/stat` that follow the program's name.
+/// In proc(5), the name is field 2 and the start time is field 22.
 const START_TIME_FIELD: usize = 19;
 
-/// A process that was started earlier.
+/// Enough about a process to recognise it later, even if its process id has been reused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     pub pid: i32,
-    /// The start time in the system's own format. It is only compared.
+    /// The start time in the system's own format. It is only compared, never parsed.
     pub started: String,
     /// The name of its program.
     pub program: String,
@@ -129,8 +129,8 @@ fn ps(pid: i32, column: &str) -> Option<String> {
 
 /// Makes the tests that start programs run one at a time.
 ///
-/// A new process shares this one's open files until its program starts. Tests that start programs
-/// could therefore keep the locks, ports and files of other tests busy.
+/// A child process shares the open files of the test process until it calls `exec`. So a test that
+/// starts a program could keep another test's locks, ports and files busy.
 #[cfg(test)]
 pub static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 

@@ -45,7 +45,7 @@ impl Ranges {
         self.0.iter()
     }
 
-    /// Returns the numbers from `first` on. Ranges before it become empty.
+    /// Returns the ranges without the numbers below `first`, which may leave some ranges empty.
     pub fn starting_at(&self, first: i64) -> impl Iterator<Item = RangeInclusive<i64>> {
         self.0
             .iter()

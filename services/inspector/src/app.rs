@@ -38,7 +38,8 @@ const BODY_TIME: Duration = Duration::from_secs(20);
 const HTTP_WORKERS: usize = 2;
 /// How long running requests may take to finish after SIGTERM.
 const DRAIN_SECONDS: u64 = 10;
-/// The memory for connections of callers who have not signed in: about 1,300 idle ones.
+/// The memory for connections of callers who have not signed in, which is enough for about 1,300
+/// idle connections.
 const UNAUTHENTICATED_BYTES: u64 = 32 << 20;
 /// The memory for the bodies of downloads and exports: enough for the largest body of any preset.
 const DOWNLOAD_BYTES: usize = 64 << 20;
@@ -176,7 +177,8 @@ pub fn build(
     })
 }
 
-/// Starts to check the keys. An inspector without any is ready, but can't store secrets.
+/// Starts checking that `HOOKS_SECRET_KEYS` belongs to this database. Without any keys, the
+/// inspector still becomes ready, but it can't store secrets.
 fn check_keys(
     runtime: &ServiceRuntime,
     pool: &Pool,
@@ -287,7 +289,8 @@ fn serve(listener: TcpListener, runtime: &ServiceRuntime, state: State) -> std::
     })
 }
 
-/// The settings that the open database connections depend on. A reload applies all others in place.
+/// The settings that the open database connections depend on. Changing them requires a restart,
+/// whereas a reload applies all other settings in place.
 #[derive(PartialEq)]
 struct ConnectionSettings<'a> {
     primary_url: &'a str,

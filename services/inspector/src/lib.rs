@@ -1,10 +1,10 @@
-//! The operators' pages and API. The table in `routes` lists every route with the callers who may
-//! use it; nothing else is served. Handlers run on the process's own runtime, so they finish their
-//! work even if the client disconnects.
+//! The inspector, which serves the web console and the JSON API. The table in `routes` lists every
+//! route with the callers who may use it; nothing else is served. Handlers run on the process's own
+//! runtime, so they finish their work even if the client disconnects.
 //!
-//! Each feature is a folder with its rules, `api` and `store`. The pages of `console` lie above the
-//! features, and `http`, `ui` and `event_log` below them. The doc comments of types that derive
-//! `ToSchema`, and of their fields, appear in the API description.
+//! Each feature is a folder with its rules, `api` and `store`. The pages in `console` build on the
+//! features, which in turn build on `http`, `ui` and `event_log`. The doc comments of types that
+//! derive `ToSchema`, and of their fields, appear in the API description.
 
 pub mod app;
 pub mod config;

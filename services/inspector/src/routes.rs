@@ -11,7 +11,8 @@ use crate::http::{RequestContext, Response};
 use crate::ui;
 use std::sync::OnceLock;
 
-/// All routes, feature by feature. Where two paths overlap, the earlier row wins.
+/// All routes, feature by feature. If two paths match a request, the path with fewer parameters
+/// wins (see `http::configure`).
 pub fn table() -> &'static [Route] {
     static TABLE: OnceLock<Vec<Route>> = OnceLock::new();
     TABLE.get_or_init(|| {
@@ -479,7 +480,8 @@ fn service() -> Vec<Route> {
     ]
 }
 
-/// The API description with the address under which the caller reaches this service.
+/// Serves the OpenAPI document, whose server URL is the address at which the caller reaches this
+/// service.
 async fn description(context: RequestContext) -> Result<Response, Error> {
     let text = openapi::text(table(), &context.incoming.base_url(&context.state));
     Ok(Response::new(200, "application/json", text).with_header("Cache-Control", "max-age=300"))

@@ -27,12 +27,12 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-/// Shared state of the process, with the configuration and the sources of one moment. A request
-/// keeps them until it ends. Cheap to clone.
+/// The state of the process, plus a snapshot of the configuration and the sources. A request keeps
+/// its snapshot until it ends, so a reload can't change the settings halfway. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct State {
     pub config: Arc<InspectorConfig>,
-    /// The sources of hooks.yaml and the managed ones.
+    /// All sources, whether they are defined in hooks.yaml or managed through the API.
     pub sources: Arc<Snapshot>,
     /// The verification schemes of `sources`.
     pub schemes: Arc<Schemes>,
@@ -48,7 +48,8 @@ struct CompiledSources {
     schemes: Arc<Schemes>,
 }
 
-/// The findings of a subscription, which an erasure or a restore makes invalid.
+/// The cached findings of a subscription. An erasure or a database restore changes the revision of
+/// the event log, which invalidates them.
 #[derive(Debug, Clone)]
 pub struct RecentFindings {
     pub revision: LogRevision,
@@ -60,9 +61,9 @@ pub struct RecentFindings {
 pub struct KeptFinding {
     /// What the API shows.
     pub finding: Finding,
-    /// The group that has nearly all of its events.
+    /// The group of failures that contains nearly all of the finding's events, if there is one.
     pub group: Option<FailureGroup>,
-    /// Whether more of the examined events meet its condition than it lists.
+    /// Whether the finding lists only some of the examined events that meet its condition.
     pub has_more_events: bool,
 }
 
@@ -71,13 +72,13 @@ pub struct ProcessState {
     pub live_config: LiveConfig,
     pub live_sources: LiveSources,
     pub pool: Pool,
-    /// Reads events, if it is configured.
+    /// The standby database from which events are read, if one is configured.
     pub standby: Option<Standby>,
     /// The memory for the bodies of downloads and exports.
     pub download_memory: DownloadMemory,
-    /// Limits the connections on which live lists read events, so that pages still get one.
+    /// Limits how many database connections live lists may use, so that some remain for pages.
     pub live_reads: Semaphore,
-    /// Held while the failures of a subscription are examined.
+    /// Held while findings are computed, so that only one subscription is examined at a time.
     pub findings_turn: Arc<tokio::sync::Mutex<()>>,
     pub recent_findings: Arc<Mutex<HashMap<SubscriptionId, RecentFindings>>>,
     pub clock: Clock,
@@ -151,7 +152,7 @@ impl State {
         }
     }
 
-    /// Makes sure that the database has the current settings of single sign-on.
+    /// Writes the settings of single sign-on to the database, unless this process already has.
     pub async fn store_oidc_policy(&self) -> Result<(), StoreError> {
         self.oidc_policy.update(&self.live_config, &self.pool).await
     }
@@ -161,12 +162,12 @@ impl State {
         self.pool.get().await
     }
 
-    /// The settings of a source of either kind. None if it is unknown, deleted or invalid.
+    /// The settings of a source. None if the source is unknown, deleted or invalid.
     pub fn source(&self, name: &str) -> Option<&Source> {
         self.sources.get(name).map(AsRef::as_ref)
     }
 
-    /// The names of the sources that are not deleted, and of the built-in one.
+    /// The names of all sources that are not deleted, including the built-in `hooks.system`.
     pub fn source_names(&self) -> Vec<String> {
         self.sources
             .names()
@@ -175,17 +176,17 @@ impl State {
             .collect()
     }
 
-    /// Whether a source has this name and is not deleted. It may be invalid.
+    /// Whether a source with this name exists and is not deleted, even if its settings are invalid.
     pub fn knows_source(&self, name: &str) -> bool {
         name == SYSTEM_SOURCE || self.sources.contains(name)
     }
 
-    /// Whether applications publish the events of a source, so that it accepts no webhooks.
+    /// Whether a source gets its events from applications that publish them, instead of webhooks.
     pub fn is_published(&self, source: &str) -> bool {
         self.source(source).is_some_and(Source::is_published)
     }
 
-    /// Whether the source has `recover`.
+    /// Whether the source has the setting `recover`, which asks its provider for missed events.
     pub fn recovers(&self, name: &str) -> bool {
         self.source(name).is_some_and(|source| source.has_recover)
     }

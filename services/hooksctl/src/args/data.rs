@@ -4,7 +4,8 @@ use crate::error::CommandError;
 use anyhow::{Context, Result};
 use std::io::Read;
 
-/// Reads a text, `@FILE`, or `-` for standard input. `option` is named in errors.
+/// Reads a body given as literal text, `@FILE`, or `-` for standard input. `option` is the option's
+/// name, for error messages.
 pub fn read_data(option: &str, data: &str) -> Result<Vec<u8>> {
     if data == "-" {
         let mut body = Vec::new();

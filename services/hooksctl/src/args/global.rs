@@ -1,4 +1,8 @@
-//! Global options: the addresses of the services, and the token.
+//! The global options, and how a command chooses each service's address and token.
+//!
+//! An address comes from the first of these that has one: an option or its environment variable,
+//! the `.hooks` folder of `hooksctl dev`, a *profile* (the addresses and token that `login` has
+//! saved), or the default on localhost.
 
 use crate::client::profiles::{DEV, Profile, Profiles};
 use crate::client::{Endpoint, Inspector, ServiceKind, not_running};
@@ -68,7 +72,8 @@ pub struct Global {
 }
 
 impl Global {
-    /// Whether the default inspector may belong to another relay than the given server.
+    /// Whether the subscribe service and the inspector may belong to different relays, because the
+    /// user gave `--server` but not `--inspector`.
     pub fn may_name_other_relays(&self) -> bool {
         self.server.is_some() && self.inspector.is_none()
     }
@@ -135,8 +140,8 @@ impl Global {
         Ok(())
     }
 
-    /// Whether the given address differs from that of `dev` in this folder or, without one, from
-    /// the default.
+    /// Whether the user gave an address for this service that is not the local relay's. The local
+    /// address is that of `dev` in this folder, or else the default.
     fn is_elsewhere(&self, service: ServiceKind) -> bool {
         let Ok(Some(given)) = self.given_url(service) else {
             return false;
@@ -182,9 +187,10 @@ impl Global {
         Ok(profile)
     }
 
-    /// Finds the profile to use if none is named: the one that has the given address.
+    /// Chooses the profile when the user has not named one.
     ///
-    /// Without an address, and outside the folder of `dev`, it is the current profile.
+    /// If an address is given, this is the profile with that address. Otherwise it is the current
+    /// profile, except in the folder of `dev`, where no profile is used.
     fn implied_profile(&self) -> Option<Profile> {
         for service in ServiceKind::ALL {
             let Some(base) = self.given_url(service).transpose() else {
@@ -243,8 +249,9 @@ impl Global {
         Endpoint::new(service, base, token)
     }
 
-    /// Returns the endpoint of a service without an address, when another service's address leads
-    /// to another relay.
+    /// Returns the endpoint for a service whose address is missing, although the user has pointed
+    /// another service at a different relay. It has the default address and no token, because that
+    /// address doesn't belong to the relay that the user means.
     fn unnamed_endpoint(&self, service: ServiceKind) -> Result<Endpoint> {
         let base = base_url(service, service.default_url())?;
         let mut endpoint = Endpoint::without_token(service, base)?;
@@ -279,7 +286,8 @@ fn folder_token(service: ServiceKind, folder: &DevFolder, base: &Url) -> Option<
     Some(token)
 }
 
-/// Returns the token of a Compose installation. It is not used for publishing.
+/// Returns the administrator's token under Docker Compose in development. Ingest doesn't get it,
+/// because that token can't publish.
 fn compose_token(service: ServiceKind, base: &Url) -> Option<Secret> {
     if service == ServiceKind::Ingest {
         return None;
@@ -289,8 +297,9 @@ fn compose_token(service: ServiceKind, base: &Url) -> Option<Secret> {
 
 /// Returns the endpoint of the service that a `.hooks` folder names.
 ///
-/// Whoever wrote the folder chose the address, so only the folder's own token goes there. That
-/// token does not replace one that the user has given, which may allow less.
+/// Whoever wrote the folder chose the address, so a token that the user has given is never sent
+/// there. In that case the folder's token isn't sent either, because it may allow more than the
+/// user's token does.
 fn folder_endpoint(
     service: ServiceKind,
     folder: &DevFolder,

@@ -1,5 +1,5 @@
-//! The help for hooksctl as a whole. clap can neither group commands nor hide the options that all
-//! of them have.
+//! The top-level help texts. They are written by hand, because clap can neither list commands in
+//! groups nor describe the global options on a page of their own.
 
 /// The text of `hooksctl --help`.
 pub const COMMANDS: &str = "\

@@ -1,4 +1,4 @@
-//! The search of the commands that find stored events.
+//! The search arguments that the commands for finding stored events share.
 
 use crate::error::{CommandError, Exit, ExitExt as _};
 use hooks_filter::EventSearch;
@@ -32,7 +32,7 @@ pub struct SearchArgs {
 pub struct Selection {
     /// The source to search, or `None` for all sources.
     pub source: Option<String>,
-    /// The search as one text. None if it selects every event.
+    /// The search as a single string, or `None` if it selects every event.
     pub text: Option<String>,
     /// The parsed form of `text`.
     pub search: EventSearch,
@@ -44,7 +44,8 @@ impl SearchArgs {
     /// Parses the search, and reads standard input for `--containing -`.
     ///
     /// # Errors
-    /// The search is invalid, or is given in two ways.
+    /// If the search is invalid, or if more than one of search words, `--search` and `--containing`
+    /// is given.
     pub fn read(&self) -> anyhow::Result<Selection> {
         let mut source = None;
         let mut words = Vec::new();
@@ -85,7 +86,8 @@ fn could_be_source_name(word: &str) -> bool {
 }
 
 impl Selection {
-    /// Adds advice if the source is unknown, because it may have been meant as a value.
+    /// Suggests `--search` if the source was not found, because the user may have meant the first
+    /// argument as a value to search for.
     pub fn explain(&self, error: anyhow::Error) -> anyhow::Error {
         if let Some(word) = &self.source
             && error.is_exit(Exit::NotFound)

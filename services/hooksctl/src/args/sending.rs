@@ -90,7 +90,7 @@ pub struct SendOptions {
 }
 
 impl SendOptions {
-    /// Builds the forwarder, and so checks all options before the first request is sent.
+    /// Builds the forwarder. Doing so validates all options before the first request is sent.
     /// `endpoint` is the service from which the events come.
     pub async fn forwarder(
         &self,
@@ -118,12 +118,13 @@ impl SendOptions {
         Ok(forwarder)
     }
 
-    /// Whether no option replaces the provider's signature, or can change what it covers.
+    /// Whether requests keep the provider's signature. `--sign-with` replaces that signature, and
+    /// `--transform` can change the signed content.
     fn keeps_provider_signature(&self) -> bool {
         self.sign_with.is_none() && self.transform.is_none()
     }
 
-    /// The secrets of `--sign-with`, which must be valid.
+    /// Returns the secrets of `--sign-with`. The option must already have been validated.
     pub async fn signing_secrets(&self, source: &str) -> Vec<Secret> {
         match &self.sign_with {
             Some(text) => sign_with::secrets(text, source).await,
@@ -133,7 +134,8 @@ impl SendOptions {
 
     /// Reads `--sign-with` for events that do not come from a relay.
     ///
-    /// `auto` is an error, because it would let a file choose among the sources' secrets.
+    /// `auto` is an error, because an untrusted file could then choose which source's secret signs
+    /// its events.
     pub fn explicit_signing(&self) -> Result<Option<Signing>> {
         match self.sign_with.as_deref() {
             None => Ok(None),
@@ -162,7 +164,7 @@ impl SendOptions {
         Ok(Sender {
             forwarder: self.assemble(target, script, signing)?,
             report: AttemptPrinter::without_source(Screen::plain(global.json)),
-            // A retry would let a handler that fails once pass a test.
+            // Don't retry by default, because a retry would hide that the handler failed once.
             rule: match self.max_attempts {
                 Some(_) => self.rule(),
                 None => RetryRule::ONCE,
@@ -194,7 +196,7 @@ impl SendOptions {
         Ok(Forwarder::new(client, plan, script))
     }
 
-    /// Reads `--header`, with the checks of a subscription.
+    /// Reads `--header`, and validates the headers by the same rules as a subscription's.
     fn headers(&self, target: &Target) -> Result<Vec<(String, Secret)>, CommandError> {
         let headers = value::headers(&self.header)?;
 
@@ -232,7 +234,7 @@ impl SendOptions {
         }
     }
 
-    /// Returns the options for a `replay` command to the same target.
+    /// Returns the options that a suggested `replay` command needs to send events the same way.
     pub async fn replay_options(
         &self,
         global: &Global,
@@ -240,8 +242,8 @@ impl SendOptions {
         target: &Target,
         filter: Option<&Filter>,
     ) -> ReplayOptions {
-        // The query may contain a credential. On a terminal, the user's command above shows it
-        // anyway.
+        // The query may contain a credential, so it is printed only to a terminal, where the
+        // command that the user typed already shows it.
         let to = match target.url().query() {
             Some(_) if !stdout_is_terminal() => format!("{}?QUERY", target.display_url()),
             _ => target.url().to_string(),

@@ -46,7 +46,7 @@ pub fn parse_scheme_and_secret(text: &str) -> anyhow::Result<Signing> {
     Ok(signing)
 }
 
-/// Returns the option's value for a suggested command, without a secret.
+/// Returns the option's value for a suggested command. A placeholder replaces a literal secret.
 pub fn suggested_value(text: &str) -> String {
     match text.split_once(':') {
         Some((scheme, secret)) if !value::is_reference(secret) => format!("{scheme}:SECRET"),
@@ -54,7 +54,8 @@ pub fn suggested_value(text: &str) -> String {
     }
 }
 
-/// The secrets that a valid value of the option signs with.
+/// Returns the secrets that `--sign-with` signs with. `text` must already have been validated,
+/// because errors are ignored here.
 pub(crate) async fn secrets(text: &str, source: &str) -> Vec<Secret> {
     if let Some((_, reference)) = text.split_once(':') {
         return secret(reference).into_iter().collect();
@@ -66,7 +67,7 @@ pub(crate) async fn secrets(text: &str, source: &str) -> Vec<Secret> {
     }
 }
 
-/// The error for somebody who uses a relay that runs elsewhere.
+/// The error for `auto` when there is no hooks.yaml, usually because the relay runs elsewhere.
 fn without_config(source: &str) -> CommandError {
     let (scheme, replace) = match preset(&source.replace('-', "_")) {
         Some(preset) => (preset.name, ""),

@@ -1,4 +1,4 @@
-//! Reads options that contain a secret or name a file. No error contains a secret.
+//! Reads options that contain a secret or name a file. The error messages never repeat a secret.
 
 use crate::error::CommandError;
 use hooks_core::config::parse_yaml;
@@ -13,7 +13,8 @@ use std::path::Path;
 /// Stands for a secret in suggested commands.
 const PLACEHOLDER: &str = "VALUE";
 
-/// Reads a text, `@FILE` or `env:NAME`. `option` is named in errors.
+/// Reads a value given as literal text, `@FILE` or `env:NAME`. `option` is the option's name, for
+/// error messages.
 pub fn read(option: &str, given: &str) -> Result<String, CommandError> {
     if let Some(path) = given.strip_prefix('@') {
         file(option, Path::new(path))
@@ -45,7 +46,7 @@ pub fn file(option: &str, path: &Path) -> Result<String, CommandError> {
     Ok(text.expose_secret().to_owned())
 }
 
-/// Reads `--secret-file`. `-` is standard input; a terminal does not show what is typed.
+/// Reads `--secret-file`. `-` means standard input, or a prompt with hidden input on a terminal.
 pub fn secret_file(path: &Path) -> Result<Secret, CommandError> {
     let secret = match path.to_str() {
         Some("-") if std::io::stdin().is_terminal() => {
@@ -92,7 +93,7 @@ pub fn verifier(text: &str) -> Result<Value, CommandError> {
     Err(CommandError::usage(message))
 }
 
-/// Parses a verifier in YAML. `origin` is the file or the option that errors name.
+/// Parses a verifier in YAML. `origin` is the name of the file or option, for error messages.
 fn parse_verifier(origin: &str, yaml: &str) -> Result<Value, CommandError> {
     let value =
         parse_yaml(yaml).map_err(|error| CommandError::usage(format!("{origin}: {error}")))?;
@@ -101,7 +102,7 @@ fn parse_verifier(origin: &str, yaml: &str) -> Result<Value, CommandError> {
     Ok(value.get("verifier").cloned().unwrap_or(value))
 }
 
-/// Whether a value only says where the secret is.
+/// Whether a value refers to a secret (`@FILE` or `env:NAME`) instead of containing it.
 pub fn is_reference(given: &str) -> bool {
     given.starts_with('@') || given.starts_with("env:")
 }
@@ -127,7 +128,8 @@ pub fn headers(given: &[String]) -> Result<Headers, CommandError> {
     Ok(headers)
 }
 
-/// Returns a `--header` for a suggested command, without a secret.
+/// Returns the value of `--header` for a suggested command. A placeholder replaces a literal value,
+/// because that may be a secret.
 pub fn suggested_header(given: &str) -> String {
     let (name, value) = given.split_once(':').unwrap_or_default();
     let value = value.trim();

@@ -23,7 +23,7 @@ pub struct Period {
     until: Option<Timestamp>,
 }
 
-/// A checked [`Period`]. An end that is `None` is open.
+/// The start and end of a validated [`Period`]. `None` means no limit on that side.
 pub struct Bounds {
     /// The start, which is included.
     pub from: Option<Timestamp>,
@@ -106,7 +106,7 @@ pub fn parse_time(text: &str) -> Result<Timestamp, FieldError> {
     }
 }
 
-/// Parses a date, a time of today or both, with an optional zone.
+/// Parses a date, a time (which means today), or a date with a time. A time zone may follow.
 fn calendar_time(text: &str) -> Option<OffsetDateTime> {
     let date = |text: &str| Date::parse(text, format_description!("[year]-[month]-[day]")).ok();
     let clock =
@@ -140,8 +140,8 @@ fn split_zone(text: &str) -> (&str, Option<UtcOffset>) {
     }
 }
 
-/// Applies the offset of that date. A time that daylight saving skips or repeats gets the offset
-/// from before the change, as it does in a browser.
+/// Gives a wall-clock time the UTC offset that applies on its date. A time that daylight saving
+/// skips or repeats gets the offset from before the change, as it does in a browser.
 fn in_zone(
     wall_clock: PrimitiveDateTime,
     offset_at: impl Fn(OffsetDateTime) -> Option<UtcOffset>,

@@ -2,7 +2,7 @@
 
 use super::when::Period;
 
-/// How many rows to request per page. It is the inspector's default.
+/// The most rows to request per page. This matches the inspector's default page size.
 const MAX_PAGE_ROWS: u32 = 100;
 
 #[derive(Debug, clap::Args)]

@@ -67,7 +67,8 @@ impl Definition {
         }
     }
 
-    /// Finds a source as [`Definition::find`] does, or else asks the inspector, given a token.
+    /// Finds a source as [`Definition::find`] does. If that finds nothing and there is a token,
+    /// asks the inspector.
     pub async fn find_or_ask(
         path: &Path,
         name: &str,
@@ -96,8 +97,8 @@ impl Definition {
             return Ok(None);
         }
 
-        // Only administrators see the settings. For others, the preset's name is enough in most
-        // cases.
+        // Only administrators see the settings. For other users, fall back to the preset's name,
+        // which is enough in most cases.
         let mut settings = api_source
             .settings
             .map(|settings| settings.to_members())
@@ -108,7 +109,8 @@ impl Definition {
         if let Some(recover) = settings.get_mut("recover")
             && recover.is_object()
         {
-            // The API never returns the key, and only ingest uses it.
+            // The API never returns the key for recovery. Only ingest uses that key, so a
+            // placeholder is enough.
             let key = hooks_core::config::Recover::credential_name(recover);
             recover[key] = "placeholder".into();
         }
@@ -129,7 +131,7 @@ impl Definition {
         }))
     }
 
-    /// Replaces the secrets, if one is given.
+    /// If `secret` is given, makes it the source's only secret.
     pub fn with_secret(mut self, secret: Option<Secret>) -> Self {
         if let Some(secret) = secret {
             self.source.secrets = vec![secret];

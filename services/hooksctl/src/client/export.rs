@@ -9,8 +9,8 @@ use hooks_subscribe_api::{ListQuery, Order};
 
 /// The pages of one source's export, oldest first.
 ///
-/// They end with the event that is the newest at the start, so that a busy source cannot keep the
-/// export running.
+/// The pages end with the event that was the newest when the export began, so that a busy source
+/// cannot keep the export running.
 pub struct ExportPages {
     source: String,
     /// The numbers of the first and the last event in the query's range.
@@ -59,8 +59,8 @@ impl ExportPages {
         self.next.is_some()
     }
 
-    /// Fetches the next page's lines, of which the last has no ending. Returns `None` if the search
-    /// matches no event of that page.
+    /// Fetches the next page's lines. The last line lacks its final member `last` and its line
+    /// break, which the caller adds. Returns `None` if no event of that page matches the search.
     pub async fn fetch(&mut self, endpoint: &Endpoint) -> Result<Option<Bytes>> {
         let Some(query) = &self.next else {
             return Ok(None);

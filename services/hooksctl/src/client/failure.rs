@@ -11,18 +11,18 @@ use std::time::Duration;
 
 /// How many characters of a response's message to print.
 const MAX_MESSAGE_CHARS: usize = 300;
-/// How much of an error response to read, and for how long. It can be a proxy's page that never
-/// ends.
+/// How much of an error response to read, and for how long, because a proxy may send a page that
+/// never ends.
 const MAX_ERROR_BYTES: usize = 16 * 1024;
 const ERROR_BODY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The error if `hooksctl dev` does not run in a folder where it has run. Commands do not try the
-/// default ports then, because another relay may use them.
+/// The error for a folder that has `.hooks`, but whose `dev` is not running. Commands don't fall
+/// back to the default ports there, because another relay may be using them.
 pub fn not_running(service: ServiceKind) -> CommandError {
     CommandError::unreachable(with_start_commands(service, "the relay is not running"))
 }
 
-/// Adds the commands that start the relay, or select another one, to a message.
+/// Appends two suggestions to a message: how to start the relay, and how to use another relay.
 fn with_start_commands(service: ServiceKind, message: &str) -> String {
     let commands = [
         ("start it", &Hint::start_relay()),
@@ -101,7 +101,7 @@ pub fn no_response(endpoint: &Endpoint, kind: NoResponse, cause: &str) -> Comman
                 "https"
             };
             let url = base.as_str().replacen(base.scheme(), other_scheme, 1);
-            // A service that stops also closes the connection.
+            // A service that is restarting also closes the connection, so the scheme may be right.
             let purpose = format!("unless it is restarting, try {other_scheme}");
             with_commands(&message, &[(&purpose, &with_address(*service, &url))])
         }
@@ -122,11 +122,11 @@ impl Endpoint {
             None => "nowhere".to_owned(),
         };
         let name = self.service.name();
-        let place = self.location();
+        let address = self.location();
         let flag = self.service.flag();
 
         format!(
-            "the {name} service at {place} redirects to {target} ({status}). If that is a \
+            "the {name} service at {address} redirects to {target} ({status}). If that is a \
              sign-in page, let the gateway in front of the relay exempt /api/, /subscribe, \
              /ingest/ and /publish/. If the relay has moved, give its new address with {flag}"
         )
@@ -170,7 +170,7 @@ impl Rejection {
             .unwrap_or_default();
         let (code, mut message) = parse_error(&String::from_utf8_lossy(&body));
 
-        // The inspector's message says the same, but without this user's profile.
+        // Replace the inspector's message, because its `login` command lacks this user's profile.
         if needs_admin_scope {
             let login = Hint::login("--admin");
             message =
@@ -244,7 +244,8 @@ impl Rejection {
 
 /// Explains a 401. `server` is the service's name with its address.
 fn explain_unauthorized(service: ServiceKind, server: &str, message: &str) -> String {
-    // Only the inspector has a separate error for an owner who must sign in again.
+    // Only the inspector has a separate error for a token whose owner must sign in again. For the
+    // other services, that is one more possible cause of this 401.
     let other_cause = match service {
         ServiceKind::Inspector => "",
         ServiceKind::Ingest | ServiceKind::Subscribe => {
@@ -271,7 +272,7 @@ fn explain_forbidden(service: ServiceKind, about: &str, message: &str) -> String
         }
     };
 
-    // Ingest and subscribe do not name the caller's role.
+    // Ingest and subscribe don't report the caller's role, so say who can run the command.
     with_commands(
         &format!("{text}; {requirement}"),
         &[("an administrator can run", &create_token(service))],
@@ -300,13 +301,13 @@ pub fn create_token(service: ServiceKind) -> Hint {
     }
 }
 
-/// The code and the message of an error response. If it is not JSON of ours, the message is its
-/// first line.
+/// The code and the message of an error response. If the body is not in the error format of the
+/// inspector or ingest, the message is the body's first line.
 fn parse_error(body: &str) -> (Option<ErrorCode>, String) {
     let cut = |message: &str| message.chars().take(MAX_MESSAGE_CHARS).collect::<String>();
     if let Ok(ErrorResponse { error }) = serde_json::from_str(body) {
         let message = match error.code {
-            // The message refers to the request id.
+            // The message mentions the request id, so append that id.
             ErrorCode::Internal => format!("{} {}", cut(&error.message), error.request_id),
             _ => cut(&error.message),
         };

@@ -76,8 +76,8 @@ impl ServiceKind {
         }
     }
 
-    /// The name of its token in `.hooks/tokens`. The administrator's token reads every source, also
-    /// one that was created a moment ago.
+    /// The name of the token in `.hooks/tokens` to use for this service. Subscribe gets the
+    /// administrator's token, because it can read every source, even a source created a moment ago.
     pub fn token_name(self) -> &'static str {
         match self {
             ServiceKind::Ingest => "publish",
@@ -91,10 +91,10 @@ impl ServiceKind {
 pub struct Endpoint {
     pub service: ServiceKind,
     pub base: Url,
-    /// Whether `.hooks/urls` gave the address, and not the user.
+    /// Whether the address comes from `.hooks/urls` rather than from the user.
     pub is_from_folder: bool,
-    /// Another service whose address the user has given, while `base` is only the default.
-    /// The two would then belong to different relays.
+    /// Set if the user has given the address of another service, but not of this one. `base` is
+    /// then only the default, which would lead to a different relay, so requests fail.
     pub named_instead: Option<ServiceKind>,
     token: Option<Secret>,
     http: reqwest::Client,
@@ -174,7 +174,7 @@ impl Endpoint {
         self.token.is_some()
     }
 
-    /// The variables to set so that requests have a token.
+    /// The environment variables that the user must set so that requests have a token.
     pub fn token_variables(&self) -> String {
         if self.is_from_folder || self.named_instead.is_some() {
             format!("HOOKS_TOKEN and {}", self.service.variable())
@@ -183,8 +183,8 @@ impl Endpoint {
         }
     }
 
-    /// Fails if the address is from `.hooks/urls`. For commands that send or get a token of the
-    /// user.
+    /// Fails if the address comes from `.hooks/urls`. Commands that send or obtain the user's own
+    /// token call this, because that file is not trusted with such a token.
     pub fn expect_named(&self) -> Result<(), CommandError> {
         if self.is_from_folder {
             Err(CommandError::usage(folder_address_message(self)))
@@ -193,7 +193,8 @@ impl Endpoint {
         }
     }
 
-    /// Fails if the user has named another relay, but not its address for this service.
+    /// Fails if the user has selected another relay, but has not given this service's address
+    /// there.
     pub fn expect_same_relay(&self) -> Result<(), CommandError> {
         let Some(named) = self.named_instead else {
             return Ok(());
@@ -242,7 +243,8 @@ fn http_client(service: ServiceKind, base: &Url) -> Result<reqwest::Client> {
         builder = builder.resolve_to_addrs(name, &LOOPBACK.map(|address| (address, 0).into()));
     }
 
-    // The inspector accepts only known host names, and puts the name into links.
+    // Under Compose, send the host name that a browser uses, because the inspector accepts only
+    // known host names, and puts the name into its links.
     let published_url = crate::compose::published_url(service.name(), base);
     if let Some(url) = &published_url
         && let Ok(host) = url.authority().parse()
@@ -257,7 +259,7 @@ fn http_client(service: ServiceKind, base: &Url) -> Result<reqwest::Client> {
     builder
         .user_agent(concat!("hooksctl/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(CONNECT_TIMEOUT)
-        // A redirect must not lead the token to another server.
+        // Following a redirect could send the token to another server.
         .redirect(reqwest::redirect::Policy::none())
         .build()
         .context("the HTTP client cannot be set up")

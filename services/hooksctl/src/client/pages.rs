@@ -46,8 +46,8 @@ impl<T: DeserializeOwned> Pages<'_, T> {
         };
         let Page { items, next: link } = self.endpoint.get(url.clone(), &self.about).await?;
 
-        // Only the link's query is used: its path lacks the prefix of a proxy, and must not lead
-        // the token elsewhere.
+        // Use only the link's query. Its path lacks the prefix that a proxy may need, and following
+        // the whole link could send the token elsewhere.
         if let Some((_, query)) = link.as_deref().and_then(|link| link.split_once('?')) {
             url.set_query(Some(query));
             self.next = Some(url);
@@ -56,7 +56,7 @@ impl<T: DeserializeOwned> Pages<'_, T> {
         Ok(Some(items))
     }
 
-    /// Requests the first page of a search for its hints alone.
+    /// Requests the first page of a search, and returns only its search hints.
     pub async fn hints(self) -> Result<Vec<SearchHint>> {
         let Some(url) = self.next else {
             return Ok(Vec::new());

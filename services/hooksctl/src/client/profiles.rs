@@ -40,7 +40,8 @@ impl Profile {
         self.address(service).trim_end_matches('/') == base.as_str().trim_end_matches('/')
     }
 
-    /// The token, but only for an address that was saved with it. Ingest takes no personal tokens.
+    /// Returns the token only if `base` is the address that was saved with it. Never returns it for
+    /// ingest, which accepts no personal tokens.
     pub fn token_for(&self, service: ServiceKind, base: &Url) -> Option<Secret> {
         if service == ServiceKind::Ingest || !self.has(service, base) {
             return None;
@@ -105,7 +106,7 @@ impl Profiles {
             .max_by_key(|profile| self.is_current(profile))
     }
 
-    /// Adds a profile, in place of one with the same name.
+    /// Adds a profile, replacing any profile with the same name.
     pub fn put(&mut self, profile: Profile) {
         self.profiles.retain(|other| other.name != profile.name);
         self.profiles.push(profile);

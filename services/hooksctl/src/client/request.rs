@@ -13,9 +13,9 @@ use serde::de::DeserializeOwned;
 use std::time::Duration;
 use url::Url;
 
-/// Time limit for a JSON response. It is longer than the inspector's own limit.
+/// Time limit for a JSON response. It is longer than the inspector's own time limit.
 pub(super) const JSON_TIMEOUT: Duration = Duration::from_secs(40);
-/// Time limit for the body of an event, which can have 32 MiB.
+/// Time limit for the body of an event, which can be as large as 32 MiB.
 pub(super) const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// In all methods, `about` names the requested object for error messages, such as "source `demo`".
@@ -89,7 +89,8 @@ impl Endpoint {
             .map_err(|rejection| rejection.explain(self, about))
     }
 
-    /// Sends a request, and leaves a rejection to the caller.
+    /// Sends a request, and returns a response without a 2xx status as a [`Rejection`] for the
+    /// caller to handle.
     ///
     /// The outer error means that there was no response.
     pub(super) async fn try_send(
@@ -130,7 +131,8 @@ impl Endpoint {
         })
     }
 
-    /// The error for a response from another service, or from another version.
+    /// The error for a response that hooksctl doesn't understand, probably because it comes from
+    /// another service or another version.
     pub(super) fn unexpected_response(&self, problem: &str) -> anyhow::Error {
         let location = self.location();
         let service = self.service.name();

@@ -1,4 +1,4 @@
-//! Signs requests as a provider does, with the scheme and secret of a source or with others.
+//! Signs requests as a provider does, with the signature scheme and the secret of a source.
 
 use super::definition::{Definition, Origin};
 use super::receiver::Target;
@@ -15,13 +15,13 @@ use hooks_verify::{Signer, Verifier, can_sign, public_address};
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 
-/// A scheme with its secret.
+/// A signature scheme with its secret.
 #[derive(Debug)]
 pub struct Signing {
     signer: Signer,
     preset: Option<&'static str>,
-    /// The URL that the source's verifier expects, for schemes that sign it. `None` signs the URL
-    /// of the request.
+    /// The URL that the source's verifier expects, for schemes that sign the URL. With `None`, the
+    /// request's own URL is signed.
     address: Option<String>,
 }
 
@@ -93,7 +93,8 @@ pub fn test_event_advice(preset: Option<&str>) -> String {
     }
 }
 
-/// Finds the errors in a configuration that only the verifiers and the push settings know.
+/// Checks the verifiers, recovery settings and subscriptions of a configuration, because loading
+/// the file doesn't find their errors.
 pub fn check(path: &Path, config: &WholeConfig) -> Result<(), CommandError> {
     let mut errors = Vec::new();
     for source in config.file_sources().values() {
@@ -162,7 +163,8 @@ pub fn invalid_source(
     invalid_file(path, errors)
 }
 
-/// Reads the type of a request where the signer's scheme has it, as ingest does.
+/// Reads the event type from the header or field in which the signer's scheme puts it, as ingest
+/// does.
 pub fn event_type(signer: &Signer, request: &Request) -> Option<String> {
     signer.event_type(&as_received(request))
 }
@@ -179,7 +181,8 @@ pub fn as_received(request: &Request) -> hooks_verify::Request<'_> {
 }
 
 impl Signing {
-    /// Returns the signer for targets other than ingest, which expect their own URL to be signed.
+    /// Returns the signer for a target other than ingest. It signs the target's own URL instead of
+    /// the source's public URL.
     pub fn for_other_targets(self) -> hooks_outgoing::Signing {
         hooks_outgoing::Signing::Source(self.signer)
     }
@@ -188,12 +191,12 @@ impl Signing {
         self.preset
     }
 
-    /// The type that ingest finds in a signed request.
+    /// The event type that ingest finds in a signed request.
     pub fn event_type(&self, request: &Request) -> Option<String> {
         event_type(&self.signer, request)
     }
 
-    /// The query of the URL that the provider was given. All of its requests contain it.
+    /// The query of the source's public URL, which the provider includes in every request.
     pub fn query(&self) -> Option<&str> {
         let (_, query) = self.address.as_deref()?.split_once('?')?;
         Some(query)

@@ -30,15 +30,15 @@ const MIN_GAP: i64 = 1_000_000;
 /// A part of an export.
 #[derive(Debug)]
 pub struct ExportPage {
-    /// The events as lines. The last one lacks its ending, which depends on what follows.
-    /// `None` if no event of this page matches.
+    /// The events as JSON lines. The last line lacks its member `last` and its line break, because
+    /// only the caller knows whether more events follow. `None` if no event of this page matches.
     pub open_lines: Option<Bytes>,
     pub next: Option<ListQuery>,
 }
 
 impl Endpoint {
-    /// How many events of a source follow `after`. Queries the service only if a gap can lie before
-    /// `newest`.
+    /// How many events of a source follow `after`. Sequences are consecutive unless a restore or a
+    /// failover has left a gap, so this asks the service only if the distance could include a gap.
     pub async fn count(&self, source: &str, after: i64, newest: i64) -> i64 {
         let distance = newest - after;
         if distance < MIN_GAP {
@@ -54,7 +54,7 @@ impl Endpoint {
         Ok(response.count)
     }
 
-    /// Tells the service what the target of `forward` has responded.
+    /// Reports the responses of a forwarder's target to the service.
     pub async fn report(&self, source: &str, report: &Report) -> Result<()> {
         self.act(self.url(&["subscribe", source, "results"]), report, source)
             .await
@@ -69,7 +69,7 @@ impl Endpoint {
 
     /// Returns the sources that a list or an export covers by default.
     ///
-    /// As in the console, this includes removed sources, but not the relay's own.
+    /// As in the console, this includes removed sources, but not `hooks.system`.
     pub async fn searched_sources(&self) -> Result<Vec<String>> {
         let url = self.query_url(&["subscribe"], &[("removed", "1")])?;
         let SourceList { mut sources } = self.get(url, "list of sources").await?;
@@ -140,8 +140,8 @@ impl Endpoint {
         )
     }
 
-    /// Returns every event that matches the query, in order. Some are fetched in advance, because a
-    /// target usually responds faster than a fetch.
+    /// Returns every event that matches the query, in order. A few events are fetched in advance,
+    /// because fetching an event usually takes longer than sending it to the target.
     pub fn events<'a>(
         &'a self,
         source: &'a str,

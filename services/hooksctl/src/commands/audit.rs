@@ -145,7 +145,7 @@ fn cells(event: &AuditEvent) -> Vec<String> {
         AuditOutcome::Rejected => Mark::Bad,
     };
 
-    // The details are free JSON that depends on the action.
+    // The details are free-form JSON, whose fields depend on the action.
     let details = event.metadata.as_ref();
     let target = details
         .and_then(|details| details.get("name")?.as_str())

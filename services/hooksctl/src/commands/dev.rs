@@ -99,7 +99,7 @@ pub(crate) async fn run(args: Args) -> Result<()> {
 async fn print_postgresql_folder(download: Consent) -> Result<()> {
     let binaries = postgres::with_tools(download, Console::new(false)).await?;
 
-    // The folder may have only links to some of the programs.
+    // `binaries.dir` may only contain symlinks to some of the programs, so find the real folder.
     let server = binaries.dir.join("postgres").canonicalize()?;
     println!("{}", server.parent().unwrap_or(&binaries.dir).display());
     Ok(())

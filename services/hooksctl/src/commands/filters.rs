@@ -83,8 +83,8 @@ const MAX_LINE_BYTES: u64 = 32 << 20;
 
 /// Reads a line without its line break.
 ///
-/// A line that is too long is cut, but stays longer than [`MAX_LINE_BYTES`] so that the caller
-/// notices.
+/// A line that is too long is truncated to one byte more than [`MAX_LINE_BYTES`], so that the
+/// caller can still tell that it was too long.
 fn next_line(input: &mut dyn BufRead) -> io::Result<Option<Vec<u8>>> {
     let mut text = Vec::new();
     input

@@ -152,8 +152,8 @@ fn relay(global: &Global, url: Option<&str>) -> Result<Inspector> {
     Ok(inspector)
 }
 
-/// Chooses the profile's name: the given one, else the one that this relay already has, else its
-/// host.
+/// Chooses the profile's name. In order of preference, it is the value of `--profile`, the name
+/// under which this relay is already saved, or the relay's host.
 fn profile_name(global: &Global, inspector: &Url) -> Result<String> {
     let profiles = Profiles::read()?;
     let saved_name = profiles
@@ -182,7 +182,8 @@ fn plain_url(text: &str) -> Option<Url> {
     })
 }
 
-/// Chooses and prints the address of a service. The inspector's offer is not trusted.
+/// Chooses and prints the address of a service. `offer` is the address that the inspector suggests,
+/// which is validated because it is untrusted input.
 fn address(
     global: &Global,
     inspector: &Url,
@@ -216,7 +217,8 @@ fn unusable_address(service: ServiceKind, why: &str) -> CommandError {
 
 /// Guesses the address of a service from that of the inspector.
 ///
-/// If the inspector has its default port, so have the others. Otherwise a proxy serves them all.
+/// If the inspector uses its default port, the other services probably use theirs. Otherwise a
+/// proxy probably serves them all at the same address.
 fn usual_address(inspector: &Url, service: ServiceKind) -> Url {
     let port = |service: ServiceKind| Url::parse(service.default_url()).ok()?.port();
     let mut url = inspector.clone();
@@ -291,7 +293,8 @@ pub(crate) async fn whoami(global: &Global, _: WhoamiArgs) -> Result<()> {
     show_me(global, &global.inspector()?).await
 }
 
-/// In the folder of `dev`, signing in would change nothing, because commands use its tokens.
+/// The message for a token that belongs to no user. It suggests signing in, except in the folder of
+/// `dev`, where commands would still use the tokens of `dev`.
 fn explain_missing_user(inspector: &Inspector) -> String {
     let base = inspector.base.as_str();
     let dev_url = DevFolder::find().and_then(|folder| folder.url("inspector"));

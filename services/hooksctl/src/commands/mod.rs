@@ -1,4 +1,4 @@
-//! One module per command. Each command talks to one server: the subscribe service, ingest, the
+//! One module per command. Most commands talk to one server: the subscribe service, ingest, the
 //! inspector's API, or the database.
 
 pub mod admin;

@@ -7,7 +7,7 @@ use anyhow::Result;
 /// Run the relay on this machine; on Windows, use Docker Compose or WSL
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    // Accepts the options of other platforms, so that a command from a guide gets the advice.
+    // Accepts any options, so that a command copied from a guide gets advice, not a usage error.
     #[arg(hide = true, allow_hyphen_values = true)]
     _options: Vec<String>,
 }

@@ -70,8 +70,8 @@ fn parse_headers(options: &[String]) -> Result<Map<String, Value>> {
     Ok(headers)
 }
 
-/// Returns a client of ingest. With Compose or `dev`, first provides a token that may publish to
-/// the source.
+/// Returns a client of ingest. Under Docker Compose or `dev`, first makes sure that the client has
+/// a token that may publish to the source.
 #[cfg(unix)]
 async fn ingest_with_token(global: &Global, source: &str) -> Result<Endpoint> {
     use crate::discovery::DevFolder;

@@ -21,11 +21,11 @@ use tokio::sync::mpsc;
 
 /// How many requests may wait to be printed.
 const QUEUE_CAPACITY: usize = 64;
-/// The largest accepted body: twice the largest that a source can accept.
+/// The largest body that this receiver accepts, which is twice the limit for any source.
 const MAX_BODY_BYTES: usize = 64 << 20;
 /// How many characters of a body to print.
 const MAX_SHOWN_CHARS: usize = 2_000;
-/// Aligns a body with the text after the time of its request.
+/// Indents a body past the time at the start of its request's line.
 const INDENT: &str = "          ";
 
 /// Print requests and respond to them
@@ -150,7 +150,7 @@ async fn respond(request: HttpRequest, body: Bytes, receiver: web::Data<Receiver
         body,
     };
 
-    // Fails only while the command ends.
+    // Sending fails only while the command is shutting down.
     let _ = receiver.requests.send(incoming).await;
     HttpResponse::new(receiver.status)
 }
@@ -185,7 +185,7 @@ fn show(request: &IncomingRequest) -> Result<()> {
     Ok(())
 }
 
-/// Indents a line of a body. On a terminal it continues in further lines, so that nothing is cut.
+/// Indents a line of a body. On a terminal, a long line is wrapped instead of truncated.
 fn indent_line(text: &str) -> String {
     let pieces = break_words(
         [Word::from(text)],

@@ -11,7 +11,7 @@ use anyhow::Result;
 use console::{Alignment, measure_text_width, pad_str};
 use hooks_inspector_api::problems::{MAX_WITH_ERRORS, Problem, ProblemQuery, SubjectKind};
 
-/// Errors are long, so they don't start at the column of their problem.
+/// The indent of the errors below a problem. They are too long to fit in the "Problem" column.
 const ERROR_INDENT: usize = 4;
 
 /// Show what needs attention, and what to do about it
@@ -33,7 +33,7 @@ pub(crate) async fn run(global: &Global, _args: Args) -> Result<()> {
         print(&problems)
     };
 
-    // This comes first, so that a closed pipe cannot turn a problem into a success.
+    // Check this before returning `printed`. A closed pipe exits with 0, which would hide problems.
     if problems.iter().any(Problem::needs_attention) {
         return Err(CommandError::silent(Exit::Failure).into());
     }
@@ -96,14 +96,16 @@ fn print_table(problems: &[Problem]) -> Result<()> {
     Ok(())
 }
 
-/// Returns a problem's mark, subject and age. A long name leaves most of the line to the problem.
+/// Returns the cells for a problem's severity mark, subject and age. A long name is shortened, to
+/// leave most of the line for the problem's text.
 fn leading_cells(problem: &Problem) -> [String; 3] {
     let name = shortened(&printable(&problem.subject.name), stdout_width() / 3);
     let age = problem.since.map(|since| age(since.0));
     [mark(problem), name, age.unwrap_or_default()]
 }
 
-/// Prints what the table leaves out, for a subject that has no `show` command.
+/// Prints the details and advice for a problem of the relay itself. Other problems don't need this,
+/// because `sources show` and `subscriptions show` print their advice.
 fn print_advice(problem: &Problem) -> Result<()> {
     let name = printable(&problem.subject.name);
     let text = format!("{} {}", problem.details(), problem.next_step.advice);
@@ -116,7 +118,7 @@ fn print_advice(problem: &Problem) -> Result<()> {
     Ok(())
 }
 
-/// Says where the advice is, with the most urgent subscription and source as examples.
+/// Suggests the `show` commands that print advice, for the most urgent subscription and source.
 fn print_show_commands(problems: &[Problem]) -> Result<()> {
     let mut commands = Vec::new();
     for kind in [SubjectKind::Subscription, SubjectKind::Source] {

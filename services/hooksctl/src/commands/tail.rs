@@ -21,7 +21,7 @@ use hooks_push_api::settings::StartPosition;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The width of the longest size.
+/// The width of the column that shows a body's size.
 const SIZE_WIDTH: usize = "1023.9 KiB".len();
 
 /// Print events as they arrive
@@ -119,8 +119,8 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     result
 }
 
-/// Reads the token of each source from HOOKS_SOURCE_TOKENS. Deployments behind one address do not
-/// share their tokens.
+/// Reads per-source tokens from HOOKS_SOURCE_TOKENS. They are needed when several deployments share
+/// one address, because each deployment accepts only its own tokens.
 fn source_tokens() -> Result<BTreeMap<String, Secret>, CommandError> {
     let text = std::env::var("HOOKS_SOURCE_TOKENS").unwrap_or_default();
     text.split_terminator(',').map(parse_source_token).collect()
@@ -162,9 +162,9 @@ fn follow(options: ReaderOptions, after: StartPosition) -> BoxStream<'static, So
 struct Tail {
     screen: Screen,
     has_one_source: bool,
-    /// True if a user watches the output, and needs to know that the command is waiting.
+    /// Whether a person is watching the output, and so should be told that the command is waiting.
     is_interactive: bool,
-    /// The newest event by source.
+    /// The highest sequence seen so far, for each source.
     last: BTreeMap<String, i64>,
     lines: EventLines,
 }

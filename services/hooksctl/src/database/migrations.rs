@@ -1,4 +1,4 @@
-//! The embedded migrations.
+//! Migrates the database with the SQL files that are embedded in this program.
 
 use super::repeatable::{self, DEFINITIONS, HELPERS};
 use super::roles::{PasswordLookup, RoleOptions, Roles, password_variable};
@@ -13,7 +13,7 @@ use refinery_core::{Migration, Runner};
 
 /// Every file of `migrations/NNNN_….sql`, in order. `build.rs` writes the list.
 pub const MIGRATIONS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/migrations.rs"));
-/// Names the files that must never change.
+/// Lists the released migrations. A migration must never change once it is released.
 const RELEASED: &str = include_str!("../../../../migrations/released.txt");
 
 /// Where the runner records the checksum of each applied migration.
@@ -55,7 +55,7 @@ pub(crate) async fn migrate(
 
     let result = migrate_locked(connection, role_options, passwords).await;
 
-    // If the session is broken, its end releases the lock.
+    // An error is harmless here, because PostgreSQL releases the lock when a broken session ends.
     let _ = connection
         .execute("select pg_advisory_unlock($1)", &[&MIGRATION_LOCK])
         .await;
@@ -138,7 +138,7 @@ async fn removed_alert_types(connection: &Connection) -> Result<Option<String>> 
     )))
 }
 
-/// Gives an id to a database that logical replication has filled (ADR 17).
+/// Gives the database an id if it has none, as after a copy by logical replication (ADR 17).
 async fn ensure_database_id(connection: &Connection) -> Result<(), tokio_postgres::Error> {
     let lacks_id = connection
         .row(query!(store::LACKS_DATABASE_ID))
@@ -158,9 +158,10 @@ struct Upgrade<'a> {
 }
 
 impl Upgrade<'_> {
-    /// Applies the changes, and returns the names of the migrations and files among them.
+    /// Applies the changes, and returns the names of the applied migrations and repeatable files.
     async fn apply(&self, connection: &mut Connection) -> Result<Vec<String>> {
-        // This comes first, because 1.2.0 can't drain an outbox once a migration has run.
+        // This comes first, because if the outbox still holds events, version 1.2.0 must drain it,
+        // which that version can't do once a migration has run.
         if has_table(connection, "outboxes").await? {
             outbox::remove(connection).await?;
         }
@@ -192,7 +193,8 @@ async fn run_migrations(connection: &mut Connection) -> Result<Vec<String>> {
 
 /// Whether the database has a migration that this build does not know.
 ///
-/// The repeatable files of this build would then undo those of the newer one.
+/// If so, this build must not apply its repeatable files, which would undo those of the newer
+/// build.
 async fn is_newer(connection: &Connection) -> Result<bool> {
     if !has_table(connection, "schema_versions").await? {
         return Ok(false);
@@ -264,10 +266,10 @@ async fn check_rights(connection: &Connection) -> Result<()> {
     .into())
 }
 
-/// Creates `hooks_relay`. If an administrator has created it for this user, lets `owner` use it and
-/// grant its use.
+/// Creates the schema `hooks_relay`. If it already exists with another owner, because an
+/// administrator has created it, grants `owner` all rights on it, with the grant option.
 async fn create_relay_schema(connection: &Connection, owner: &str) -> Result<()> {
-    // `create schema if not exists` would need the right to create one even if it exists.
+    // `create schema if not exists` needs the right to create schemas even if the schema exists.
     let create = format!(
         "do $$ begin
             if to_regnamespace('hooks_relay') is null then
@@ -293,7 +295,7 @@ async fn create_relay_schema(connection: &Connection, owner: &str) -> Result<()>
     Ok(())
 }
 
-/// The names of the migrations and the files that the database still needs.
+/// The names of the migrations and repeatable files that the database still needs.
 pub(crate) async fn pending(connection: &mut Connection) -> Result<Vec<String>> {
     let mut names = missing_migrations(connection).await?;
     if is_newer(connection).await? {
@@ -310,7 +312,7 @@ pub(crate) async fn pending(connection: &mut Connection) -> Result<Vec<String>> 
         names.extend(changed.iter().map(|file| file.path.to_owned()));
     }
 
-    // A run may have ended between its last migration and the grants.
+    // An earlier `migrate` may have been interrupted between its last migration and the grants.
     if names.is_empty() && check_schema(connection).await.map_err(readable)? != SchemaState::Fits {
         names.push("grants.sql".to_owned());
     }
@@ -326,7 +328,8 @@ pub(crate) async fn pending(connection: &mut Connection) -> Result<Vec<String>> 
 
 /// Returns the names of the migrations that the database lacks.
 ///
-/// Fails if the database has another version of a migration. Only unreleased ones are ever edited.
+/// Fails if a migration differs from the one that the database has applied. That should happen only
+/// to unreleased migrations, because released ones are never edited.
 async fn missing_migrations(connection: &mut Connection) -> Result<Vec<String>> {
     let applied = if has_table(connection, "migration_history").await? {
         let runner = runner()?;

@@ -83,9 +83,9 @@ pub(crate) async fn connect(options: ConnectionOptions) -> Result<Connection> {
 }
 
 pub(crate) async fn connect_to(target: &Target, options: ConnectionOptions) -> Result<Connection> {
-    let place = target.describe();
+    let address = target.describe();
     open(target, &options).await.map_err(|error| {
-        let message = format!("the database at {place} cannot be used: {error}");
+        let message = format!("the database at {address} cannot be used: {error}");
         CommandError::unreachable(message).into()
     })
 }

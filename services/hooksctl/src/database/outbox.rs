@@ -1,4 +1,5 @@
-//! Removes the outbox of 1.x from the relay's database, unless that would strand events.
+//! Removes the outbox from the relay's database, unless that would lose events. In version 1.x,
+//! applications could publish events by writing them to this table, which ingest then drained.
 
 use super::failed;
 use crate::error::CommandError;
@@ -70,7 +71,7 @@ async fn check_and_drop(connection: &Connection) -> Result<()> {
     dropped.context("the outbox in the schema `hooks` cannot be dropped. No migration has run")
 }
 
-/// Fails if the last ingest of 1.2.0 had an outbox other than the one in this database.
+/// Fails if ingest, when it last ran as version 1.2.0, also read an outbox in another database.
 async fn check_other_databases(connection: &Connection, has_local_outbox: bool) -> Result<()> {
     let query = "select name from hooks_relay.outboxes order by name";
     let rows = connection.query(query, &[]).await.map_err(failed)?;

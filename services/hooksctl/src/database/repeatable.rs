@@ -1,4 +1,5 @@
-//! The repeatable files: the functions, views and triggers in `migrations/repeatable/` (ADR 28).
+//! The *repeatable files* in `migrations/repeatable/` define functions, views and triggers. Unlike
+//! a migration, such a file is applied again whenever it changes (ADR 28).
 
 use super::{failed, store};
 use anyhow::{Result, bail};
@@ -36,8 +37,8 @@ pub const DEFINITIONS: &[RepeatableFile] = files![
     "durability"
 ];
 
-/// How long to wait for a lock. It is brief, because services queue behind the request.
-/// It also ends before PostgreSQL looks for a deadlock.
+/// How long to wait for a lock. It is short, because the services' statements queue behind the lock
+/// request. It also ends before PostgreSQL checks for deadlocks (`deadlock_timeout`).
 const LOCK_TIMEOUT: &str = "200ms";
 /// The pause between two attempts, in which the services catch up.
 const RETRY_DELAY: Duration = Duration::from_millis(300);
@@ -66,7 +67,7 @@ impl RepeatableFile {
     }
 }
 
-/// Returns those of `files` that the database does not have in this version.
+/// Returns the files that the database lacks, or has applied with another checksum.
 pub(crate) async fn changed_files(
     connection: &Connection,
     files: &[RepeatableFile],
@@ -93,11 +94,12 @@ pub(crate) async fn install_helpers(connection: &Connection) -> Result<Vec<Strin
     apply(connection, HELPERS, "").await
 }
 
-/// Applies the changed files and the grants, and lets the services of this build become ready: all
-/// of this or nothing. Returns the paths of the applied files.
+/// Applies the changed files and the grants, and marks the schema as complete, so that the services
+/// of this build can become ready. All of this is one transaction. Returns the applied files'
+/// paths.
 ///
-/// The grants run every time, because they also repair what a restore or new roles lack. They block
-/// no service.
+/// The grants run every time, because a restored database or new roles may lack them. They block no
+/// service.
 pub(crate) async fn complete(
     connection: &Connection,
     grants: Option<String>,
@@ -144,8 +146,9 @@ async fn try_apply(
     files: &[RepeatableFile],
     final_sql: &str,
 ) -> Result<(), tokio_postgres::Error> {
-    // Creating a trigger conflicts with autovacuum, which yields only to a request that waits for
-    // `deadlock_timeout`. So first take a lock that blocks no service, and can wait that long.
+    // Creating a trigger conflicts with autovacuum, which gives way only to a lock request that has
+    // waited for `deadlock_timeout`. So first take a weaker lock, which can wait that long because
+    // it blocks no service.
     connection
         .batch_execute("set local lock_timeout = '5s'")
         .await?;

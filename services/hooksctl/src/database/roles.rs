@@ -1,6 +1,6 @@
 //! The database roles of an installation. Roles and their passwords exist once per server, not per
-//! database, so every installation on a server needs its own. A comment on the owner records the
-//! database to which they belong.
+//! database, so every installation on a server needs its own roles. A `comment on role` on the
+//! owner role records the database to which they belong.
 
 use super::{failed, store};
 use crate::error::CommandError;
@@ -25,7 +25,7 @@ const DEFAULT_PREFIX: &str = "hooks";
 const MAX_PREFIX_BYTES: usize = 40;
 /// A shorter password causes a warning.
 const MIN_PASSWORD_BYTES: usize = 8;
-/// The comment on the owner, before the name of the database.
+/// The start of the comment on the owner role. The name of the database follows.
 const OWNER_COMMENT: &str = "hooks: the roles of the database ";
 const GRANTS: &str = include_str!("../../../../migrations/grants.sql");
 
@@ -89,7 +89,7 @@ fn parse_prefix(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// Who owns the relay's tables now, and what the current user may do about it.
+/// Who owns the relay's tables now, and whether the current user may create roles.
 struct Ownership {
     may_create_roles: bool,
     /// `None` if there are no tables yet.
@@ -127,7 +127,7 @@ impl Ownership {
 #[derive(Debug)]
 pub struct Roles {
     prefix: String,
-    /// The prefix that the database has now, if it is another.
+    /// The prefix that the database uses now, if it differs from `prefix`.
     former_prefix: Option<String>,
     /// Whether the current user may create roles.
     may_create: bool,
@@ -189,14 +189,14 @@ impl Roles {
         Ok(Some(roles))
     }
 
-    /// The name of `owner` or of one of [`ROLES`].
+    /// Adds the prefix to `role`, which is `"owner"` or one of [`ROLES`].
     pub fn name(&self, role: &str) -> String {
         format!("{}_{role}", self.prefix)
     }
 
     /// Fails if another application has roles with these names.
     ///
-    /// The roles of hooks are recognised by their owner, which cannot log in.
+    /// The roles count as created by hooks if the role `PREFIX_owner` exists and cannot log in.
     async fn reject_roles_of_other_application(&self, connection: &Connection) -> Result<()> {
         let owner = self.name("owner");
         let logins: Vec<String> = ROLES.iter().map(|role| self.name(role)).collect();
@@ -229,7 +229,7 @@ impl Roles {
             return Ok(());
         };
 
-        // An empty database replaces nothing.
+        // `--take-roles` is for a copy that replaces the other database, so a new one can't use it.
         if self.take_roles && !self.is_new {
             return Ok(());
         }
@@ -260,8 +260,8 @@ impl Roles {
         CommandError::rejected(with_commands(&message, &commands))
     }
 
-    /// Creates the roles, records that they belong to this database, and sets their passwords: all
-    /// of this or nothing. Returns warnings.
+    /// In one transaction, creates the roles, records that they belong to this database, and sets
+    /// their passwords. Returns warnings.
     pub async fn create(
         &self,
         connection: &Connection,
@@ -286,7 +286,8 @@ impl Roles {
         let prefix = &self.prefix;
         let mut message = format!("the roles {prefix}_… cannot be set up; nothing was changed");
 
-        // Roles from before PostgreSQL 16 lack the option, so this follows `pg_upgrade`.
+        // This happens after `pg_upgrade`, because roles that were created before PostgreSQL 16
+        // come without the admin option.
         if error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE) {
             let roles = format!("{}, {}", self.name("owner"), login_list(prefix));
             message += &format!(
@@ -407,8 +408,8 @@ impl Roles {
 
 /// Pauses all subscriptions, including those for alerts, and returns warnings.
 ///
-/// A database that takes other roles is usually a copy, which would deliver to the original's
-/// receivers, with the original's credentials.
+/// A database that moves to other roles is usually a copy, which would otherwise deliver to the
+/// original's receivers, with the original's credentials.
 async fn silence_copy(connection: &Connection) -> Result<Vec<String>> {
     let reason = "the database got other roles, so it may be a copy";
     let action = AuditAction::SubscriptionPause.as_str();

@@ -1,5 +1,5 @@
-//! Repairs PostgreSQL's sequences. Logical replication copies rows but no sequences, so the copy
-//! would assign ids again.
+//! Repairs PostgreSQL's sequences. Logical replication copies rows but not the values of sequences,
+//! so the copy would assign ids that are already in use.
 
 use super::{failed, store};
 use anyhow::Result;
@@ -14,7 +14,7 @@ struct Sequence {
     column_name: String,
 }
 
-/// A sequence that has yet to pass a value that is in use.
+/// A sequence whose next value is not above the highest value in its column.
 pub struct LaggingSequence {
     pub name: String,
     highest_used: i64,

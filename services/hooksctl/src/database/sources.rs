@@ -15,7 +15,7 @@ use std::path::Path;
 use std::sync::Arc;
 use time::OffsetDateTime;
 
-/// What both the database and the inspector know about a source.
+/// A source's status, in the same form whether it was read from the database or the inspector.
 #[derive(Debug, Serialize)]
 pub struct SourceSummary {
     pub name: String,
@@ -26,7 +26,8 @@ pub struct SourceSummary {
     /// `None` in the same case as `configured`.
     pub status: Option<SourceStatus>,
     pub status_reason: Option<String>,
-    /// Whether hooks.yaml defines the name of a managed source.
+    /// Whether hooks.yaml defines a source with the same name as a managed source, which it
+    /// overrides.
     pub overrides_managed: bool,
     pub paused: bool,
     /// Why the last request was rejected, if the source currently rejects all requests.
@@ -63,7 +64,7 @@ pub fn default_config<T: ReadConfig>(service: Service) -> Result<T> {
     Ok(config)
 }
 
-/// Whether hooksctl has the database's URL and the keys.
+/// Whether hooksctl has the database's URL and the keys that decrypt its secrets.
 pub fn can_read_secrets() -> bool {
     url().is_some() && keyring().is_ok()
 }

@@ -103,7 +103,7 @@ impl ConfigFile {
         Ok(Some(change))
     }
 
-    /// The source that the first commands name: `demo`, or else the first one.
+    /// The source to use in the example commands of the welcome: `demo`, or else the first source.
     pub fn example_source(&self) -> &str {
         let sources = self.config.file_sources();
         if sources.contains_key(DEMO_SOURCE) {

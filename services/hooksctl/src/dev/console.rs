@@ -94,7 +94,7 @@ impl Console {
         self.timed_line(&format!("{mark} {}", text.trim_start()));
     }
 
-    /// Prints a line after a name.
+    /// Prints a line that begins with the name of a service, or with `dev`.
     pub fn log(self, name: &str, text: &str) {
         let colour = if name == "dev" {
             Colour::Strong
@@ -105,7 +105,7 @@ impl Console {
         self.line(&format!("{name} {} {text}", self.paint(Colour::Faint, "|")));
     }
 
-    /// Prints a line after the time.
+    /// Prints a line that begins with the time.
     fn timed_line(self, text: &str) {
         let now = self.paint(Colour::Faint, &time_of_day(OffsetDateTime::now_utc()));
         self.line(&format!("{now}  {text}"));

@@ -14,8 +14,8 @@ use hooks_inspector_api::TokenKind;
 use hooks_inspector_api::dev::{ADMIN_TOKEN, LISTENER_TOKEN};
 use uuid::Uuid;
 
-/// Migrates the schema. `passwords` belong to the database that `dev` runs itself. In any other
-/// database, only passwords from the environment are set.
+/// Migrates the schema. `passwords` is given if `dev` runs the database itself. In any other
+/// database, a role's password is set only if the environment provides it.
 pub(crate) async fn migrate(
     url: &Secret,
     passwords: Option<&Passwords>,
@@ -46,7 +46,8 @@ fn password_of(role: &str, passwords: Option<&Passwords>) -> Result<Option<Secre
     }
 }
 
-/// Stores the folder's tokens. The scopes of the listener and the publish token follow the sources.
+/// Stores the tokens of `.hooks/tokens` in the database. The listener token and the publish token
+/// get all sources as their scopes.
 pub(crate) async fn store_tokens(url: &Secret, tokens: &Tokens, sources: &[String]) -> Result<()> {
     let connection = open(url).await?;
 

@@ -20,7 +20,8 @@ use tokio::time::{Instant, sleep};
 
 /// The pause before reconnecting. The inspector restarts when its configuration changes.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(300);
-/// How often to check deliveries: soon after an event, otherwise when the next attempt is due.
+/// The shortest and the longest pause between two polls of the deliveries. The pause is short after
+/// a new event. Otherwise it lasts until the next attempt is due, within these limits.
 const SHORT_PAUSE: Duration = Duration::from_millis(500);
 const LONG_PAUSE: Duration = Duration::from_secs(10);
 /// How long after an event its first attempt can take to appear.
@@ -32,7 +33,8 @@ pub struct Feed {
     inspector: Inspector,
     response: Response,
     parser: Parser,
-    /// The deliveries from before this `dev`, which appear only once they change.
+    /// The status of the deliveries that existed before this `dev` started. They are printed only
+    /// if their status changes.
     earlier_progress: HashMap<DeliveryId, Progress>,
 }
 
@@ -80,7 +82,7 @@ impl Feed {
         }
     }
 
-    /// Continues after the last position, so that no event is missing.
+    /// Reconnects, and continues after the stream's last id, so that no event is missed.
     async fn reconnect(&mut self) {
         loop {
             sleep(RECONNECT_PAUSE).await;
@@ -169,15 +171,16 @@ fn show_changes(
     }
 }
 
-/// How far a delivery has come. The feed prints a line whenever this changes.
+/// A delivery's status as the feed shows it. The feed prints a line whenever this changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Progress {
+    /// There is nothing to show, for example before the first attempt.
     Nothing,
-    /// It waits for the period of `debounce`.
+    /// The delivery waits for its debounce period to end.
     Waiting,
     Replaced,
     Delivered,
-    /// Only the first failure of a cycle gets a line.
+    /// The status stays the same through all retries, so only the first failure gets a line.
     Retrying,
     Failed,
 }

@@ -10,7 +10,7 @@ use std::io::{Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// Where to keep the data if the project's file system cannot, as a shell spells it.
+/// The folder to suggest if the project's file system has no permissions, in shell syntax.
 const IN_HOME_FOLDER: &str = "~/hooks-dev";
 
 /// The locked folder. The lock ends with the process, however the process ends.
@@ -91,8 +91,8 @@ fn create_private_folder(parent: &Path) -> Result<PathBuf> {
     Err(CommandError::rejected(message).into())
 }
 
-/// Whether even a new folder in `parent` is not private. Then neither `chmod` nor deleting `.hooks`
-/// helps.
+/// Whether the file system ignores permissions, so that even a new folder in `parent` is not
+/// private. In that case, neither `chmod` nor deleting `.hooks` helps.
 fn ignores_permissions(parent: &Path) -> bool {
     let probe = parent.join(format!("{NAME}-{:016x}.tmp", rand::random::<u64>()));
     if durable::create_folder(&probe, Access::Private).is_err() {
@@ -157,8 +157,8 @@ fn already_running(lock_file: &mut File) -> CommandError {
     CommandError::rejected(with_commands(&message, &[("open its console", &open)]))
 }
 
-/// Records this process for error messages, and for commands that wait for this `dev`.
-/// Only the lock protects the folder.
+/// Writes this process's id to the lock file, for error messages and for commands that wait for
+/// this `dev`. It is the lock, not the id, that keeps a second `dev` out.
 fn write_process_id(lock_file: &mut File) -> std::io::Result<()> {
     lock_file.set_len(0)?;
     lock_file.rewind()?;

@@ -42,7 +42,7 @@ impl Outcome {
     }
 }
 
-/// Prints a line, and below it a command that helps.
+/// Prints a line, and below it the suggested `command`, if there is one.
 pub fn print(console: Console, event: &str, outcome: Outcome, text: &str, command: Option<&str>) {
     let time = time_of_day(OffsetDateTime::now_utc());
     let mut lines = console.lines.lock();
@@ -53,7 +53,7 @@ pub fn print(console: Console, event: &str, outcome: Outcome, text: &str, comman
     }
 }
 
-/// Prints the counts of equal rejections that are due by `now`.
+/// Prints how often each rejection has been repeated, for the counts that are due by `now`.
 pub fn print_rejection_counts(console: Console, now: Instant) {
     let counts = console.rejections.lock().take_counts(now);
     for (source, text) in counts {

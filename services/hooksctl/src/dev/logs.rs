@@ -16,7 +16,7 @@ struct LogRecord {
     level: Level,
     message: String,
     target: String,
-    /// The remaining members. Each message has its own.
+    /// The remaining JSON members, which differ from message to message.
     #[serde(flatten)]
     members: Map<String, Value>,
 }
@@ -86,8 +86,8 @@ pub fn show(console: Console, service: &str, line: &str) {
             let reason = describe_state_reason(Some(DISABLED_BY_WORKER), &stored_reason);
             console.warn(&format!("a subscription was disabled: {reason}"));
         }
-        // `hooksctl sources check` explains weak verifiers, and each failed delivery has its own
-        // line.
+        // Not shown, because `hooksctl sources check` explains weak verifiers, and the feed already
+        // prints a line for each failed delivery.
         target::SOURCE_WARNING | target::DELIVERIES_FAILED => {}
         _ => match record.level {
             Level::Error | Level::Warn => {

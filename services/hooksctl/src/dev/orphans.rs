@@ -46,8 +46,8 @@ impl Registry {
     /// Saves the list. The caller has locked it, so that writes do not overlap.
     fn write(&self, running: &BTreeMap<String, Identity>) {
         let text: String = running.values().map(Identity::to_line).collect();
-        // Without the file, leftover services must be stopped by hand. That is no reason to stop
-        // now.
+        // The file only saves the user from stopping leftover services by hand, so a failure to
+        // write it is no reason to stop `dev`.
         if let Err(error) = self.folder.write(FILE, &text) {
             log::warn!("{error:#}");
         }

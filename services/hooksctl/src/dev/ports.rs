@@ -6,11 +6,12 @@ use anyhow::Result;
 use std::net::{Ipv4Addr, TcpListener};
 use std::ops::RangeInclusive;
 
-/// The default for the first port. The services' own defaults begin here, too.
+/// The default for the first port. It is also ingest's default port outside `dev`.
 pub const DEFAULT_BASE_PORT: u16 = 8080;
 /// A service's administration port is its own port plus this number.
 const ADMIN_OFFSET: u16 = 1000;
-/// The first ports that need no privileges, and leave space for the administration ports.
+/// The valid values for the first port: high enough to need no privileges, and low enough to leave
+/// space for the administration ports.
 const BASE_PORTS: RangeInclusive<u16> = 1024..=64_000;
 /// The services in the order of their ports.
 const SERVICE_ORDER: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
@@ -42,7 +43,7 @@ pub fn for_service(base: u16, service: &str) -> Ports {
     }
 }
 
-/// Fails if a port is taken, before anything starts.
+/// Fails if one of the ports is in use. `dev` checks this before it starts anything.
 pub fn check(base: u16) -> Result<()> {
     if base == 0 {
         return Ok(());

@@ -1,7 +1,8 @@
 //! Notices when a service's program is replaced while `dev` runs.
 //!
-//! After `cargo build`, the service should restart. But a package manager can also put another
-//! release there, which must not start, because only its own `dev` has its migrations.
+//! After `cargo build`, the service should restart. But a package manager may also replace the
+//! program with another release. That release must not start, because the running `dev` has not
+//! applied its migrations.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;

@@ -1,10 +1,12 @@
-//! Counts equal rejections, so that a provider's retries don't fill the terminal.
+//! Counts rejected requests with the same source and reason instead of printing each, so that a
+//! provider's retries don't fill the terminal.
 
 use std::time::{Duration, Instant};
 
 /// How often a count is printed, at most.
 pub const COUNT_INTERVAL: Duration = Duration::from_secs(10);
-/// How many kinds of rejections are counted at a time. Each further one gets its own line.
+/// How many combinations of source and reason are counted at a time. Beyond that, every rejection
+/// gets its own line.
 const MAX_KINDS: usize = 100;
 
 /// The rejections that were printed recently.
@@ -18,7 +20,7 @@ struct Rejection {
     source: String,
     reason: String,
     printed_at: Instant,
-    /// How many equal ones have followed since then.
+    /// How many more requests were rejected for this reason since `printed_at`.
     count: u64,
 }
 
@@ -43,7 +45,8 @@ impl Rejections {
         true
     }
 
-    /// Returns the source and the text of each count that is due, and forgets what has stopped.
+    /// Returns the source and the text of each count that is due. Forgets the rejections that have
+    /// not recurred within [`COUNT_INTERVAL`].
     pub fn take_counts(&mut self, now: Instant) -> Vec<(String, String)> {
         let is_due = |rejection: &Rejection| now >= rejection.printed_at + COUNT_INTERVAL;
 
@@ -65,7 +68,8 @@ impl Rejections {
         counts
     }
 
-    /// Repeats the reason only if the source has several.
+    /// Describes a count. It names the reason only if the source has rejections for several
+    /// reasons.
     fn count_text(&self, rejection: &Rejection) -> String {
         let of_source = self
             .recent

@@ -32,8 +32,8 @@ const FEED_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to check `hooks.yaml` for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Everything that runs. Each part is stored here as soon as it exists, so that [`Dev::stop`] can
-/// stop it at any time.
+/// The relay that `dev` runs. Each part is stored here as soon as it exists, so that [`Dev::stop`]
+/// can stop it at any time.
 pub struct Dev {
     console: Console,
     config: PathBuf,
@@ -61,8 +61,8 @@ impl Dev {
 
         let parent = config.parent().unwrap_or(Path::new("/"));
         let folder = Arc::new(Folder::open(parent)?);
-        // A killed `dev` leaves this file behind. Without it, other commands wait for the new
-        // addresses.
+        // A killed `dev` leaves these files behind. Removing `urls` makes other commands wait for
+        // the new addresses.
         folder.remove(URLS);
         folder.remove(RENEWAL);
 
@@ -146,7 +146,7 @@ impl Dev {
         Ok(url)
     }
 
-    /// Returns a role's database URL. In the user's own database, all share one URL.
+    /// Returns a role's database URL. With `HOOKS_DATABASE_URL`, all roles use that one URL.
     fn database_url(&self, role: &str, admin_url: &Secret) -> Result<Secret> {
         match &self.cluster {
             Some(cluster) => cluster.url(role),
@@ -277,7 +277,7 @@ impl Dev {
         }
     }
 
-    /// Lets the other commands in this folder renew signatures.
+    /// Saves the sources' secrets in `.hooks`, so that other commands can renew signatures.
     fn hand_over_secrets(&self, file: &ConfigFile) {
         if let Err(error) = self.write_handover(file) {
             // The earlier secrets may no longer be valid.
@@ -289,8 +289,8 @@ impl Dev {
 
     fn write_handover(&self, file: &ConfigFile) -> Result<()> {
         let keys = Keyring::parse(&self.secret_keys()?).map_err(anyhow::Error::msg)?;
-        let handover = serde_json::to_string(&Handover::new(&file.config, &keys))?;
-        self.folder.write(RENEWAL, &handover)
+        let renewal_secrets = serde_json::to_string(&Handover::new(&file.config, &keys))?;
+        self.folder.write(RENEWAL, &renewal_secrets)
     }
 
     fn secret_keys(&self) -> Result<Secret> {

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 pub const SUPERUSER: &str = "postgres";
 /// The file with the demo source's secret.
 pub const DEMO_SECRET: &str = "demo_secret";
-/// The hint for a token up to this length shows none of its characters.
+/// [`hint`] reveals no characters of a token up to this length.
 const SHORT_TOKEN_BYTES: usize = 20;
 
 /// The passwords of the database's roles.

@@ -77,7 +77,8 @@ impl ConfigChange {
     /// Whether SIGHUP is enough for this service.
     fn applies_in_place(self, service: &str) -> bool {
         match service {
-            // It restarts within its process if it has to.
+            // After SIGHUP, the inspector restarts within its own process if the change requires
+            // it.
             "inspector" => true,
             "push-worker" => self != Self::Anything,
             _ => self == Self::Sources,
@@ -176,8 +177,8 @@ impl Supervisor {
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            // In its own process group, because `dev` stops the services in order and Ctrl-C in the
-            // terminal must not.
+            // Use a separate process group, so that Ctrl-C in the terminal doesn't reach the
+            // service. `dev` stops the services itself, before the database.
             .process_group(0);
         for (name, value) in &plan.env {
             command.env(name, value.expose_secret());
@@ -224,7 +225,8 @@ impl Supervisor {
         Ok(child)
     }
 
-    /// Returns the ports to listen on. A restarted service keeps those that the system chose.
+    /// Returns the ports to listen on. With `--ports 0`, a restarted service keeps the ports that
+    /// the system chose at its first start.
     fn ports(&self) -> Ports {
         match *self.announced.borrow() {
             Some(announced) if self.plan.ports.listen == 0 => Ports {

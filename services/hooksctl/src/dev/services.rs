@@ -62,7 +62,8 @@ pub struct CommonSettings {
     pub config: PathBuf,
     /// The folder that contains `hooks.yaml` and `.hooks`.
     pub folder: PathBuf,
-    /// The path of `.hooks`. It marks the services' processes as those of this folder.
+    /// The path of `.hooks`. Each service gets it in its environment, so that a later `dev` can
+    /// recognise leftover processes of this folder.
     pub marker: String,
     pub base_port: u16,
     pub secret_keys: Secret,
@@ -86,7 +87,7 @@ struct RunningService {
 pub struct Services {
     running: Vec<RunningService>,
     /// The longest `push.drain` so far, because a worker that is restarted for a new configuration
-    /// stops with its old one.
+    /// still drains for as long as its old configuration says.
     longest_drain: watch::Sender<Duration>,
     shutdown_guard: DropGuard,
 }
@@ -155,7 +156,8 @@ impl Services {
 
             let shutdown = shutdown.clone();
             let task = if name == "inspector" {
-                // It needs the addresses of ingest and subscribe, which are the first two services.
+                // The inspector needs the addresses of ingest and subscribe, the first two
+                // services.
                 let ingest = running[0].announced.clone();
                 let subscribe = running[1].announced.clone();
                 let variables = address_variables(ingest, subscribe);
@@ -187,8 +189,8 @@ impl Services {
         *service.announced.borrow()
     }
 
-    /// Waits until every service is ready. After `limit`, returns the names and reasons of those
-    /// that are not.
+    /// Waits until every service is ready, for at most `limit`. Returns a line with the name and
+    /// the reason for each service that is still not ready.
     pub async fn until_ready(&self, limit: Duration) -> Vec<String> {
         let http = reqwest::Client::builder()
             .no_proxy()

@@ -127,7 +127,8 @@ fn show_addresses(console: Console, welcome: &Welcome<'_>) {
     }
     show_row(console, "Config", &config, "changes apply at once");
 
-    // The services' warnings and the console don't know how this user runs the program.
+    // The services' warnings and the console always say `hooksctl`, so tell the user what to type
+    // instead.
     if let Some(command) = launcher_command()
         && command != "hooksctl"
     {
@@ -146,7 +147,7 @@ fn show_row(console: Console, label: &str, value: &str, remark: &str) {
     console.line(&with_remark(&format!("  {label}  {value}"), &remark));
 }
 
-/// `forward` starts with new events, so it must run before `send`.
+/// Prints commands to try. `forward` comes before `send`, because it forwards only new events.
 fn show_first_commands(console: Console, source: &str) {
     let show = |command: Hint| {
         console.line(&console.paint(Colour::Strong, &format!("  {command}")));

@@ -1,7 +1,7 @@
 //! Chooses the lines of a handler's error that help a developer at the terminal.
 //!
-//! They are never reported to the relay. Even so, they leave out the source code, variables and
-//! headers that debug pages go on to list.
+//! These lines are never reported to the relay. Even so, they leave out the source code, variables
+//! and headers that debug pages list after the error.
 
 use crate::output::printable;
 use hooks_outgoing::handler_error::{
@@ -11,7 +11,8 @@ use hooks_verify::mask::Secrets;
 
 /// How many lines may follow the headline.
 const MAX_DETAILS: usize = 3;
-/// What the paths of other people's code contain. Its frames would hide those of the handler.
+/// Parts of a path that identify library code. Stack frames in libraries are left out, because they
+/// would hide the handler's own frames.
 const LIBRARY_PATHS: [&str; 5] = [
     "node_modules",
     "node:",
@@ -22,8 +23,8 @@ const LIBRARY_PATHS: [&str; 5] = [
 /// The number of words in `File "views.py", line 5, in hook`, with room for a space in the path.
 const MAX_FRAME_WORDS: usize = 7;
 
-/// The headline, the lines that belong to it, and where the error was raised. They are masked and
-/// safe for a terminal.
+/// Returns the error's one-line summary (its *headline*), the lines that continue it, and where the
+/// error was raised. All lines are masked and safe for a terminal.
 pub fn lines(body: &[u8], is_cut_off: bool, secrets: &Secrets) -> Vec<String> {
     let mask = |text: &str| secrets.mask(text);
     let error = HandlerError::find(body, is_cut_off, MAX_READ_BYTES, &mask);
@@ -33,7 +34,7 @@ pub fn lines(body: &[u8], is_cut_off: bool, secrets: &Secrets) -> Vec<String> {
 
     let mut lines = vec![printable(&first_line(&error))];
     let body = String::from_utf8_lossy(body);
-    // The headline of JSON already has all the members that describe the error.
+    // For a JSON body, the headline already includes all the members that describe the error.
     if body.trim_start().starts_with(['{', '[']) {
         return lines;
     }
@@ -53,8 +54,8 @@ pub fn lines(body: &[u8], is_cut_off: bool, secrets: &Secrets) -> Vec<String> {
     lines
 }
 
-/// The headline. It ends between words, which can leave little of a long line, so such a line is cut
-/// inside its last word instead.
+/// Returns the headline. A headline is normally cut between words, which can leave very little of a
+/// long line, so this cuts such a line inside a word instead.
 fn first_line(error: &HandlerError) -> String {
     let mut lines = error.stored.lines();
     let was_cut =
@@ -85,7 +86,7 @@ fn details(error: &HandlerError) -> Vec<String> {
         .collect()
 }
 
-/// A line with one space between its words, and with two before them if it is indented.
+/// Collapses the whitespace in a line. An indented line keeps an indentation of two spaces.
 fn with_short_spaces(line: &str) -> String {
     let words = line.split_whitespace().collect::<Vec<_>>().join(" ");
     if line.trim_end().starts_with(char::is_whitespace) {
@@ -94,7 +95,8 @@ fn with_short_spaces(line: &str) -> String {
     words
 }
 
-/// Finds a frame of the handler's own code in a body whose trace stands apart from its message.
+/// Finds the first stack frame in the handler's own code, for a body whose stack trace doesn't
+/// directly follow the error's message.
 fn first_own_frame(body: &str, mask: &dyn Fn(&str) -> String) -> Option<String> {
     // A last line without a line break may end inside a secret.
     let (whole_lines, _) = body.rsplit_once('\n')?;
@@ -110,7 +112,7 @@ fn first_own_frame(body: &str, mask: &dyn Fn(&str) -> String) -> Option<String> 
     Some(frame)
 }
 
-/// Whether a line names a place in code, like `views.py, line 5, in hook` or `shop.rb:5:in 'pay'`.
+/// Whether a line is a stack frame, like `views.py, line 5, in hook` or `shop.rb:5:in 'pay'`.
 fn is_frame(line: &str) -> bool {
     [(", line ", ", in "), (":", ":in ")]
         .into_iter()

@@ -1,4 +1,4 @@
-//! Sends one event to the target, byte for byte, one attempt at a time.
+//! Sends one event, byte for byte, to the *target*, which is the receiver that `--to` names.
 
 use super::{AttemptResult, Renewal, redact};
 use crate::client::receiver::{Client, Target, TargetError, TargetResponse};
@@ -27,7 +27,7 @@ pub struct Attempt {
     pub number: u32,
     pub outcome: AttemptResult,
     pub took: Duration,
-    /// Whether the user has asked for it with `r`.
+    /// Whether the user has requested this attempt by pressing `r` in `forward`.
     pub is_sent_again: bool,
     /// What the script has passed to `console.log`.
     pub logs: Vec<String>,
@@ -37,7 +37,8 @@ pub struct Attempt {
     pub expired: Option<ExpiredSignature>,
     /// Whether the request had a renewed signature instead of the provider's stale one.
     pub is_renewed: bool,
-    /// Whether the attempt has failed, and a replay would renew the signature without any option.
+    /// Whether the attempt has failed, and `replay` could renew the signature without
+    /// `--sign-with`.
     pub is_renewable: bool,
     /// The path and query of the request, which can contain a secret. Empty if nothing was sent.
     #[debug(skip)]
@@ -45,7 +46,7 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    /// What to do if another attempt would fail for the same reason.
+    /// Advice for the user, if retrying cannot fix the failure.
     pub fn advice(&self) -> Option<&'static str> {
         if self.status() == Some(404) && self.request_target == "/" {
             return Some("--to has no path; add that of your handler, as in --to :3000/webhooks");
@@ -82,14 +83,15 @@ pub fn masked_headers(message: &Message, request: &Request) -> Vec<String> {
     names
 }
 
-/// The plan without any option: the target gets the provider's request as it arrived.
+/// The plan that applies if no options are given: the target gets the provider's request as it
+/// arrived.
 pub fn unchanged(target: &Target) -> RequestPlan {
     RequestPlan {
         url: target.url().clone(),
         preserve_method: true,
         preserve_path: false,
-        // The developer's handler checks the credentials. Subscribe decides whether the developer
-        // gets them.
+        // Forward the credentials, because the developer's handler checks them. Subscribe has
+        // already masked them if the token may not see them.
         forward_credentials: true,
         keep_proxy_headers: false,
         headers: Vec::new(),
@@ -135,7 +137,7 @@ impl Forwarder {
         self.plan.signing.is_some()
     }
 
-    /// Whether a replay of this event gets a renewed signature once its own is stale.
+    /// Whether a replay of this event gets a renewed signature once the provider's is stale.
     pub async fn can_renew(&mut self, message: &Message, body: &Bytes) -> bool {
         match &mut self.renewal {
             Some(renewal) => renewal.is_possible(message, body).await,
@@ -143,7 +145,8 @@ impl Forwarder {
         }
     }
 
-    /// The event with a renewed signature, for a replay. `None` if it keeps its own.
+    /// The event with a renewed signature, for a replay. `None` if the event keeps the provider's
+    /// signature.
     pub async fn renewed(&mut self, message: &Message, body: &Bytes) -> Option<Message> {
         let headers = self.renewal.as_mut()?.renew(message, body).await?;
         Some(Message {
@@ -175,7 +178,7 @@ impl Forwarder {
         }
     }
 
-    /// The type that a handler finds in an event once it is signed, before any script changes it.
+    /// The event type that a handler finds in the signed request, before any script changes it.
     pub fn signed_type(&self, message: &Message, body: &Bytes) -> Option<String> {
         let signing = self.plan.signing.as_ref()?;
         let mut request = Request {

@@ -19,13 +19,15 @@ use std::sync::{Arc, LazyLock};
 
 /// The shortest value to mask. Masking shorter ones would damage ordinary words.
 const MIN_SECRET_BYTES: usize = 6;
-/// How deeply a body may be nested, because it is searched recursively. The limit of `serde_json`.
+/// How deeply a body may be nested, because it is searched recursively. `serde_json` has the same
+/// limit.
 const MAX_DEPTH: usize = 128;
-/// How many bytes of credentials a body may have, because each costs a pass over the response.
+/// The limit for the total size of a body's credentials, because masking each credential takes a
+/// pass over the response.
 const MAX_CREDENTIAL_BYTES: usize = 256 << 10;
 
-/// Masks the values of the request's headers and query in what is shown of a response: its body and
-/// `Location`.
+/// Masks the values of the request's headers and query wherever a response repeats them in its body
+/// or its `Location`, the two parts that are shown.
 ///
 /// Any header can contain a credential, even one from `--header`. So only headers that are known
 /// to be harmless stay visible.
@@ -45,7 +47,7 @@ pub fn response(response: &mut TargetResponse, request: &Request, event: &Messag
     response.secrets = Arc::new(secrets);
 }
 
-/// A handler's error response, together with what it may repeat of its request.
+/// A handler's error response, together with the parts of the request that it may repeat.
 pub struct ErrorResponse {
     /// The beginning of the response, in which [`response`] has masked the request's headers.
     pub excerpt: Vec<u8>,
@@ -57,10 +59,11 @@ pub struct ErrorResponse {
 }
 
 impl ErrorResponse {
-    /// The text as the relay may store it: without the request's path and query, the credentials in
-    /// the event's body, and the command's own secrets. None if those credentials are unknown.
+    /// Returns the response's text as it may be reported to the relay. It masks the request's path
+    /// and query, the credentials in the event's body, and the command's own secrets. Returns
+    /// `None` if the body can't be searched for credentials.
     ///
-    /// This decompresses and parses the body, so it needs its own thread.
+    /// This decompresses and parses the event's body, so run it on a blocking thread.
     pub fn for_relay(&self, own_secrets: &[Secret]) -> Option<String> {
         let decoded_target = percent_decode_str(&self.request_target).decode_utf8_lossy();
         let mut url_parts: Vec<&str> = [self.request_target.as_str(), &decoded_target]
@@ -82,7 +85,8 @@ impl ErrorResponse {
         let mask = |text: &str| secrets.mask(&self.request_secrets.mask(text));
         let error = HandlerError::find(&self.excerpt, self.is_cut_off, MAX_RESPONSE_BYTES, &mask);
 
-        // Short parts are masked last, because a path such as `/table` would damage a page's tags.
+        // Short parts of the URL are masked only in the extracted text, because masking a path such
+        // as `/table` any earlier would damage the tags of an HTML page.
         let mut text = error.stored;
         for part in url_parts {
             text = mask_word(&text, part);
@@ -91,8 +95,8 @@ impl ErrorResponse {
     }
 }
 
-/// The credentials in a body, which is read as filters read it. None if the body can't be
-/// decompressed, or exceeds a limit.
+/// Finds the credentials in an event's body, which is parsed in the same way as for filters. `None`
+/// if the body can't be decompressed or parsed, or exceeds a limit.
 fn body_credentials(format: &BodyFormat, body: &Bytes) -> Option<Vec<String>> {
     let body = format.decompress(body).ok()?;
     if body.trim_ascii().is_empty() {
@@ -118,7 +122,8 @@ fn body_credentials(format: &BodyFormat, body: &Bytes) -> Option<Vec<String>> {
     Some(found)
 }
 
-/// Whether a body's field holds a credential for any provider. A listener can't ask for the preset.
+/// Whether any provider puts a credential into a body field with this name. All presets are
+/// checked, because a listener can't find out which preset its source uses.
 fn is_credential(name: &str) -> bool {
     static FIELDS: LazyLock<CredentialFields> = LazyLock::new(|| {
         let mut locations = Locations::default();
@@ -149,7 +154,8 @@ fn add_credentials(value: Node<'_>, is_in_credential: bool, found: &mut Vec<Stri
     }
 }
 
-/// Masks a text wherever it is not a part of a longer word. It can be too short to mask elsewhere.
+/// Masks `word` wherever it is not part of a longer word. Unlike [`Secrets`], this also suits
+/// values that are too short to mask everywhere.
 fn mask_word(text: &str, word: &str) -> String {
     let mut masked = String::new();
     let mut end = 0;
@@ -195,9 +201,9 @@ fn is_public(header: &[u8]) -> bool {
     is_standard || name.starts_with("x-hooks-") || name.ends_with("-timestamp")
 }
 
-/// Returns a value and each part that a handler may repeat: the token of `Bearer TOKEN`, each
-/// cookie, the login of `Basic`, and the key after `whsec_`. A part that the value lacks is empty,
-/// and too short to mask.
+/// Returns a value and each part of it that a handler may repeat: the token of `Bearer TOKEN`, each
+/// cookie, the user and password of `Basic`, and the key after `whsec_`. Parts that the value lacks
+/// are returned empty, and [`secrets`] drops them as too short.
 fn parts(value: &str) -> Vec<String> {
     let (scheme, token) = value.rsplit_once(' ').unwrap_or_default();
     let cookies = value

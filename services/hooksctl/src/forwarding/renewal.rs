@@ -1,4 +1,5 @@
-//! Renews the provider's signature when an event of this folder's `dev` is sent again (ADR 20).
+//! Replaces the provider's stale signature with a fresh one when an event is sent again (ADR 20).
+//! This needs the source's secret, so it works only for events from the `dev` of this folder.
 
 use crate::client::Endpoint;
 use crate::client::stream::Message;
@@ -17,11 +18,12 @@ use time::OffsetDateTime;
 /// How long a managed source's secrets are reused, so that a bulk replay doesn't connect to the
 /// database for each event.
 const CACHE_TIME: Duration = Duration::from_secs(1);
-/// How long an event waits for the database. It then keeps its signature.
+/// How long to wait for the database. After that, the event is sent with its old signature.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What `dev` writes to [`RENEWAL`]. Other commands can't read this from `hooks.yaml`, because its
-/// variables may be set only in the terminal of `dev`.
+/// The secrets and settings for renewals, which `dev` writes to the file [`RENEWAL`]. Other
+/// commands can't read them from `hooks.yaml`, whose variables may be set only in the terminal of
+/// `dev`.
 #[derive(Serialize, Deserialize)]
 pub struct Handover {
     /// The result of [`export`] for each source of `hooks.yaml`, encrypted as for a push-worker.
@@ -102,7 +104,8 @@ impl Renewal {
         Some(renewed.headers)
     }
 
-    /// Checks the event's signature apart from its age, and returns what can renew it.
+    /// Verifies the event's signature, ignoring its age. Returns the renewer and the scheme that
+    /// matched.
     async fn verify(&mut self, message: &Message, body: &[u8]) -> Option<(Renewer, Renewable)> {
         let signed_at = message.signed_at?.0;
         // Another relay may have taken over the port since this command started.
@@ -115,13 +118,15 @@ impl Renewal {
         Some((renewer, scheme))
     }
 
-    /// A killed `dev` leaves its addresses behind, so they count only while it runs.
+    /// Whether the endpoint belongs to this folder's `dev`. That `dev` must also be running,
+    /// because a killed `dev` leaves its addresses behind.
     fn is_own_relay(&self) -> bool {
         let service = self.endpoint.service.name();
         self.folder.runs(service, &self.endpoint.base) && self.folder.has_process()
     }
 
-    /// The source's [`export`]. As in ingest, `hooks.yaml` overrides a managed source.
+    /// Returns the source's schemes and secrets, as [`export`] formats them. As in ingest, a source
+    /// in `hooks.yaml` overrides a managed source with the same name.
     async fn secrets(&mut self) -> Option<Secret> {
         let mut handover: Handover = serde_json::from_str(&self.folder.read(RENEWAL)?).ok()?;
         if let Some(sealed) = handover.file_sources.remove(&self.source) {

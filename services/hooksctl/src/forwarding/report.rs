@@ -20,7 +20,7 @@ use time::OffsetDateTime;
 /// The width of the longest usual duration.
 const DURATION_WIDTH: usize = "999 ms".len();
 
-/// What is shown of an event's error.
+/// The lines that were printed about an event's error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct EventError {
     event: String,
@@ -60,7 +60,7 @@ impl AttemptPrinter {
         }
     }
 
-    /// Creates a printer for events that no relay has, so there is no command to suggest.
+    /// Creates a printer for events that are not stored in a relay, so `replay` can't be suggested.
     pub fn without_source(screen: Screen) -> Self {
         Self::new(screen, "", ReplayOptions::default())
     }
@@ -70,7 +70,8 @@ impl AttemptPrinter {
         self.is_terminal && !self.screen.json
     }
 
-    /// Says where events go, and how far the run is behind.
+    /// Prints the header: where events go (`route`), how far the run is behind (`state`), and an
+    /// optional further line (`more`).
     pub fn begin(&self, route: &str, state: Option<&str>, more: Option<&str>) {
         self.screen
             .note(&header(&self.lines.borrow(), route, state));
@@ -81,12 +82,14 @@ impl AttemptPrinter {
         self.screen.note("");
     }
 
-    /// Prints one attempt. A further retry appears only if its error is new; JSON has them all.
+    /// Prints one attempt. A retry that will be retried again is printed only if its error is new.
+    /// With `--json`, every attempt is printed.
     pub fn attempt(&self, message: &Message, attempt: &Attempt, next: NextStep) -> Result<()> {
         for name in &attempt.masked {
             self.warn_of_masked_header(name);
         }
-        // If `r` fails, a command follows that has the same advice.
+        // If an attempt requested with `r` fails, `forward` suggests a `replay` command with the
+        // same advice, so skip the warning.
         if !attempt.is_sent_again || next == NextStep::Done {
             self.warn_of_expiry(message, attempt);
         }
@@ -210,8 +213,8 @@ impl AttemptPrinter {
         self.command(&option);
     }
 
-    /// Prints the command that sends these events again. `signature` is given if their own ones may
-    /// be too old.
+    /// Prints the command that sends these events again. `signature` is given if the provider's
+    /// signatures may be too old.
     pub fn suggest(&self, events: &Ranges, signature: Option<FreshSignature>) {
         let mut options = self.options.text.clone();
         match (signature, self.options.sign_with) {
@@ -289,7 +292,7 @@ fn status_and_duration(attempt: &Attempt) -> String {
     }
 }
 
-/// What a line says after the type: how the event was sent, and then what became of it.
+/// The remarks after the event type in a line: how the event was sent, and what became of it.
 fn remarks(attempt: &Attempt, next: NextStep) -> Vec<String> {
     let mut remarks = Vec::new();
     if attempt.is_sent_again {

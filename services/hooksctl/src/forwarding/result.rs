@@ -59,10 +59,11 @@ impl AttemptResult {
         }
     }
 
-    /// What to do if another attempt would fail for the same reason.
+    /// Advice for the user, if retrying cannot fix the failure.
     pub fn advice(&self) -> Option<&'static str> {
         match self {
-            // A sign-in page responds with 200, so sending there would drop every event.
+            // Redirects are not followed, because a sign-in page responds with 200, so every event
+            // would count as delivered and be lost.
             AttemptResult::Rejected(response) if is_redirect_to_https(response) => Some(
                 "forward does not follow redirects: if this is a sign-in page, exempt the \
                  webhook's path from signing in; if your receiver has no TLS, add --header \

@@ -1,5 +1,6 @@
-//! Decides what to do after an attempt. One event must not delay the others for long: an
-//! application that was down for a while rejects old signatures, however often they are sent.
+//! Decides what to do after an attempt. Retries are brief, because one event must not delay the
+//! others for long. After an outage, for example, an application rejects events with old
+//! signatures, however often they are sent.
 
 use super::{Attempt, AttemptResult};
 use crate::client::receiver::TargetError;
@@ -72,8 +73,8 @@ impl RetryRule {
                 self.retry_or_skip(attempt.number, since_first, CLOSED_PAUSE)
             }
             AttemptResult::NoResponse(error) if error.is_unsent() => NextStep::Wait,
-            // The application has decided, or it has the request and needs time, for example at a
-            // breakpoint.
+            // Either the application has rejected the event on purpose, or it has the request and
+            // is still working on it, for example at a breakpoint. A retry helps in neither case.
             AttemptResult::Rejected(_) | AttemptResult::NoResponse(_) => NextStep::Skip,
         }
     }

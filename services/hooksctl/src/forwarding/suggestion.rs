@@ -1,4 +1,5 @@
-//! How a suggested `replay` command gets a fresh signature, if it doesn't renew the old one itself.
+//! Chooses the `--sign-with` option for a suggested `replay` command, for events whose signature is
+//! stale and can't be renewed automatically.
 
 use super::Attempt;
 use crate::client::stream::Message;
@@ -9,8 +10,8 @@ use hooks_verify::{
 };
 use time::OffsetDateTime;
 
-/// These identify PayPal and Amazon SNS, which sign with a certificate. Their schemes list no
-/// headers.
+/// The headers that identify PayPal and Amazon SNS, which sign with a certificate. They are needed
+/// because these providers' schemes list no headers by which to find the preset.
 const CERTIFICATE_HEADERS: [&str; 2] = ["paypal-cert-url", "x-amz-sns-message-type"];
 
 /// The option for [`SignWith::Auto`], with a space before it.
@@ -55,8 +56,8 @@ pub enum FreshSignature {
 }
 
 impl FreshSignature {
-    /// Finds the preset by the headers that the source's scheme reads. A listener cannot ask for
-    /// its name.
+    /// Guesses the preset from the headers that the source's scheme reads, because a listener can't
+    /// ask for the preset's name.
     pub fn for_event(message: &Message) -> Self {
         let uses_certificate = CERTIFICATE_HEADERS
             .iter()

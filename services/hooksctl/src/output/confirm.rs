@@ -32,7 +32,7 @@ fn has_terminal() -> bool {
     std::io::stdin().is_terminal() && stderr_is_terminal()
 }
 
-/// Asks on the terminal. Returns `None` if there is none. Enter alone selects `default`.
+/// Asks on the terminal. Returns `None` if there is no terminal. Enter alone selects `default`.
 pub fn prompt(question: &str, default: bool) -> Result<Option<bool>> {
     if !has_terminal() {
         return Ok(None);
@@ -44,7 +44,7 @@ pub fn prompt(question: &str, default: bool) -> Result<Option<bool>> {
     let mut input = String::new();
     let bytes_read = std::io::stdin().lock().read_line(&mut input)?;
     Ok(Some(match input.trim() {
-        // At the end of the input nothing is read. That is not Enter.
+        // End of input (Ctrl-D) also yields an empty line, but must not select the default.
         "" => default && bytes_read > 0,
         input => matches!(input, "y" | "Y" | "yes"),
     }))

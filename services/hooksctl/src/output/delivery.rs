@@ -52,7 +52,8 @@ pub fn describe_blocked_key(subscription: &Subscription, key: &BlockedKey) -> St
     )
 }
 
-/// Describes a blocked key with `debounce`. Its delivery may be untried, and block no other.
+/// Describes a blocked key of a subscription with `debounce`. The wording differs, because the
+/// key's delivery may have replaced a failing one, so it may have no attempts and block nothing.
 fn describe_failing_key(subscription: &Subscription, key: &BlockedKey) -> String {
     let event = format!("{}/{}", printable(&subscription.source), key.sequence);
     let since = time(key.failing_since);
@@ -200,7 +201,8 @@ pub fn brief(problem: &str, kind: Option<ErrorKind>) -> String {
     }
 }
 
-/// The headline of an attempt's error response, if its text was recorded. It is not yet printable.
+/// The headline of an attempt's error response, if its text was recorded. The caller must still
+/// make it safe for a terminal.
 pub fn error_headline(attempt: &Attempt) -> Option<String> {
     if !attempt.status.is_some_and(is_error) {
         return None;
@@ -262,7 +264,8 @@ impl<'a> From<&'a SubscriptionTest> for RequestResult<'a> {
 }
 
 impl RequestResult<'_> {
-    /// Returns the status, unless the error says more. The error of a redirect names its target.
+    /// Returns the status, unless the error says more. For a redirect it does, because it names the
+    /// redirect's target.
     fn plain_status(&self) -> Option<i32> {
         match self.status {
             Some(300..400) if self.error.is_some() => None,
@@ -312,7 +315,7 @@ impl fmt::Display for RequestResult<'_> {
         }
 
         if self.error_kind == Some(ErrorKind::ConnectionRefused) {
-            // The message only adds the address and the number of the error.
+            // The error's own message would only add the address and the system's error number.
             return f.write_str("connection refused");
         }
         if let Some(error) = self.error {

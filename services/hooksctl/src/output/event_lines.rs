@@ -16,9 +16,11 @@ use std::borrow::Cow;
 
 /// The room for an event's number, after the name of its source.
 const NUMBER_WIDTH: usize = "/999999".len();
-/// Narrower terminals show no sizes. In wider ones, what is aligned to the right ends here.
+/// Narrower terminals show no body sizes. In wider terminals, right-aligned text ends at this
+/// column.
 const FULL_WIDTH: usize = 100;
-/// With less room than this in its own column, a text continues below the event.
+/// If a text's column is narrower than this, the text's further lines start below the event
+/// instead.
 const MIN_TEXT_WIDTH: usize = 24;
 /// How many lines an error gets, unless its headline alone needs more.
 const MAX_ERROR_LINES: usize = 4;
@@ -40,7 +42,7 @@ impl EventLines {
         Self::new(Paint::stdout(), is_unicode(), stdout_width)
     }
 
-    /// Creates a formatter for an output with these abilities.
+    /// Creates a formatter for an output with these colours, symbols and width.
     pub fn new(paint: Paint, unicode: bool, width: fn() -> usize) -> Self {
         Self {
             paint,
@@ -56,10 +58,11 @@ impl EventLines {
         self.event_width = self.event_width.max(source.len() + NUMBER_WIDTH);
     }
 
-    /// The columns that every line begins with. They grow if they must.
+    /// Formats the time and the event, with which every line begins. Widens their columns if
+    /// needed.
     pub fn start(&mut self, time: &str, event: &str) -> String {
         let source = event.split('/').next().unwrap_or_default();
-        // The relay has few events of its own, which must not push all other lines aside.
+        // `hooks.system` has few events, so reserve no room for long numbers after its long name.
         if source != SYSTEM_SOURCE {
             self.fit_source(source);
         }
@@ -73,7 +76,8 @@ impl EventLines {
         self.paint.paint(Colour::Faint, &columns) + GAP
     }
 
-    /// A whole line. All results of a stream must have one width, and a long text wraps.
+    /// Formats a whole line, wrapping a long `text`. `result` must have the same width in every
+    /// line.
     pub fn line(
         &mut self,
         time: &str,
@@ -155,7 +159,7 @@ impl EventLines {
     /// The caller chooses `paint`, because a command may go to standard error.
     pub fn command(&self, paint: Paint, command: &str) -> String {
         let room = (self.width)().saturating_sub(measure_text_width(command));
-        // Without any indentation, it would be wrapped like prose.
+        // Keep some indentation, because `note` wraps unindented lines like prose.
         let indent = room.clamp(GAP.len(), self.indent().len());
         " ".repeat(indent) + &paint.paint(Colour::Strong, command)
     }

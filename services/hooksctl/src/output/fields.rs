@@ -55,7 +55,7 @@ pub fn warn_about(name: &str, warnings: &[String]) {
     }
 }
 
-/// Warns that readers of these sources get their credentials.
+/// Warns that these sources have credentials in their bodies, which anyone who reads them sees.
 pub fn warn_of_credential_in_body(sources: &[String]) {
     if let Some(warning) = hooks_inspector_api::accounts::credential_in_body_warning(sources) {
         note(&format!("warning: {}", printable(&warning)));

@@ -1,7 +1,8 @@
-//! Commands that hooksctl suggests, spelled as this user must type them.
+//! A *hint* is a command that hooksctl suggests, written exactly as this user must type it, for
+//! example with `--profile`, or with `docker compose run` before it.
 //!
-//! A command is spelled when it is created. Printed text is never rewritten, because it can
-//! contain the words of users and receivers.
+//! A hint gets this form when it is created. Rewriting the printed text instead could also change
+//! text that comes from users and receivers.
 
 use super::profile::DEV;
 use super::{printable, profile, quoted, role};
@@ -30,7 +31,8 @@ pub enum DevLauncher {
 }
 
 impl DevLauncher {
-    /// Spells all later hints for this user, who may not have hooksctl on the PATH yet.
+    /// Makes all later hints start the program as this user did, who may not have hooksctl on the
+    /// PATH yet.
     pub fn use_in_hints(self) {
         DEV_LAUNCHER.get_or_init(|| self);
     }
@@ -40,7 +42,8 @@ fn is_cargo_dev() -> bool {
     DEV_LAUNCHER.get() == Some(&DevLauncher::Cargo)
 }
 
-/// What the user types in place of `hooksctl`, if a launcher such as the npm package's says so.
+/// What the user types instead of `hooksctl`, if a launcher has set `HOOKS_COMMAND`, as the npm
+/// package does.
 pub fn launcher_command() -> Option<String> {
     let command = std::env::var("HOOKS_COMMAND").ok()?;
     if command.is_empty() {
@@ -126,8 +129,8 @@ impl Hint {
 
     /// The current command, with options that select another relay.
     ///
-    /// It omits the profile, which rejects other addresses. It also omits the given options and
-    /// URLs, which can contain secrets.
+    /// It omits `--profile`, which can't be combined with other addresses. It also omits the user's
+    /// options and URLs, which can contain secrets.
     pub fn rerun_elsewhere(options: &str) -> Self {
         let mut words: Vec<String> = std::env::args()
             .skip(1)

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 pub enum Mark {
     Good,
     Bad,
-    /// It failed and is tried again.
+    /// The attempt has failed, and will be retried.
     Retry,
     Warning,
     /// Neither a success nor a problem.

@@ -41,7 +41,7 @@ use crate::error::{CommandError, Exit};
 use crate::platform::terminal;
 use std::io::Write;
 
-/// The columns between the longest purpose and its command, including the colon.
+/// The distance in characters between the longest label and its command, including the colon.
 const PURPOSE_GAP: usize = 5;
 
 /// Prints one line of data.
@@ -72,7 +72,8 @@ pub fn labelled(label: &str, text: &str) -> anyhow::Result<()> {
     line(&hanging(label, &displayable(text), width))
 }
 
-/// Formats a command after its purpose. If both do not fit into one line, the command gets its own.
+/// Formats a command after a label that says what it is for, as in `Retry it:   hooksctl …`. If
+/// both do not fit into one line, the command gets its own line.
 pub fn step(purpose: &str, command: &Hint) -> String {
     let command = Paint::stdout().paint(Colour::Strong, &command.to_string());
     let text = format!("{purpose}:   {command}");
@@ -87,8 +88,8 @@ pub fn step(purpose: &str, command: &Hint) -> String {
     }
 }
 
-/// Formats the commands that tell more about a result, one below the other after their purpose. If
-/// a line would be too long, they begin below the purpose.
+/// Formats commands that show more about a result, one per line, beside the label `purpose`. If a
+/// line would be too long, the commands begin below the label instead.
 pub fn see_also(paint: Paint, purpose: &str, commands: &[Hint]) -> String {
     let commands: Vec<String> = commands
         .iter()
@@ -115,7 +116,7 @@ pub fn raw(bytes: &[u8]) -> anyhow::Result<()> {
     out.flush().map_err(stdout_error)
 }
 
-/// Warns if the shell may change what [`raw`] prints. For output whose exact bytes matter.
+/// Warns if the shell may change what [`raw`] prints. Call it if the exact bytes matter.
 pub fn warn_of_redirection() {
     if let Some(warning) = terminal::redirection_warning() {
         note(&format!("warning: {warning}"));
@@ -127,7 +128,7 @@ pub fn warn_of_redirection() {
 pub fn note(text: &str) {
     let mut stderr = std::io::stderr();
     let mut text = displayable(text);
-    // The inspector's advice doesn't know how this user runs the program.
+    // Advice from the inspector always says `hooksctl`, but this user types another command.
     if let Some(command) = launcher_command() {
         text = text.replace("`hooksctl ", &format!("`{command} ")).into();
     }
@@ -144,7 +145,7 @@ pub fn done(text: &str) {
     note(&format!("{mark} {text}"));
 }
 
-/// Adds commands to a message, each on its own line after what it is for.
+/// Appends commands to a message, each on its own line after a label that says what it is for.
 pub fn with_commands(message: &str, commands: &[(&str, &Hint)]) -> String {
     let paint = Paint::stderr();
     let widest = commands
@@ -170,7 +171,7 @@ fn stdout_error(error: std::io::Error) -> anyhow::Error {
     match error.kind() {
         // The reader has closed standard output. That is not a failure.
         std::io::ErrorKind::BrokenPipe => CommandError::silent(Exit::Success).into(),
-        // Only a console of Windows rejects bytes.
+        // Only a Windows console returns this error, for bytes that are not UTF-8.
         std::io::ErrorKind::InvalidData => {
             anyhow::anyhow!("the output is not text; redirect it to a file")
         }

@@ -18,7 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The problems of each source and subscription, if the inspector has listed them.
 #[derive(Debug)]
 pub struct Health {
-    /// The key has a subscription's id, or the name of any other subject.
+    /// The key is the subject's kind and name, or for a subscription its id. `None` if the list of
+    /// problems could not be read.
     by_subject: Option<BTreeMap<(SubjectKind, String), Vec<Problem>>>,
 }
 
@@ -38,8 +39,9 @@ impl<T> WithProblems<'_, T> {
 }
 
 impl Health {
-    /// Groups the problems by subject. Prints a warning if there is no list, and for each error of
-    /// the relay itself, because those concern every row.
+    /// Groups the problems by subject. Prints a warning if the list could not be read. Also warns
+    /// of each error of the relay itself, because such an error concerns every source and
+    /// subscription.
     pub fn group_and_warn(list: Result<Vec<Problem>>) -> Self {
         let problems = match list {
             Ok(problems) => problems,
@@ -99,7 +101,7 @@ pub fn describe(problem: &Problem) -> String {
 }
 
 /// Makes a problem's text safe for a terminal, and removes the backticks with which the inspector
-/// marks code. One without a partner stays.
+/// marks code. An unmatched backtick stays.
 pub fn plain(text: &str) -> String {
     let pairs = text.matches('`').count() / 2;
     printable(text).replacen('`', "", 2 * pairs)
@@ -131,7 +133,8 @@ pub fn print_errors(problem: &Problem, indent: usize) -> Result<()> {
     Ok(())
 }
 
-/// Returns the commands for the deliveries with a problem's most frequent error, with their purposes.
+/// Returns the commands that list and retry the deliveries with a problem's most frequent error,
+/// each with its label.
 pub fn error_commands(problem: &Problem) -> Vec<(String, Hint)> {
     let Some(error) = problem.errors.first() else {
         return Vec::new();
@@ -146,7 +149,8 @@ pub fn error_commands(problem: &Problem) -> Vec<(String, Hint)> {
     let list = hooksctl!("deliveries list -s {name} --error {id}");
     let mut commands = vec![(format!("List {them}"), list)];
 
-    // After an outage, the whole backlog is retried.
+    // A failing receiver with a single error is an outage, after which the whole backlog is retried
+    // anyway.
     if problem.kind != ProblemKind::Failing || problem.errors.len() > 1 {
         let retry = hooksctl!("deliveries retry -s {name} --error {id}");
         commands.push((format!("Retry {them}"), retry.needs(Role::Operator)));
@@ -162,8 +166,8 @@ pub fn all_clear(problems: &[Problem]) -> &'static str {
     "Nothing needs attention."
 }
 
-/// Prints the problems of one subject. They often share a cause, so it leaves out the advice and the
-/// commands that it has already printed.
+/// Prints the problems of one subject. The problems often share a cause, so each piece of advice
+/// and each command is printed only once.
 #[derive(Debug, Default)]
 pub struct Adviser {
     printed: BTreeSet<String>,
@@ -222,7 +226,7 @@ impl Adviser {
     }
 }
 
-/// Returns the command that explains a subject's problems. The parts of the relay have none.
+/// Returns the command that explains a subject's problems. `None` if the subject is the relay.
 pub fn show_command(subject: &Subject) -> Option<Hint> {
     let name = quoted(&printable(&subject.name));
     match subject.kind {
@@ -232,7 +236,8 @@ pub fn show_command(subject: &Subject) -> Option<Hint> {
     }
 }
 
-/// Returns the command for a problem's next step. `subscription` is its subject, if it is one.
+/// Returns the command for a problem's next step. `subscription` is given if the problem is about a
+/// subscription.
 pub fn next_command(problem: &Problem, subscription: Option<&Subscription>) -> Option<Hint> {
     let name = quoted(&printable(&problem.subject.name));
 
@@ -255,7 +260,7 @@ pub fn next_command(problem: &Problem, subscription: Option<&Subscription>) -> O
         NextAction::SetSecret => {
             hooksctl!("sources set-secret {name} --secret-file -").needs(Role::Admin)
         }
-        // The newest request may be a stray.
+        // Name the request, because the newest rejected request may not be from the provider.
         NextAction::ExplainRejection if problem.kind == ProblemKind::Rejecting => {
             let id = problem.next_step.rejected_id?;
             hooksctl!("sources explain {name} {id}").needs(Role::Admin)

@@ -1,4 +1,5 @@
-//! Names the profile before a command changes something, and in the commands that it suggests.
+//! Tells the user which profile is in use before a command changes something, and adds that profile
+//! to suggested commands.
 
 use super::{note, printable};
 use std::sync::{Once, OnceLock};

@@ -1,7 +1,7 @@
 //! A status line after which the user can type.
 //!
-//! A spinner can't do that: it pads its line, so that the echo wraps, and its next tick erases what
-//! was typed.
+//! indicatif's spinner doesn't allow that. It pads its line, so typed characters wrap to the next
+//! line, and its next tick erases them.
 
 use super::{displayable, terminal_width};
 use crate::platform::terminal::is_in_background;
@@ -11,7 +11,8 @@ use parking_lot::Mutex;
 /// Room for a space, a key and the cursor. A line that wraps could not be erased.
 const INPUT_COLUMNS: usize = 3;
 
-/// The last line of a terminal. A background job leaves that line to the shell.
+/// A status line in the terminal's last line. It is not drawn while hooksctl runs in the
+/// background, because the shell then uses that line.
 #[derive(Debug)]
 pub struct PromptLine {
     terminal: Term,

@@ -3,7 +3,7 @@
 use hooks_inspector_api::Role;
 use std::sync::OnceLock;
 
-/// The role in the inspector's first response. A process uses one token.
+/// The role in the inspector's first response. It can't change, because a process uses one token.
 static ROLE: OnceLock<Role> = OnceLock::new();
 
 /// Records the user's role. Only the first call has an effect.

@@ -1,4 +1,4 @@
-//! What the output goes to.
+//! Finds out whether the output goes to a terminal, and what that terminal can show.
 //!
 //! Unit tests assume pipes and a UTF-8 locale, wherever `cargo test` runs. The integration tests
 //! try terminals and other locales.

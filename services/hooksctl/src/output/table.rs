@@ -82,7 +82,7 @@ impl Column {
     }
 }
 
-/// Columns without borders. Cells may contain colours.
+/// The columns of a table with their current widths. Cells may contain colours.
 #[derive(Debug, Clone)]
 pub struct Columns {
     columns: Vec<Column>,
@@ -157,7 +157,8 @@ impl Columns {
 
     /// Narrows the URLs, and then the widest columns, until a line fits into `max_width`.
     ///
-    /// The last column is not padded, so the caller gives its width, and gets the new one back.
+    /// The last column is not padded, so its width is that of its longest cell. The caller passes
+    /// that width in `last_width`, and this returns the width to which the column must be cut.
     fn fit(&mut self, last_width: usize, max_width: usize) -> usize {
         let last = self.widths.len().saturating_sub(1);
         let gaps_width = last * GAP.len();
@@ -276,7 +277,7 @@ pub fn terminal_width(terminal: &Term) -> usize {
     usize::from(terminal.size().1)
 }
 
-/// Breaks prose between words, so that it fits into `width`.
+/// Wraps prose between words, so that it fits into `width`.
 ///
 /// Indented lines stay whole, so that commands can be copied. See also [`indented_prose`].
 pub fn fold(text: &str, width: usize) -> String {
@@ -286,14 +287,15 @@ pub fn fold(text: &str, width: usize) -> String {
         .join("\n")
 }
 
-/// Folds a text after `prefix`, and aligns its further lines with the first.
+/// Wraps a text after `prefix` with a hanging indent, so that all its lines start in one column.
 pub fn hanging(prefix: &str, text: &str, width: usize) -> String {
     let indent = measure_text_width(prefix);
     let text = fold(text, width.saturating_sub(indent)).replace('\n', &format!("\n{:indent$}", ""));
     format!("{prefix}{text}")
 }
 
-/// Breaks a message whose indented lines are prose, such as a list of errors, for standard error.
+/// Wraps the indented lines of a message for standard error, which [`fold`] would leave whole. Use
+/// it if those lines are prose, such as a list of errors, rather than commands.
 pub fn indented_prose(text: &str) -> String {
     let terminal = Term::stderr();
     if !terminal.is_term() {

@@ -20,7 +20,7 @@ pub const HAS_DEV: bool = cfg!(unix);
 pub enum Access {
     /// Only the current user.
     Private,
-    /// Whoever the umask allows, or on Windows the parent folder.
+    /// Whoever the umask allows. On Windows, whoever the parent folder allows.
     Default,
 }
 

@@ -17,15 +17,15 @@ use hooks_push_api::DueReason;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// For how many subscriptions a command is suggested, so that the results stay on the screen.
+/// The most subscriptions to print advice for. More would push the results off the screen.
 const MAX_ADVISED: usize = 5;
 
-/// What has become of queued deliveries.
+/// The results of the deliveries that a retry or a replay has queued.
 #[derive(Default)]
 pub struct Results {
     /// How many deliveries were queued.
     queued: i64,
-    /// How many of them are in `batches`.
+    /// How many of the queued deliveries have their results in `batches`.
     checked: i64,
     /// The latest known results of each batch.
     batches: Vec<BatchResults>,
@@ -34,15 +34,15 @@ pub struct Results {
 }
 
 impl Results {
-    /// Counts deliveries that were queued. Their results are unknown until [`Self::follow`].
+    /// Counts newly queued deliveries. [`Self::wait_for_attempts`] fetches their results later.
     pub fn add_queued(&mut self, count: i64) {
         self.queued += count;
     }
 
-    /// Waits for the first attempts of some batches. Returns whether one of them mostly fails, after
-    /// which it no longer waits for that subscription.
+    /// Waits for the first attempts of these batches, and returns whether most deliveries of any
+    /// batch have failed. After such a batch, it doesn't wait for that subscription's other ones.
     ///
-    /// If this ends early, the results are those that were last read.
+    /// If the wait fails or is interrupted, `self` keeps the results that were last read.
     pub async fn follow(
         &mut self,
         inspector: &Inspector,
@@ -96,8 +96,8 @@ impl Results {
         line(&object.to_string())
     }
 
-    /// Prints the counts after `subject`, and what to do about those that have not arrived. Only a
-    /// command that `is_complete`, and whose first attempts have all succeeded, gets a check mark.
+    /// Prints `subject` with the counts, then advice about deliveries that have not arrived. The
+    /// line gets a check mark only if the command `is_complete` and all first attempts succeeded.
     pub async fn print(&self, inspector: &Inspector, subject: &str, is_complete: bool) {
         let counts = self.counts();
         let text = match self.queued - self.checked {
@@ -180,8 +180,8 @@ async fn advise(inspector: &Inspector, results: &BatchResults, failed: Option<&R
     }
 }
 
-/// Such as `demo/7 → shop: 503 Service Unavailable`, if a delivery of the batch is among the newest
-/// in that state.
+/// Describes one failed delivery of the batch, such as `demo/7 → shop: 503 Service Unavailable`.
+/// Only the subscription's newest deliveries in `state` are searched, so there may be no example.
 async fn example_of_failure(
     inspector: &Inspector,
     batch: &ReplayedEvents,
@@ -199,7 +199,7 @@ async fn example_of_failure(
     newest
         .iter()
         .filter(|delivery| batch.events.contains(&delivery.sequence))
-        // These have not been tried yet, so their error is an older one.
+        // Skip deliveries that still await their first attempt, because their error is an old one.
         .filter(|delivery| state == StateFilter::Failed || delivery.due_reason != DueReason::Replay)
         .find_map(|delivery| {
             Some(format!(

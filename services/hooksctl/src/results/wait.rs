@@ -12,15 +12,16 @@ const MAX_PAUSE: Duration = Duration::from_secs(1);
 /// When a wait is first reported, and how often after that.
 const FIRST_NOTICE: Duration = Duration::from_secs(10);
 const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
-/// How long a subscription may send nothing. Probes find a repaired receiver within ten minutes.
+/// How long to wait without progress before failing. This is longer than the ten minutes that
+/// probes can take to notice that a receiver is back.
 const STALL_LIMIT: Duration = Duration::from_secs(15 * 60);
 
-/// The wait until a busy subscription has tried a batch, or has room for the next.
+/// Paces the polling while a subscription attempts a batch, or until it has room for the next one.
 pub struct Wait {
     began_at: Instant,
     /// How long after `began_at` the wait is reported next.
     next_notice: Duration,
-    /// When `pending` last fell.
+    /// When `pending` last decreased.
     progressed_at: Instant,
     /// The subscription's backlog in the previous response.
     pending: i64,
@@ -37,7 +38,8 @@ impl Wait {
         }
     }
 
-    /// Sleeps until the next request. Explains a long wait, and fails if nothing is being sent.
+    /// Sleeps until it is time to poll again. Tells the user the reason for a long wait, and fails
+    /// after [`STALL_LIMIT`] without progress.
     pub async fn pause(&mut self, screen: &Screen, busy: &BusySubscription) -> Result<()> {
         if busy.pending() < self.pending {
             self.progressed_at = Instant::now();

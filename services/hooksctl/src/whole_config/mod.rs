@@ -44,7 +44,7 @@ impl WholeConfig {
     }
 }
 
-/// The top-level keys that every service applies while it runs.
+/// The top-level keys whose changes every service applies without a restart.
 const APPLIED_IN_PLACE: [&str; 6] = [
     "sources",
     "managed_sources",

@@ -17,11 +17,12 @@ const FOCUS_ORDER = [
 
 const dialog = create("dialog", {});
 const request = new LatestRequest();
-/** @type {HTMLElement | undefined} What has opened the dialog. */
+/** @type {HTMLElement | undefined} The control that opened the dialog. */
 let opener;
 
 /**
- * Renames the ids that the page behind the dialog uses too, so that labels keep their fields.
+ * Renames those ids in the form that the page behind the dialog uses too, so that labels still
+ * refer to the right fields.
  * @param {HTMLElement} form
  */
 function makeIdsUnique(form) {
@@ -56,7 +57,7 @@ function show(form) {
 
 /**
  * @param {string} url
- * @param {HTMLElement} control The link or button that asks.
+ * @param {HTMLElement} control The link or button that opens the confirmation.
  */
 async function ask(url, control) {
   const follow = () => window.location.assign(url);
@@ -76,7 +77,8 @@ async function ask(url, control) {
     return;
   }
 
-  // A page that shows a secret only once must stay, so `forms.js` puts the response into it.
+  // A page that shows a secret only once must not be left, so `forms.js` inserts the response into
+  // that page instead.
   if (control.dataset.into) {
     for (const button of all(form, "button")) button.dataset.into = control.dataset.into;
     form.addEventListener("submit", close);
@@ -94,7 +96,7 @@ function close() {
 }
 
 dialog.addEventListener("close", () => {
-  // This event comes late, so the next question may be open already.
+  // This event is asynchronous, so the dialog may already show the next confirmation.
   if (dialog.open) return;
 
   dialog.remove();
@@ -115,7 +117,7 @@ document.addEventListener("click", (event) => {
   else ask(link.href, link);
 });
 
-// A button asks about what is ticked in its form.
+// A submit button with `data-dialog` opens a confirmation for the rows that are ticked in its form.
 document.addEventListener("submit", (event) => {
   const button = closest(event.submitter, "[data-dialog]", HTMLButtonElement);
   if (!button) return;
@@ -136,7 +138,7 @@ document.addEventListener("submit", (event) => {
 
 document.addEventListener("keydown", (event) => {
   if (event.key === "Escape") request.withdraw();
-  // Holding Enter on the link must not answer the question too.
+  // Holding down Enter on the link must not also confirm the dialog that it opens.
   if (event.key === "Enter" && event.repeat && dialog.open) event.preventDefault();
 });
 

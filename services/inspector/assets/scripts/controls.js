@@ -1,4 +1,4 @@
-// Small additions to forms, menus and folds.
+// Small enhancements of forms, menus and `details` elements.
 import { all, closest, find, findPart, get, required } from "./dom.js";
 
 // A browser can focus an invalid field before it has read the rest of the page. It then can't scroll
@@ -13,7 +13,7 @@ document.addEventListener("click", (event) => {
   }
 });
 
-// A box that narrows the choices below it. Enter chooses the first match.
+// A search box that filters the choices below it. Enter chooses the first match.
 for (const box of all(document, "[data-narrows]", HTMLInputElement)) {
   const choices = required(box.parentElement);
   const radios = all(choices, "[type=radio]", HTMLInputElement);
@@ -27,7 +27,7 @@ for (const box of all(document, "[data-narrows]", HTMLInputElement)) {
     plain(`${labelOf(radio).textContent}/${radio.value}`).includes(plain(box.value));
 
   box.addEventListener("input", () => {
-    // The form sends the checked one, so it stays visible.
+    // The checked choice stays visible, because the form will send it.
     for (const radio of radios) labelOf(radio).hidden = !matches(radio) && !radio.checked;
     get(choices, "[role=status]").textContent = radios.some(matches)
       ? ""
@@ -42,7 +42,7 @@ for (const box of all(document, "[data-narrows]", HTMLInputElement)) {
   });
 }
 
-/** Older browsers do not open the fold of the guide that a link leads into. */
+/** Opens the `details` element in the guide that a link points into. Older browsers don't. */
 function unfold() {
   const target = findPart(window.location.hash.slice(1));
   const fold = closest(target, "article.document details:not([open])", HTMLDetailsElement);

@@ -15,7 +15,7 @@ async function writeClipboard(text) {
     return true;
   } catch {
     /**
-     * Without TLS, browsers offer only the older way.
+     * Without TLS, there is no `navigator.clipboard`, so fall back to `execCommand`.
      * @param {ClipboardEvent} event
      */
     const write = (event) => {
@@ -64,7 +64,8 @@ function download(address) {
   });
 }
 
-// A button with `data-copy` copies the text of that element, or the file to which it links.
+// `data-copy` holds the id of the element whose text the button copies. If that element is a link,
+// the button copies the linked file instead.
 document.addEventListener("click", async (event) => {
   const button = closest(event.target, "button[data-copy]");
   if (!button) return;

@@ -1,4 +1,5 @@
-// Keeps the counts and the histogram of the workspace current, and the rows of Failures and Waiting.
+// Refreshes the counts and the histogram above the list of events. In the tabs Failures and
+// Waiting, which have no live stream, it also refreshes the rows.
 import { all, find, findPart, part } from "./dom.js";
 import { clearFailure, showFailure } from "./failure-note.js";
 import { markOpenRow, replace, rowLinks } from "./list.js";
@@ -8,14 +9,15 @@ import { onReplaced } from "./parts.js";
 import { updateResult } from "./rows.js";
 
 const COUNTS_EVERY_MS = 15_000;
-// While results are missing, as after a retry, the list is loaded this often for its first minute.
+// While the page waits for results, as after a retry, it refreshes this often during its first
+// minute.
 const RESULTS_EVERY_MS = 1000;
 const RESULTS_FOR_MS = 60_000;
 
 const openedAt = Date.now();
 let openRequests = 0;
 
-// The address of the list alone, with its page.
+// The address of the current page of the list, without the open event.
 const listAddress = () =>
   new URL(find(document, "#event .close", HTMLAnchorElement)?.href ?? window.location.href);
 
@@ -24,7 +26,7 @@ const hasFocus = (id) => findPart(id)?.contains(document.activeElement);
 
 // Rows must not move under somebody who works with them.
 function isListInUse() {
-  // A click leaves the focus in the list too, but only the keyboard needs it there.
+  // A click also leaves the focus in the list, but only keyboard users would miss it.
   if (part("list").querySelector(":focus-visible")) return true;
   if (rowLinks().length === 0) return false;
 
@@ -35,7 +37,7 @@ function isListInUse() {
 }
 
 /**
- * Which deliveries a page lists, and how many it counts.
+ * The ids of a page's deliveries and their total, as a string by which to compare two pages.
  * @param {Document} page
  */
 function contentsOf(page) {
@@ -59,7 +61,7 @@ async function refreshCounts() {
   const list = part("list");
   const url = listAddress();
   url.searchParams.set("counts", "1");
-  // The outcome of a retry stays while events are opened, although their addresses lack it.
+  // Keep showing the outcome of a retry while the user opens events, whose URLs lack `retried`.
   const retried = findPart("summary")?.dataset.retried;
   if (retried) url.searchParams.set("retried", retried);
 
@@ -93,7 +95,7 @@ async function refreshCounts() {
   if (findPart("deliveries")) updateInPlace(page);
 }
 
-// The counts of a search take a search of their own, so they are loaded once, after the list.
+// Counting the results of a search takes a second search, so the counts are loaded after the list.
 function loadDeferredCounts() {
   if (findPart("summary")?.hasAttribute("data-deferred") && !findPart("search-on")) refreshCounts();
 }

@@ -71,7 +71,7 @@ export function closest(target, selector, type) {
 }
 
 /**
- * The element with this id, if the page has one.
+ * The element with this id, if the page has one. The scripts call such an element a *part*.
  * @param {string} id
  */
 export const findPart = (id) => document.getElementById(id);
@@ -105,6 +105,6 @@ export const revealed = (text) =>
 
 /**
  * The address of a path of the console, which may lie below the path of `public_url`.
- * @param {string} path Without a slash at its beginning.
+ * @param {string} path Without a leading slash.
  */
 export const consoleUrl = (path) => new URL(path, get(document, "a.brand", HTMLAnchorElement).href);

@@ -1,5 +1,5 @@
-// The note at the bottom of the window, for failures that have no place of their own on the page.
-// An outage makes several things fail at once, so it shows only the failure that began last.
+// The note at the bottom of the window, for failures that the page can't show anywhere else. An
+// outage makes several things fail at once, so the note shows only the failure that began last.
 import { create, part } from "./dom.js";
 
 /** @typedef {"page" | "event" | "list" | "counts" | "forward-results" | "findings" | "completions" | "copy"} Topic */
@@ -33,7 +33,8 @@ function render() {
  * @param {string} text
  */
 export function showFailure(topic, text) {
-  // A single failure that this one covers must not reappear after the outage.
+  // A new failure hides the earlier ones. Forget the failures of requests that don't repeat,
+  // because nothing would clear them, and they would reappear after the outage.
   if (!failures.has(topic)) {
     for (const other of failures.keys()) if (!REPEATED.includes(other)) failures.delete(other);
   }
@@ -43,7 +44,7 @@ export function showFailure(topic, text) {
 }
 
 /**
- * Takes back a failure that is over, or that no longer matters.
+ * Removes a failure that is over, or that no longer matters.
  * @param {Topic} topic
  */
 export function clearFailure(topic) {

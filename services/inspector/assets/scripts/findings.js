@@ -1,14 +1,15 @@
-// Loads what the failing events of a subscription have in common, after the page. Puts each finding
-// at its group or its cause, and marks its field in the open payload.
+// Loads findings after the page has loaded. A finding says what the failing events of a
+// subscription have in common. Each is shown beside its group of failures or its cause, and its
+// field is marked in the open payload.
 import { all, closest, find, findPart, required } from "./dom.js";
 import { clearFailure, showFailure } from "./failure-note.js";
 import { onRefreshed } from "./fresh.js";
 import { loadPage } from "./load.js";
 import { onReplaced } from "./parts.js";
 
-// The inspector keeps its findings for as long.
+// The inspector caches findings for the same time.
 const RELOAD_MS = 60_000;
-// After a failure, the first refresh of the page that is this much later tries again.
+// After a failure, wait this long, then try again with the next refresh of the page.
 const RETRY_MS = 10_000;
 
 /** @type {HTMLElement[]} */
@@ -24,7 +25,8 @@ function isSearchedFor({ dataset }) {
 }
 
 /**
- * The slot of the finding's group if the page has one, or else that of its cause.
+ * The element in which to show a finding: the slot for its group of failures if the page has one,
+ * or else the slot for its cause.
  * @param {HTMLElement} finding
  * @param {HTMLElement[]} slots
  */
@@ -43,7 +45,7 @@ function placeAtCauses(page) {
   const slots = all(page, "[data-finding-of]");
   for (const slot of slots.filter(({ hidden }) => !hidden)) {
     let shown = findings.filter((finding) => slotOf(finding, slots) === slot);
-    // Above the events of one finding, the others would mislead.
+    // While the list shows the events of one finding, the other findings would be misleading.
     if (shown.some(isSearchedFor)) shown = shown.filter(isSearchedFor);
 
     const isCurrent =
@@ -53,9 +55,9 @@ function placeAtCauses(page) {
   }
 }
 
-/** An event can have two bugs, so the finding that was searched for comes first. */
+/** An event can match two findings, so prefer the finding that the user has searched for. */
 function findingOfOpenEvent() {
-  // The path can begin with that of `public_url`.
+  // Count from the end, because the path can have a prefix from `public_url`.
   const [source, sequence] = window.location.pathname.split("/").slice(-2);
   const ofSource = findings.filter(({ dataset }) => dataset.source === source);
   const listing = ofSource.find(({ dataset }) => dataset.sequences?.split(" ").includes(sequence));
@@ -72,7 +74,7 @@ function linesOf({ dataset: { field, lineSearch } }) {
   if (lineSearch) return ofField.filter((line) => line.dataset.search === lineSearch);
 
   /**
-   * The elements of a list have the path of the list.
+   * Whether a line is an element of an array. Elements have the same path as their array.
    * @param {HTMLElement} line
    */
   const isElement = (line) => {
@@ -137,12 +139,13 @@ async function load(address) {
 }
 
 /**
- * Completes this page, or the one from which its parts are about to be replaced.
+ * Adds the findings to a page: either the current page, or a newly loaded copy whose parts are
+ * about to replace those of the current page.
  * @param {Document} page
  */
 function update(page) {
   placeAtCauses(page);
-  // The address changes after the parts.
+  // Deferred, because the URL changes only after the parts have been replaced.
   window.setTimeout(showFindings);
 
   const link = page.getElementById("findings-from");

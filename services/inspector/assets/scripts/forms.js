@@ -18,7 +18,7 @@ function showFailureIn(id, { reason }) {
 }
 
 /**
- * Takes the elements with these ids from a page.
+ * Replaces the elements with these ids by their counterparts in a newly loaded page.
  * @param {string[]} ids
  * @param {Document} page
  */
@@ -85,7 +85,7 @@ function keepPreviewCurrent(button) {
       return;
     }
 
-    // Some fields depend on the source, such as its types.
+    // Some fields depend on the source, such as the list of its event types.
     const ids = ["preview"];
     if (wereFieldsStale) ids.push(...all(form, "[data-of-source]").map(({ id }) => id));
 
@@ -100,7 +100,8 @@ function keepPreviewCurrent(button) {
     updates = updates.then(updatePreview);
   }
 
-  // Enter gives a typed type its checkbox, instead of sending the form.
+  // In the field for other event types, Enter adds a checkbox for the entered type instead of
+  // sending the form.
   form.addEventListener("keydown", (event) => {
     if (event.key !== "Enter" || !closest(event.target, "#other-types")) return;
     event.preventDefault();
@@ -109,7 +110,7 @@ function keepPreviewCurrent(button) {
   });
 
   form.addEventListener("input", ({ target }) => {
-    // Another source has other types.
+    // Event types differ between sources, so choosing another source clears the selection.
     if (target === form.elements.namedItem("source")) {
       for (const box of all(form, "[name=type]:checked", HTMLInputElement)) box.checked = false;
       const allEvents = find(form, "[name=events][value=all]", HTMLInputElement);

@@ -1,12 +1,12 @@
-// Keeps the results of the reader's own `hooksctl forward` current in the rows that are in view.
-// The live stream can't do that, because it follows only new events, and any event can be sent again.
+// Keeps the results of the user's own `hooksctl forward` current in the rows that are in view. The
+// live stream can't do that, because it follows only new events, and any event can be sent again.
 import { all, consoleUrl, find, findPart } from "./dom.js";
 import { clearFailure, showFailure } from "./failure-note.js";
 import { loadPage } from "./load.js";
 import { updateResult } from "./rows.js";
 
 const RESULTS_EVERY_MS = 1000;
-// Most readers run no `forward`, so their pages only look now and then whether one has started.
+// Most users run no forwarder, so their pages check less often whether one has started.
 const IDLE_EVERY_MS = 5000;
 // The server's limit for one request.
 const MAX_EVENTS = 64;

@@ -1,4 +1,5 @@
-// Loads the parts with `data-fresh` again after that many seconds, unless somebody is using them.
+// Reloads each element with `data-fresh` periodically, unless somebody is using it. The attribute
+// gives the interval in seconds.
 import { all, find } from "./dom.js";
 import { clearFailure, showFailure } from "./failure-note.js";
 import { LatestRequest, loadPage } from "./load.js";
@@ -64,7 +65,7 @@ async function refresh() {
 
   for (const part of all(document, "[data-fresh]")) {
     const next = page.getElementById(part.id);
-    // The address now shows another page, as when the first steps are done.
+    // The URL now leads to a different page, for example because the setup steps are done.
     const isOtherPage = !next && "wholePage" in part.dataset;
     if (isOtherPage && !find(document, "dialog:modal")) window.location.reload();
     if (!next || inUse(part)) continue;

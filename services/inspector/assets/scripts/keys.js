@@ -19,7 +19,8 @@ const clickInEvent = (selector) => inEvent(selector)?.click();
 const openRow = () => find(document, ".row:has(> a[aria-current])");
 
 /**
- * Opens the adjacent row of the list, or else the neighbour that the server has found.
+ * Opens the adjacent row of the list. If there is none, follows the open event's link to the older
+ * or newer event.
  * @param {1 | -1} by
  */
 function openAdjacent(by) {
@@ -50,7 +51,7 @@ function tick() {
   row?.querySelector("input")?.click();
 }
 
-// An open menu closes first.
+// Closes the open menu, or else the open event.
 function close() {
   const menu = find(document, "details.menu[open]", HTMLDetailsElement);
   if (!menu) {
@@ -69,7 +70,10 @@ function openSubscription() {
   return query.get("recipient") || query.get("subscription");
 }
 
-/** Retries the delivery that is meant. If that one can't be retried, no other takes its place. */
+/**
+ * Retries the open event's delivery to the subscription for which the event was opened, or else its
+ * only failed delivery. If that delivery can't be retried, nothing else is retried instead.
+ */
 function retryOpenDelivery() {
   const result = inEvent("#result");
   if (!result) return;
@@ -81,7 +85,7 @@ function retryOpenDelivery() {
   } else if (all(result, ".failure").length === 1) {
     buttons[0]?.click();
   } else {
-    // Only the user knows which of several is meant, even if just one can be retried.
+    // With several failures, let the user choose, even if only one of them can be retried.
     buttons[0]?.focus();
   }
 }

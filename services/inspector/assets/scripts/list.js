@@ -1,4 +1,4 @@
-// The list of the workspace: which row is open, and how parts are replaced around it.
+// Helpers for the list of events, which mark the open row and replace parts of the page.
 import { all, find, findPart, get, part } from "./dom.js";
 import { announceReplaced } from "./parts.js";
 
@@ -29,7 +29,8 @@ export function markOpenRow(url) {
 }
 
 /**
- * Replaces a part of this page with that of another. A new event is added at the end.
+ * Replaces an element with its counterpart in a newly loaded page. If the current page lacks the
+ * element, as when the first event is opened, it is appended.
  * @param {string} id
  * @param {Document} page
  */

@@ -15,10 +15,10 @@ const TOP_TOLERANCE_PX = 80;
 const COUNT_DELAY_MS = 250;
 const MIN_RECONNECT_MS = 1000;
 const MAX_RECONNECT_MS = 60_000;
-// The server sends a heartbeat every 15 seconds, so two of them are missing by then.
+// The server sends a heartbeat every 15 seconds, so this much silence means two missed heartbeats.
 const MAX_SILENCE_MS = 35_000;
 
-// Only a list that can have news has this button.
+// Only a list that can get updates has this button.
 const button = findPart("live-state");
 
 const isPaused = () => button?.ariaPressed !== "true";
@@ -34,7 +34,7 @@ function showState(text, isOn) {
   button.toggleAttribute("data-on", isOn);
 }
 
-// Whether the last attempt to get news has failed. Pausing the list doesn't change that.
+// Whether the last attempt to get updates has failed. Pausing the list doesn't change that.
 let isDisconnected = false;
 // Whether that was because the session has ended, which reconnecting cannot repair.
 let isSignedOut = false;
@@ -74,7 +74,8 @@ class Follower {
   /** @param {HTMLElement} list */
   constructor(list) {
     this.list = list;
-    // The first stream starts where the page ends, and each later one after the last message.
+    // The first stream starts at the position where the page was rendered, and each later stream
+    // after the last message.
     this.after = required(list.dataset.liveAfter);
     this.wantsRows = "liveInserts" in list.dataset;
   }
@@ -131,7 +132,8 @@ class Follower {
   }
 
   /**
-   * Every message postpones this, because the browser doesn't notice a stream that falls silent.
+   * Schedules a reconnect. Every message postpones it, so it also catches a stream that has fallen
+   * silent, which the browser doesn't notice.
    * @param {number} milliseconds
    */
   reconnectIn(milliseconds) {
@@ -150,7 +152,7 @@ class Follower {
       this.open();
     }
 
-    // Once an event was only counted, a later row would leave a gap below it.
+    // Once an event has been counted instead of shown, inserting later rows would leave a gap.
     const hasGap = this.newCount > 0 || this.hasMissed;
     if (this.wantsRows && !hasGap && !this.isInUse()) {
       if (this.waitingRows.length === 0) window.requestAnimationFrame(() => this.insert());

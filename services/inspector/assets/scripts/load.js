@@ -1,5 +1,5 @@
-// Makes every request of the scripts, except for the live stream. Each has a time limit, and its
-// caller must say where the reader sees a failure.
+// All requests from scripts go through this module, except for the live stream. Each request has a
+// time limit, and its caller must provide `onFailure`, so that the user sees every failure.
 
 // Without a limit, browsers would wait minutes for an inspector that is silent.
 const READ_TIMEOUT_MS = 20_000;
@@ -15,10 +15,10 @@ const LONG_TIMEOUT_MS = 60_000;
 /**
  * @typedef {object} Options
  * @property {(failure: Failure) => void} onFailure Shows the failure.
- * @property {AbortSignal} [signal] Withdraws the request, which is not a failure.
+ * @property {AbortSignal} [signal] Cancels the request, which doesn't count as a failure.
  * @property {HTMLFormElement} [form] Is sent with POST.
  * @property {boolean} [hasEffect] The request changes something, even if its response is lost.
- * @property {boolean} [isBackground] Nobody has asked for it, so it doesn't extend the session.
+ * @property {boolean} [isBackground] Not a user's action, so it doesn't extend the session.
  * @property {Record<string, string>} [headers]
  * @property {number} [timeoutMs]
  */
@@ -36,7 +36,7 @@ function fail({ onFailure, hasEffect }, kind, reason) {
 }
 
 /**
- * Reports a response that is not the expected one, in the inspector's words if it has any.
+ * Reports an unexpected response, with the inspector's error message if there is one.
  * @param {Options} options
  * @param {Response} response
  * @param {string} [explanation]

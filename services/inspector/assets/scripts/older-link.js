@@ -1,8 +1,9 @@
-// Moves the link "Older" when a live list drops rows, so that the next page begins with them.
+// A live list drops rows at the bottom as new rows arrive. This module then updates the link
+// "Older", so that the next page begins with the dropped rows.
 import { get } from "./dom.js";
 
 /**
- * The place of an event in the list. It is read from what a row shows anyway, so that the stream
+ * The position of an event in the list. It is read from what a row shows anyway, so that the stream
  * need not send a cursor with every event.
  * @typedef {{ nanoseconds: bigint, source: string, sequence: bigint }} Position
  */

@@ -95,7 +95,8 @@ function setUp(palette) {
     choose(links.at((index + step) % links.length));
   });
 
-  // Enter may come before the results of a pasted id. Without any, the page says what is wrong.
+  // The user may press Enter before the results for a pasted id have loaded, so wait for them. If
+  // there are no results, submit the form, because the resulting page says what is wrong.
   form.addEventListener("submit", async (event) => {
     event.preventDefault();
     if (shownText !== box.value && !(await load())) return;
@@ -105,7 +106,7 @@ function setUp(palette) {
     else form.submit();
   });
 
-  // A link into the open page of the guide loads nothing.
+  // A link within the open page of the guide loads no new page, so close the palette explicitly.
   list.addEventListener("click", ({ target }) => {
     if (closest(target, "a")) palette.hidePopover();
   });

@@ -1,4 +1,6 @@
-// Prepares the server's HTML for a browser with scripts, and tells other modules about new parts.
+// Prepares the server's HTML for a browser with scripts, and tells other modules about new parts. A
+// part is an element with an id, which scripts can replace with its counterpart in a newly loaded
+// page.
 import { all } from "./dom.js";
 import { preparePlots } from "./plots.js";
 import { prepareTimes } from "./times.js";
@@ -12,7 +14,7 @@ const listeners = [];
  */
 export function prepare(root) {
   for (const control of all(root, "[data-copy], [data-script]")) control.hidden = false;
-  // A page that a script has parsed has real elements in these.
+  // `DOMParser` turns the content of `noscript` into real elements, so remove it.
   for (const fallback of all(root, "noscript")) fallback.remove();
   prepareTimes(root);
   preparePlots(root);

@@ -28,7 +28,7 @@ function findMatches(text) {
 }
 
 /**
- * Turns matches into ranges of the page. One can span several elements.
+ * Turns matches into ranges of the page. A match can span several elements.
  * @param {Match[]} found
  */
 function toRanges(found) {
@@ -60,7 +60,7 @@ function toRanges(found) {
 }
 
 /**
- * Older browsers can't highlight ranges. They still go to the line.
+ * Older browsers can't highlight ranges. They still scroll to the match.
  * @param {string} name
  * @param {Range[]} ranges
  */

@@ -1,5 +1,5 @@
-// The tools of a payload: a current line that the arrow keys move and fold, and buttons for its
-// path and its value.
+// Navigation in a JSON payload. The arrow keys move the current line, and fold or unfold it.
+// Buttons beside that line, its *tools*, copy its path or its value.
 import { copy } from "./copy.js";
 import { all, closest, find, findPart, get, part, required, revealed } from "./dom.js";
 import { onReplaced } from "./parts.js";
@@ -14,7 +14,8 @@ export const currentLine = () => find(document, ".json .current");
 const isFold = (line) => line.matches("summary");
 
 /**
- * The element that has a line and all within it.
+ * A line's block: the `details` element with everything nested in it if the line can be folded, and
+ * otherwise the line itself.
  * @param {HTMLElement} line
  */
 const blockOf = (line) => (isFold(line) ? required(line.parentElement) : line);
@@ -115,7 +116,8 @@ function makeCurrent(line) {
 }
 
 /**
- * Unfolds all that hides a line, and makes it the current one unless it only closes a block.
+ * Unfolds everything that hides a line, and makes it the current line unless it is a closing
+ * bracket.
  * @param {HTMLElement} line
  */
 export function revealLine(line) {
@@ -206,7 +208,7 @@ document.addEventListener("click", ({ target }) => {
   if (button?.id === "fold-all") foldAll(button);
 });
 
-// Folding many objects at once raises as many events.
+// Folding many objects at once raises an event for each, so position the tools only once per frame.
 let placing = 0;
 function placeToolsSoon() {
   window.cancelAnimationFrame(placing);

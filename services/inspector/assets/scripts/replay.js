@@ -1,4 +1,5 @@
-// Submits the form of a bulk replay once for each batch. Only a user starts it, never an address.
+// Submits the form of a bulk replay once for each batch. Only a user's action starts a replay.
+// Merely opening a URL never does.
 import { closest, find, get, required } from "./dom.js";
 import { loadPage } from "./load.js";
 
@@ -87,8 +88,8 @@ document.addEventListener("submit", async (event) => {
   button.textContent = "Continue";
 });
 
-// Only the response to the confirmation shows progress at an address that holds none. It takes the
-// address of that progress, so that a reload doesn't start the replay again.
+// If the page shows progress but its URL has no `progress`, it is the response to the confirmation.
+// Switch to the URL of that progress, so that a reload doesn't start the replay again.
 const batches = find(document, "#batches", HTMLFormElement);
 if (batches && !new URLSearchParams(location.search).has("progress")) {
   history.replaceState(null, "", batches.action);

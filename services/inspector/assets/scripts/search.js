@@ -84,7 +84,8 @@ function complete(box) {
     const response = await loadJson(url, {
       signal: request.next(),
       onFailure: ({ kind, reason }) => {
-        // What the inspector rejects has no completions, and the search itself will say why.
+        // A prefix that the inspector rejects has no completions. The search itself will show the
+        // error.
         if (kind === "rejected") return;
         showFailure("completions", `Completions could not be loaded. ${reason}`);
       },

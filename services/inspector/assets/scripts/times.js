@@ -74,7 +74,7 @@ function nameDay(heading) {
 }
 
 /**
- * Rewrites the times that the server has written in UTC, which stays in their titles.
+ * Converts the server's UTC times to the reader's time zone. The tooltips keep the UTC time.
  * @param {ParentNode} root
  */
 export function showLocalTimes(root) {

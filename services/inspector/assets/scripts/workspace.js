@@ -51,8 +51,9 @@ function close(url) {
  * @param {import("./load.js").Failure} failure
  */
 function explainUnopened(url, { kind, reason }) {
-  // A server that responds has a page for the problem, such as that for signing in. After Back or
-  // Forward, staying would show one event under the address of another.
+  // If the server has responded, load the whole page, which explains the problem or asks the user
+  // to sign in. Do the same after Back or Forward, because staying would show one event under the
+  // URL of another.
   if (kind !== "unreachable" || currentAddress() !== shownAddress) {
     window.location.assign(url);
     return;
@@ -89,7 +90,7 @@ async function open(url) {
 }
 
 /**
- * The next event opens with the tab and the view of this one.
+ * The URL of a row's event, with the tab and the payload view that are selected now.
  * @param {HTMLAnchorElement} link
  */
 function addressOfRow(link) {
@@ -103,7 +104,8 @@ function addressOfRow(link) {
 }
 
 /**
- * Gives the focus to the successor of a link that was replaced, or to an event that hides the list.
+ * Keeps the focus from being lost after an event has opened. If the clicked link was replaced, its
+ * replacement gets the focus. If the event now hides the list, the focus moves into the event.
  * @param {HTMLAnchorElement} link
  * @param {URL} url
  */

@@ -1,6 +1,6 @@
-//! Pairs a command line with an account. The command line shows a code. A user confirms the code in
-//! a browser and chooses the scopes. The token is created when the command line fetches it, so it
-//! is never stored in advance.
+//! Device pairing, by which `hooksctl login` gets a token for a user's account. The command line
+//! shows a code, which the user confirms in a browser, where they also choose the scopes. The token
+//! is created only when the command line fetches it, so its text never has to be stored.
 
 use super::store::pairings::{NewPairing, Pairing};
 use super::store::tokens::TokenRecord;
@@ -120,7 +120,8 @@ pub(crate) async fn poll(
     let db = state.connection().await?;
     let hash = Sha256::digest(device_code.as_bytes()).to_vec();
 
-    // An unauthenticated client at the same address must not use up the polls of a pairing.
+    // Polls are limited per pairing, so that another client at the same address can't use them up.
+    // Only unknown codes count against the address.
     let poller = match store::pairings::lock_by_device(&db, &hash).await? {
         Some(pairing) => pairing.id.to_string(),
         None => rate_limit::address_key(incoming.origin.address),
@@ -237,7 +238,8 @@ pub(crate) async fn approve(
     Ok(record(&db, &caller.actor(&incoming.origin), entry).await?)
 }
 
-/// Counts an attempt, and returns whether the user has entered their password or needs none.
+/// Whether the user has entered the correct password, or needs none because they use single
+/// sign-on. Each call counts against a rate limit.
 async fn confirm_identity(state: &State, user: &User, password: &str) -> Result<bool, Error> {
     let db = state.connection().await?;
     rate_limit::take(&db, rate_limit::DEVICE_APPROVE, &user.id.to_string()).await?;

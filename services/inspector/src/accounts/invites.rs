@@ -15,12 +15,12 @@ use serde_json::json;
 use uuid::Uuid;
 
 const DEFAULT_LIFETIME_SECONDS: i64 = 7 * 86_400;
-/// The lifetime of a link that connects single sign-on. It is short, because the link opens an
-/// existing account.
+/// The lifetime of a link that connects single sign-on. It is short, because the link gives access
+/// to an existing account.
 const CONNECT_LIFETIME_SECONDS: i64 = 86_400;
 const MAX_LIFETIME_SECONDS: i64 = invite::MAX_LIFETIME.as_secs() as i64;
 
-/// Creates an invite. Only the result contains its code.
+/// Creates an invite. Its code is returned only here, because the database stores just a hash.
 pub(crate) async fn create(
     context: &RequestContext,
     input: NewInvite,
@@ -28,8 +28,8 @@ pub(crate) async fn create(
     issue(context, input, None).await
 }
 
-/// Creates an invite that connects an existing account to whoever signs in with it. It replaces
-/// earlier ones.
+/// Creates a link that connects an existing account to single sign-on. Whoever follows it and signs
+/// in at the provider gets the account. Earlier links for the account stop working.
 pub(crate) async fn create_connect_link(
     context: &RequestContext,
     id: Uuid,

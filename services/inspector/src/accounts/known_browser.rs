@@ -1,6 +1,7 @@
-//! Recognizes the browsers that have signed in to an account, so that unauthenticated clients
-//! cannot use up their attempts (OWASP's "device cookie"). A browser has one cookie for each
-//! account. The cookie outlasts sessions, and grants no access.
+//! Recognises the browsers that have signed in to an account before (OWASP's "device cookie"). A
+//! known browser has its own rate limits, so an attacker can't lock the user out by using up the
+//! account's sign-in attempts. A browser has one cookie for each account. The cookie outlasts
+//! sessions, and grants no access.
 
 use super::random_text;
 use super::store::known_browsers;
@@ -14,8 +15,8 @@ use uuid::Uuid;
 
 /// How long a browser stays known. Browsers keep no cookie for longer.
 const LIFETIME: Duration = Duration::from_secs(400 * 86_400);
-/// How many browsers of a user are known. Each cookie allows more guesses, so whoever once knew the
-/// password must not be able to collect many.
+/// The most browsers that are remembered for a user. Each cookie allows more password guesses, so
+/// somebody who once knew the password must not be able to collect many.
 const MAX_PER_USER: i64 = 20;
 /// How many cookies of one request are looked up. Each costs a query, and few people have more
 /// accounts.

@@ -14,7 +14,7 @@ use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, Role};
 use uuid::Uuid;
 
-/// The links, if this request may use one.
+/// The sign-in links that `hooksctl dev` has issued. Fails if this request may not use them.
 fn links<'a>(state: &'a State, incoming: &Incoming) -> Result<&'a SignInLinks, Error> {
     let dev = state.dev.as_ref().ok_or(Error::NotFound("page"))?;
     password::expect_enabled(&state.config)?;
@@ -33,7 +33,7 @@ pub fn is_open(state: &State, incoming: &Incoming, code: &str) -> Result<bool, E
     Ok(links(state, incoming)?.is_open(code))
 }
 
-/// Uses the link and signs in as the first administrator. None if the link has ended.
+/// Uses the link and signs in as the first administrator. None if the link is no longer valid.
 pub(crate) async fn sign_in(
     state: &State,
     incoming: &Incoming,
@@ -44,8 +44,8 @@ pub(crate) async fn sign_in(
     let db = state.connection().await?;
 
     if !links.consume(code) {
-        // Only failures are limited, because unauthenticated clients that come through a tunnel
-        // have the developer's address.
+        // Only failures are rate-limited. Clients that come through a tunnel share the developer's
+        // address, so they could otherwise lock the developer out.
         rate_limit::take_for_address(&db, rate_limit::LOGIN_ADDRESS, &incoming.origin).await?;
         let entry = AuditEntry::new(AuditAction::SessionCreate, "sign-in link").rejected();
         record(&db, &Caller::default().actor(&incoming.origin), entry).await?;

@@ -71,7 +71,8 @@ async fn load_sources(state: &State) -> Result<(), Error> {
         state.live_sources.reload().await?;
     }
 
-    // An event can be masked, and so be shown, only once it is known where its credentials are.
+    // Events must be masked before they are shown, which requires knowing where each source has its
+    // credentials.
     if state.schemes.needs_locations() {
         let db = state.connection().await?;
         let locations = sources::store::sources::locations(&db).await?;
@@ -82,7 +83,8 @@ async fn load_sources(state: &State) -> Result<(), Error> {
 
 /// Whether the caller may still read exactly the same sources.
 ///
-/// Streams and downloads check this regularly, because they outlast the checks of their request.
+/// Streams and downloads call this regularly, because they keep running long after their request
+/// was authorised.
 pub(crate) async fn has_same_read_access(state: &State, caller: &Caller) -> Result<bool, Error> {
     let Some(current) = reload_caller(state, caller).await? else {
         return Ok(false);

@@ -1,5 +1,5 @@
-//! Password hashing with argon2id. Few hashes run at once, and never on the threads that serve
-//! requests.
+//! Password hashing with argon2id. At most two hashes are computed at once, and never on the
+//! threads that serve requests.
 
 use crate::config::InspectorConfig;
 use crate::http::error::Error;
@@ -19,11 +19,12 @@ const MAX_WAIT: Duration = Duration::from_secs(30);
 pub const NONE: &str = "!";
 const MIN_CHARS: usize = 12;
 const MAX_BYTES: usize = 256;
-/// A password may contain the first part of an email address if that is shorter than this.
+/// A password must not contain the part of the email address before the `@`, unless that part is
+/// shorter than this.
 const MIN_LOCAL_PART_BYTES: usize = 3;
 
-/// Whose password is checked. Each kind has its own queue, so that unauthenticated clients cannot
-/// delay users.
+/// Who asks for a hash. Each kind has its own queue, so that unauthenticated clients cannot delay
+/// users.
 #[derive(Debug, Clone, Copy)]
 pub enum Requester {
     /// Has proved nothing yet.
@@ -84,8 +85,8 @@ impl Hasher {
             .ok_or(Error::Internal)
     }
 
-    /// Whether the password matches the stored hash. If there is none, a dummy hash is checked, so
-    /// that response times do not reveal which accounts exist.
+    /// Whether the password matches the stored hash. Without a stored hash, a dummy hash is
+    /// checked, so that response times do not reveal which accounts exist.
     pub async fn verify(
         &self,
         requester: Requester,
@@ -111,12 +112,12 @@ impl Hasher {
             Requester::Unauthenticated => &self.unauthenticated,
             Requester::Known => &self.known,
         };
-        let turn = timeout(MAX_WAIT, queue.clone().acquire_owned())
+        let acquisition = timeout(MAX_WAIT, queue.clone().acquire_owned())
             .await
             .map_err(|_| Error::Unavailable)?;
-        let permit = turn.map_err(|_| Error::Internal)?;
+        let permit = acquisition.map_err(|_| Error::Internal)?;
 
-        // The thread owns the permit, because it goes on if the client hangs up.
+        // The thread owns the permit, because it keeps running if the client hangs up.
         tokio::task::spawn_blocking(move || {
             let _permit = permit;
             work()

@@ -8,7 +8,7 @@ use hooks_core::db::Connection;
 use sha2::{Digest, Sha256};
 use std::net::IpAddr;
 
-/// A bucket of `burst` attempts that regains one every `seconds`.
+/// A token bucket that holds up to `burst` attempts, and regains one attempt every `seconds`.
 #[derive(Debug, Clone, Copy)]
 pub struct Limit {
     pub name: &'static str,
@@ -23,15 +23,15 @@ pub const LOGIN_ADDRESS: Limit = Limit {
     seconds: 12,
 };
 
-/// Failed sign-ins to one account. A success returns its attempt.
+/// Failed sign-ins to one account. A successful sign-in gets its attempt refunded.
 pub const LOGIN_ACCOUNT: Limit = Limit {
     name: "login-account",
     burst: 8,
     seconds: 60,
 };
 
-/// Replaces [`LOGIN_ADDRESS`] for a browser that has signed in to the account before.
-/// Unauthenticated clients may share its address.
+/// Replaces [`LOGIN_ADDRESS`] for a browser that has signed in to the account before, because
+/// unauthenticated clients may share its address.
 pub const LOGIN_BROWSER: Limit = Limit {
     name: "login-browser",
     ..LOGIN_ADDRESS
@@ -43,7 +43,8 @@ pub const LOGIN_BROWSER_FAILURES: Limit = Limit {
     ..LOGIN_ACCOUNT
 };
 
-/// Starts of single sign-on from one known browser, or else from one address. Each stores a row.
+/// Starts of single sign-on from one known browser, or else from one address. They are limited
+/// because each start stores a row.
 pub const OIDC_START: Limit = Limit {
     name: "oidc-start",
     ..LOGIN_ADDRESS
@@ -78,22 +79,23 @@ pub const DEVICE_APPROVE: Limit = Limit {
     seconds: 6,
 };
 
-/// Audit rows for sign-ins beyond the limits above, for each address. Anyone can send as many as
-/// they like.
+/// Audit rows about rate-limited sign-ins from one address. Anyone can send any number of such
+/// requests, so not all are recorded.
 pub const LIMITED_LOGIN: Limit = Limit {
     name: "limited-login",
     burst: 1,
     seconds: 60,
 };
 
-/// Audit rows for returns from the sign-in provider that belong to no open sign-in, for each
+/// Audit rows about callbacks from the identity provider that match no pending sign-in, for each
 /// address.
 pub const UNKNOWN_CALLBACK: Limit = Limit {
     name: "unknown-callback",
     ..LIMITED_LOGIN
 };
 
-/// Audit rows per reason, for each known token or for each address.
+/// Audit rows about rejected tokens: for each token and reason, or for each address if the token is
+/// unknown.
 pub const REJECTED_TOKEN: Limit = Limit {
     name: "refused-token",
     burst: 1,
@@ -142,8 +144,8 @@ fn key(limit: Limit, subject: &str) -> String {
     format!("{}:{}", limit.name, hex::encode(&digest[..16]))
 }
 
-/// The key for an address. An IPv6 /64 network counts as one address, because one household has
-/// that many.
+/// The key for an address. An IPv6 /64 network counts as one address, because a single household
+/// gets a whole /64.
 pub fn address_key(address: Option<IpAddr>) -> String {
     match address {
         Some(IpAddr::V6(v6)) => {

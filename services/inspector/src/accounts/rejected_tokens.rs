@@ -1,7 +1,7 @@
-//! Records rejected bearer tokens in the audit log: at most once per minute for each token and
-//! reason, or for each address if the token is unknown. Unknown tokens also have a common limit.
-//! Anyone can send as many as they like, so the number of rows is bounded, and requests beyond the
-//! limit write nothing.
+//! Records rejected bearer tokens in the audit log. Anyone can send any number of bad tokens, so a
+//! rejection is recorded at most once per minute for each token and reason, or for each address if
+//! the token is unknown. Unknown tokens also share an overall limit. Requests beyond these limits
+//! write nothing.
 
 use super::rate_limit::{self, Limit, REJECTED_TOKEN, REJECTED_TOKENS};
 use crate::http::caller::{Caller, Origin};
@@ -43,8 +43,9 @@ pub(crate) async fn record_unknown(db: &Connection, origin: &Origin) -> Result<(
     record_rejection(db, &Caller::default(), origin, subject, "unknown").await
 }
 
-/// Uses one attempt of each limit if all have one left. A concurrent request may take the last one
-/// in between.
+/// Takes one attempt from each limit, and returns whether that succeeded. All limits are checked
+/// first, so that a request beyond a limit writes nothing. A concurrent request may still take the
+/// last attempt after that check.
 async fn take_all(db: &Connection, limits: &[(Limit, &str)]) -> Result<bool, Error> {
     for (limit, subject) in limits {
         if !rate_limit::has_one(db, *limit, subject).await? {

@@ -1,5 +1,5 @@
 //! Browser sessions. The cookie is `<id>.<secret>`, and the database stores a hash of the secret.
-//! Every sign-in creates a new session and ends the one whose cookie came along. This prevents
+//! Every sign-in creates a new session and ends the browser's previous session, which prevents
 //! session fixation.
 
 use super::password::{Requester, expect_enabled};
@@ -32,7 +32,7 @@ const SECRET_LENGTH: usize = 43;
 pub struct SignedIn {
     /// The `Set-Cookie` header of the session.
     pub session_cookie: String,
-    /// The `Set-Cookie` header that makes the browser known.
+    /// The `Set-Cookie` header that marks the browser as known (see `known_browser`).
     pub browser_cookie: String,
 }
 
@@ -71,12 +71,13 @@ pub(crate) async fn resume(
         return Ok(Identification::anonymous());
     };
 
-    // Only users keep their session alive, not their open pages.
+    // Background requests don't extend the session, or an open page would keep it alive forever.
     let mut renewed_cookie = None;
     if session.idle_seconds > PROLONG_EVERY_SECONDS && !incoming.is_background() {
         match store::sessions::prolong(&db, id, state.config.inspector.session_ttl).await {
             Ok(()) => renewed_cookie = Some(session_cookie(state, incoming, cookie)),
-            // The pages must also open while the database accepts no writes, because they say why.
+            // Pages must open even while the database accepts no writes, because they explain that
+            // problem.
             Err(error) => log::debug!("cannot extend a session: {error}"),
         }
     }
@@ -141,7 +142,7 @@ impl<'a> SignInLimits<'a> {
 
 /// Signs in with a password. Every attempt counts against the client's address. Failed attempts
 /// also count against the account, whether it exists or not. A browser that has signed in to the
-/// account before has both limits to itself.
+/// account before has its own two limits instead.
 pub(crate) async fn sign_in(
     state: &State,
     incoming: &Incoming,
@@ -225,7 +226,7 @@ fn loggable(account: &str) -> String {
     account.chars().filter(|c| !c.is_control()).collect()
 }
 
-/// Creates a session and ends the one whose cookie came along.
+/// Creates a session, and ends the browser's previous session if it has one.
 pub(crate) async fn begin(
     state: &State,
     db: &Connection,

@@ -105,7 +105,8 @@ pub(crate) async fn sign_up(
     .await
 }
 
-/// Creates the user of an invite that this transaction has claimed. None if the address is taken.
+/// Creates a user from an invite that this transaction has locked. None if the email address is
+/// taken.
 pub(super) async fn join(
     db: &Connection,
     incoming: &Incoming,

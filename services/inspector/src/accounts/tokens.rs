@@ -91,7 +91,7 @@ pub(crate) async fn create_own(
     create(context, &input, kind, Some(user.id)).await
 }
 
-/// Stores a token with its audit entry. The caller has checked the permissions.
+/// Stores a token with its audit entry. Permissions must already have been checked.
 async fn create(
     context: &RequestContext,
     input: &NewToken,
@@ -187,7 +187,7 @@ pub fn check_user_sources(sources: &[String]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Those of a user's sources that have their credential in the body. Empty for an administrator.
+/// [`credential_in_body`] for the sources of a user. Empty for an administrator.
 pub fn credential_in_body_for(
     context: &RequestContext,
     role: Role,
@@ -199,8 +199,8 @@ pub fn credential_in_body_for(
     credential_in_body(context, sources)
 }
 
-/// Those of the sources that have their credential in the body, so that every reader can send
-/// events to them.
+/// Selects the sources whose credential is part of the body. These deserve a warning, because
+/// anybody who can read their events can also send events to them.
 fn credential_in_body(context: &RequestContext, sources: &[String]) -> Vec<String> {
     let schemes = &context.state.schemes;
     sources

@@ -50,7 +50,7 @@ fn differs(before: &User, after: &User) -> bool {
 }
 
 /// Changes a user. The last active administrator cannot be demoted. After a demotion, also returns
-/// the tokens without an owner that the user created: they keep their rights.
+/// the ownerless tokens that the user created, because those tokens keep their rights.
 pub(crate) async fn update(
     context: &RequestContext,
     id: Uuid,
@@ -212,8 +212,8 @@ pub(crate) async fn change_own_password(
 
 /// Checks the caller's password before they change how they sign in, and returns their account.
 ///
-/// A user of single sign-on may not change that, because they could then keep their
-/// access after the provider has removed them.
+/// Fails for a user of single sign-on, who could otherwise set a password and keep their access
+/// after the provider has removed them.
 pub(crate) async fn confirm_password(
     context: &RequestContext,
     current_password: &str,
@@ -272,8 +272,8 @@ async fn store_password(
         store::invites::end_connect_links(&db, user.id).await?;
         let sessions = store::sessions::delete_by_user(&db, user.id, kept_session).await?;
 
-        // After a reset the user must sign in again, perhaps during an attack, so their browsers
-        // stay known.
+        // After a reset by an administrator, the user's browsers stay known. The user must sign in
+        // again, perhaps during an attack, and known browsers have their own rate limits.
         if kept_session.is_some() {
             known_browser::forget_others(&db, &context.incoming, user.id).await?;
         }

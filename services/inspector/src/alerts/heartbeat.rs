@@ -1,5 +1,8 @@
-//! Requests `inspector.heartbeat_url` after each evaluation, as long as webhooks are stored and an
-//! alert would arrive. A service such as Healthchecks notices when these requests stop.
+//! Requests `inspector.heartbeat_url` after each evaluation of the problems, as long as webhooks
+//! are stored and an alert would arrive. A service such as Healthchecks notices when the requests
+//! stop.
+//!
+//! Here, a *chat* is any subscription to `hooks.system`, which is how alerts reach people.
 
 use super::store::SignsOfLife;
 use crate::problems::Survey;
@@ -17,7 +20,7 @@ use url::Url;
 /// Much shorter than the 30 seconds between evaluations, so that requests never pile up.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Why no heartbeat has arrived. No variant may contain the URL, which is a secret.
+/// Why a heartbeat was not sent or has failed. No variant may contain the URL, which is a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 enum Silence {
     #[error("no ingest can store events")]
@@ -41,7 +44,7 @@ pub struct Heartbeat {
 }
 
 impl Heartbeat {
-    /// Starts a request, unless the relay is too broken for one. Never waits.
+    /// Sends a heartbeat in the background, unless the relay can't store webhooks or send alerts.
     ///
     /// `broken_chats` is the result of [`broken_chats`].
     pub fn beat(&self, url: &Secret, signs: &SignsOfLife, broken_chats: Option<&[SubscriptionId]>) {
@@ -71,7 +74,7 @@ impl Heartbeat {
     }
 }
 
-/// The subscriptions to alerts at which none would arrive. None if they could not be examined.
+/// The chats at which no alert would arrive. None if the chats could not be examined.
 pub fn broken_chats(survey: &Survey) -> Option<Vec<SubscriptionId>> {
     if survey
         .unreadable_sources

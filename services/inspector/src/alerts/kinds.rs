@@ -1,10 +1,11 @@
-//! What each kind of problem means, and when it alerts. The page "Troubleshooting" is made from it.
+//! What each kind of problem means, and when it alerts. The page "Troubleshooting" is generated
+//! from this table.
 
 use crate::problems::BRIEF_FAILURE;
 use hooks_inspector_api::problems::ProblemKind;
 use time::Duration;
 
-/// Longer than a restart or a deployment takes.
+/// How long most problems must last before they alert: longer than a restart or a deployment.
 pub const USUAL_DELAY: Duration = Duration::minutes(5);
 const SOON: Alerting = Alerting::After(USUAL_DELAY);
 /// For states that are normal while somebody works on the relay or on a receiver.
@@ -13,14 +14,16 @@ const LATER: Alerting = Alerting::After(Duration::HOUR);
 /// How an error or a warning is announced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Alerting {
-    /// With `problem.opened` after this delay, and with `problem.ended`.
+    /// `problem.opened` is sent after this delay, and `problem.ended` when the problem is over.
     After(Duration),
-    /// The same, but with one event for each subject even in a flood, because each has its own
-    /// cause and size. It is repeated when it gets worse, and not when its severity changes.
+    /// Like `After`, but the alerts of many subjects are never combined, because each has its own
+    /// cause and size. The alert is repeated when the problem gets worse, not when its severity
+    /// changes.
     Separately(Duration),
-    /// With this type, by the service that causes it. Only `problem.ended` is left to send.
+    /// The service that causes the problem sends an event of this type, so the inspector sends only
+    /// `problem.ended`.
     AnnouncedBy(&'static str),
-    /// With one `problem.opened` for each occurrence. It ends silently.
+    /// One `problem.opened` is sent for each occurrence, and nothing at its end.
     Once,
     Never,
 }
@@ -39,7 +42,7 @@ impl Alerting {
 #[derive(Debug)]
 pub struct Description {
     pub alerting: Alerting,
-    /// What it means, without a subject.
+    /// What the problem means, in words that name no particular source or subscription.
     pub sentence: &'static str,
     #[cfg_attr(not(test), expect(dead_code, reason = "only for the generated page"))]
     advice: &'static str,

@@ -1,6 +1,7 @@
-//! Turns changes into events of `hooks.system`.
+//! Turns changes of incidents into alerts, which are events of `hooks.system`.
 //!
-//! It never uses a problem's message or advice, which can quote events and receivers.
+//! An alert never includes a problem's message or advice, because those can quote events and
+//! receivers' responses, which not every reader of alerts may see.
 
 use super::kinds::{Alerting, describe};
 use super::step::{Change, Incident, Update};
@@ -13,16 +14,17 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use time::{Duration, OffsetDateTime};
 
-/// How many incidents a text names. More equal changes than these become one message.
+/// How many incidents an alert's text names. If more incidents of one kind change in the same way,
+/// that is a *flood*, and they share one alert.
 const MAX_NAMED: usize = 10;
-/// How many incidents such a message lists in its data. A script can make an alert of a kilobyte
-/// from each, and stay within its limit of 1 MiB.
+/// How many incidents the alert for a flood lists in its data. With this many, a script can write a
+/// kilobyte for each and still stay within its limit of 1 MiB.
 const MAX_LISTED: usize = 1000;
-/// How many events of one type an evaluation stores, while other system events wait for it. The
-/// next evaluation finds the rest.
+/// How many events an evaluation stores for one kind of problem and change. There is a limit
+/// because other system events wait meanwhile. The next evaluation stores the rest.
 const MAX_EVENTS_PER_TYPE: usize = 200;
 
-/// Changes that are stored together with their event, or not at all.
+/// Changes to incidents, and the event that announces them. Either both are stored, or neither.
 #[derive(Debug, Default, Serialize)]
 pub struct Report {
     pub event: Option<Event>,
@@ -40,7 +42,8 @@ pub struct Event {
     pub data: Value,
 }
 
-/// Says what an incident has left behind, such as deliveries that still fail, if that is known.
+/// Returns a sentence for the alert that ends an incident, which says what is left to do. For
+/// example, some deliveries may still fail.
 pub type Aftermath<'a> = &'a dyn Fn(&Incident) -> Option<String>;
 
 /// Groups the updates by the event that announces them.
@@ -94,7 +97,7 @@ fn event_type(alerting: Alerting, change: Change) -> Option<&'static str> {
     }
 }
 
-/// Makes the event for updates with the same change and kind.
+/// Builds one event for updates that all have the same change and the same kind of problem.
 fn event(
     event_type: &'static str,
     updates: &[Update<'_>],
@@ -130,7 +133,7 @@ fn event(
         subject.clone_from(&first.incident.subject);
         describe_subject(&mut data, first, &text);
     } else {
-        // Incidents that open together can end apart, so receivers need all of them.
+        // List every subject, because incidents that open together can end at different times.
         data["subjects"] = incidents()
             .map(|incident| json!({"subject": incident.name, "source": incident.source}))
             .collect();
@@ -146,7 +149,7 @@ fn event(
     })
 }
 
-/// Adds what an event about a single incident says about it.
+/// Adds the members that an event has only if it is about a single incident.
 fn describe_subject(data: &mut Value, update: &Update<'_>, text: &str) {
     data["subject"] = json!(update.incident.name);
     data["source"] = json!(update.incident.source);
@@ -185,7 +188,7 @@ fn text(update: &Update<'_>, aftermath: Aftermath<'_>) -> String {
     }
 }
 
-/// Names many incidents, and describes the first.
+/// The text for a flood. It names the subjects, and gives the first one's text as an `example`.
 fn flood_text(updates: &[Update<'_>], example: &str) -> String {
     let names = updates.iter().map(|update| update.incident.name.clone());
     format!("This concerns {}. For example: {example}", first_few(names))
@@ -201,7 +204,8 @@ fn first_few(names: impl ExactSizeIterator<Item = String>) -> String {
     format!("{named} and {others} more")
 }
 
-/// Names the open incidents, once the oldest alert and the last reminder are a day old.
+/// A daily reminder of the open incidents. None until the oldest has been open for a day, and
+/// within a day of the last reminder.
 pub fn reminder(
     incidents: &[Incident],
     reminded_at: Option<OffsetDateTime>,

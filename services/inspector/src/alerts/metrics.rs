@@ -1,4 +1,5 @@
-//! The result of the last evaluation. Every replica reports it, whichever has evaluated.
+//! Metrics about the last evaluation of the problems. Every replica of the inspector reports them,
+//! no matter which replica ran the evaluation.
 
 use super::store::{Counts, Status};
 use crate::problems::Assessment;

@@ -1,8 +1,9 @@
 //! Raises an alert for every problem that lasts, and another for its end (ADR 54).
 //!
-//! An evaluation applies the rules of `problems`. `step` compares the assessments with the stored
-//! incidents, `messages` makes events of the changes, and `store` writes both in one statement.
-//! `heartbeat` then tells an outside service that alerts can still arrive.
+//! Twice a minute, one replica of the inspector runs an *evaluation*, which applies the rules of
+//! `problems`. `step` compares the resulting assessments with the stored incidents, `messages`
+//! turns the changes into events, and `store` writes both in one statement. `heartbeat` then tells
+//! an outside service that alerts can still arrive.
 
 mod heartbeat;
 mod kinds;
@@ -32,7 +33,7 @@ use store::Turn;
 /// How often each replica reads the one row that says whether an evaluation is due.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Takes turns with the other replicas until shutdown.
+/// Runs evaluations until shutdown, taking turns with the other replicas.
 pub(crate) async fn run(state: State, metrics: Metrics) {
     let heartbeat = Heartbeat::default();
     let polling = async {
@@ -98,7 +99,7 @@ async fn evaluate(
     Ok(())
 }
 
-/// What the end of an incident has to mention.
+/// What is left to do after an incident, for the alert that announces its end.
 fn aftermath(state: &State, survey: &Survey, incident: &Incident) -> Option<String> {
     match incident.kind {
         _ if incident.is_ingest_outage() => Some(resend::after_outage(state)),
@@ -115,9 +116,11 @@ fn aftermath(state: &State, survey: &Survey, incident: &Incident) -> Option<Stri
     }
 }
 
-/// Leaves one alert for a cause that pages show in many places.
+/// Makes sure that one cause raises one alert, although pages show it for each subscription that it
+/// affects. Such causes are a paused source and a missing push-worker.
 fn merge_common_causes(assessments: &mut Vec<Assessment>) {
-    // Alerts about a chat would add to its trouble, and to that of other chats.
+    // Drop most problems of `hooks.system` and its subscriptions. Alerts about them would only add
+    // to the backlog of the subscription in trouble, and to that of the others.
     assessments.retain(|assessment| {
         assessment.problem.subject.source.as_deref() != Some(SYSTEM_SOURCE)
             || assessment.problem.kind == ProblemKind::AlertsUndelivered
@@ -140,7 +143,8 @@ fn merge_common_causes(assessments: &mut Vec<Assessment>) {
     }
 }
 
-/// Adds what the database does not know: which sources are gone, and which could not be read.
+/// Corrects the reasons with which incidents would end. An incident of a deleted source ends as
+/// `deleted`, and one whose source's subscriptions could not be read must not end at all.
 fn correct_reasons(incidents: &mut [Incident], sources: &[Source], unreadable: &[String]) {
     let existing: HashSet<&String> = sources
         .iter()

@@ -1,4 +1,5 @@
-//! Decides how incidents change. It reads neither a clock nor the database.
+//! Compares the current problems with the stored incidents, and decides which incidents open, are
+//! announced again or end. This is a pure function, which reads neither a clock nor the database.
 
 use super::kinds::{Alerting, USUAL_DELAY, describe};
 use crate::problems::relay::INGEST;
@@ -12,7 +13,8 @@ use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use time::{Duration, OffsetDateTime};
 
-/// How long a problem must be absent. One that returns sooner is the same incident.
+/// How long a problem must be absent before its incident ends. If the problem returns sooner, it
+/// continues the same incident.
 const CLOSING_DELAY: Duration = Duration::minutes(5);
 /// How many times larger an open incident must become to be announced again.
 const GROWTH_FACTOR: i64 = 10;
@@ -38,7 +40,8 @@ text_enum! {
     }
 }
 
-/// A problem that was announced, or that waits for its delay.
+/// A problem that is tracked over time. The incident *opens* with its first alert, after the
+/// problem has lasted for the delay of its kind.
 #[derive(Debug, Clone, PartialEq, Serialize, FromRow)]
 pub struct Incident {
     pub kind: ProblemKind,
@@ -47,20 +50,21 @@ pub struct Incident {
     pub subject_kind: SubjectKind,
     pub name: String,
     pub source: Option<String>,
-    /// Once it is open, the highest that was announced.
+    /// Once the incident is open, this is the highest severity that was announced.
     pub severity: Severity,
     pub since: Timestamp,
     pub opened_at: Option<Timestamp>,
     pub absent_since: Option<Timestamp>,
-    /// The delivery that has last shown the problem.
+    /// The delivery that was last the problem's example. Its state tells how the problem has ended.
     pub delivery_id: Option<DeliveryId>,
-    /// Why it has ended, if no rule finds it. None if it is not known to have ended.
+    /// The reason to give if the rules no longer find the problem. None if the problem may still
+    /// exist, which keeps the incident from ending.
     pub reason: Option<Reason>,
     /// When its problem has ended, if that is known more exactly than from `absent_since`.
     pub ended_at: Option<Timestamp>,
     /// When it was last announced. None until it opens.
     pub announced_at: Option<Timestamp>,
-    /// The size with which its growth is compared: the announced one, or a smaller one that lasted.
+    /// The size against which growth is measured: the announced size, or a smaller one that lasted.
     pub size: Option<i64>,
     pub grown_since: Option<Timestamp>,
     pub shrunk_since: Option<Timestamp>,
@@ -87,13 +91,13 @@ impl Incident {
 /// What happens to an incident.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
-    /// It is stored without an alert.
+    /// The incident is stored without an alert.
     Save,
-    /// It has lasted, or has become an error.
+    /// The problem has lasted for its delay, or an open incident has become an error.
     Open,
     Repeat(Repeat),
     Close(Reason),
-    /// It has ended before it was announced.
+    /// The problem has ended before it was announced, so the incident is removed without an alert.
     Forget,
 }
 
@@ -102,7 +106,7 @@ pub enum Change {
 pub struct Update<'a> {
     pub change: Change,
     pub incident: Incident,
-    /// What its alert describes, if it opens or is repeated.
+    /// The problem that the alert describes. Set if the incident opens or is announced again.
     pub assessment: Option<&'a Assessment>,
 }
 
@@ -176,9 +180,10 @@ pub fn step<'a>(
     for key @ (kind, subject) in keys {
         let previous = stored.get(&key).copied();
 
-        // The alert about a failing subscription also stands for its deliveries. It stays open
-        // while some of them fail, and grows with them. A delivery that was failing long before the
-        // outage must not withhold the news of its end, and neither must a small remainder.
+        // When an outage (`failing`) gives way to some deliveries that still fail (`retrying`), the
+        // outage's incident stays open and follows them, instead of a second one opening. But it
+        // does end if those deliveries were failing long before the outage or are only a small
+        // remainder, because people should hear that the outage is over.
         if kind == ProblemKind::Failing
             && present(kind, subject).is_none()
             && let Some(retrying) = present(ProblemKind::Retrying, subject)
@@ -197,7 +202,8 @@ pub fn step<'a>(
     updates
 }
 
-/// The assessments that need attention, one for each kind and subject.
+/// The errors and warnings, one for each kind and subject. If there are several, the most definite
+/// [`Presence`] wins, and then the highest severity.
 fn strongest(assessments: &[Assessment]) -> BTreeMap<Key<'_>, &Assessment> {
     let rank = |assessment: &Assessment| (assessment.presence, assessment.problem.severity);
 
@@ -215,6 +221,8 @@ fn strongest(assessments: &[Assessment]) -> BTreeMap<Key<'_>, &Assessment> {
     found
 }
 
+/// Handles a problem that the rules have found. `is_covered` means that another open incident
+/// already stands for it, so it must not be announced.
 fn when_found<'a>(
     assessment: &'a Assessment,
     previous: Option<&Incident>,
@@ -262,12 +270,13 @@ fn when_found<'a>(
     follow(assessment, incident, previous, now)
 }
 
+/// Whether the problem began at least [`USUAL_DELAY`] before the incident.
 fn began_before(assessment: &Assessment, incident: &Incident) -> bool {
     let since = assessment.problem.since;
     since.is_some_and(|since| incident.since.0 - since.0 >= USUAL_DELAY)
 }
 
-/// Whether the assessment concerns at most a tenth of the events that the incident did.
+/// Whether the assessment affects at most a tenth as many events as the incident did.
 fn is_small_remainder(assessment: &Assessment, incident: &Incident) -> bool {
     match (assessment.alert.size, incident.size) {
         (Some(remaining), Some(known_size)) => remaining * GROWTH_FACTOR <= known_size,
@@ -275,7 +284,7 @@ fn is_small_remainder(assessment: &Assessment, incident: &Incident) -> bool {
     }
 }
 
-/// Handles the incident of a failing subscription while only some of its deliveries fail.
+/// Keeps the incident of an outage going while only some of the subscription's deliveries fail.
 fn when_only_retrying<'a>(
     retrying: &'a Assessment,
     previous: &Incident,
@@ -297,8 +306,8 @@ fn is_new_outage(assessment: &Assessment, incident: &Incident, now: OffsetDateTi
     since > announced_at && now - since >= USUAL_DELAY
 }
 
-/// Announces an open incident again once it has been much larger, or has had another cause, for a
-/// while.
+/// Announces an open incident again if it has been much larger, or has had another cause, for
+/// [`USUAL_DELAY`]. Otherwise, the incident is only saved.
 fn follow<'a>(
     assessment: &'a Assessment,
     mut incident: Incident,
@@ -320,8 +329,8 @@ fn follow<'a>(
     Some(Update::announce(change, incident, assessment, now))
 }
 
-/// Follows an incident's size. One that has been much smaller for a while is compared with that
-/// size from then on.
+/// Tracks an incident's size, and returns whether it has stayed [`GROWTH_FACTOR`] times larger. If
+/// the incident has stayed at half its size or less, that becomes the size to compare with.
 fn has_grown(incident: &mut Incident, size: Option<i64>, now: OffsetDateTime) -> bool {
     let Some(size) = size else {
         return false;
@@ -338,21 +347,24 @@ fn has_grown(incident: &mut Incident, size: Option<i64>, now: OffsetDateTime) ->
     has_lasted(&mut incident.grown_since, is_larger, now)
 }
 
-/// Follows the cause of an outage, such as a refused connection that gives way to a handler's 500.
+/// Tracks the cause of an outage, and returns whether it has changed for long enough. For example,
+/// a refused connection may give way to a handler's 500.
 fn has_new_cause(incident: &mut Incident, assessment: &Assessment, now: OffsetDateTime) -> bool {
     let (ProblemKind::Failing, Some(cause)) = (incident.kind, assessment.alert.cause) else {
         return false;
     };
     let known_cause = *incident.cause.get_or_insert(cause);
 
-    // A receiver that is down shows that in many ways. One that accepts other events is not down.
+    // A receiver that is down fails in many ways, which all count as one cause. That doesn't apply
+    // if the problem is only `retrying`, because the receiver then accepts other events.
     let is_outage = assessment.problem.kind == ProblemKind::Failing;
     let is_still_down = is_outage && cause.means_down() && known_cause.means_down();
     let differs = cause != known_cause && !is_still_down;
     has_lasted(&mut incident.other_cause_since, differs, now)
 }
 
-/// Records in `since` from when a condition holds. Returns whether that is the usual delay ago.
+/// Records in `since` when a condition began to hold. Returns whether it has held for
+/// [`USUAL_DELAY`].
 fn has_lasted(since: &mut Option<Timestamp>, holds: bool, now: OffsetDateTime) -> bool {
     if !holds {
         *since = None;
@@ -389,6 +401,7 @@ fn first_sighting(assessment: &Assessment, now: OffsetDateTime) -> Incident {
     }
 }
 
+/// Handles an incident whose problem the rules no longer find. It ends after [`CLOSING_DELAY`].
 fn when_absent(incident: &Incident, now: OffsetDateTime) -> Option<Update<'static>> {
     let Some(reason) = incident.reason else {
         return keep(incident);
@@ -413,7 +426,7 @@ fn when_absent(incident: &Incident, now: OffsetDateTime) -> Option<Update<'stati
     }
 }
 
-/// Keeps an incident whose problem may still exist. That interrupts its absence.
+/// Keeps an incident whose problem may still exist, by stopping the countdown of [`CLOSING_DELAY`].
 fn keep(incident: &Incident) -> Option<Update<'static>> {
     let mut incident = incident.clone();
     incident.absent_since.take()?;

@@ -1,6 +1,7 @@
 //! The texts of alerts that need nothing but their subject's name.
 //!
-//! A rule writes its own text if it has numbers to report ([`crate::problems::draft::Draft::alert`]).
+//! A rule that has numbers to report writes its own text, with
+//! [`crate::problems::draft::Draft::alert`].
 
 use super::kinds::describe;
 use super::step::{Incident, Reason, Repeat};
@@ -9,7 +10,7 @@ use crate::problems::relay::WORKER;
 use hooks_inspector_api::problems::{ProblemKind, Severity, SubjectKind};
 use hooks_inspector_api::shell::name_or_id;
 
-/// What has happened, what it costs, and what to do.
+/// The text of an incident's first alert: what has happened, what it costs, and what to do.
 pub fn opened(incident: &Incident) -> String {
     let name = &incident.name;
 
@@ -79,7 +80,7 @@ pub fn repeated(why: Repeat) -> &'static str {
     }
 }
 
-/// Why an incident has ended. Only a repair reads as a recovery.
+/// The text of the alert that ends an incident. It reads as a recovery only after a real repair.
 pub fn ended(incident: &Incident, reason: Reason, aftermath: Option<String>) -> String {
     let outcome = match reason {
         Reason::Repaired => return recovery(incident, aftermath),
@@ -127,8 +128,8 @@ fn recovery(incident: &Incident, aftermath: Option<String>) -> String {
     sentences.join(" ")
 }
 
-/// Many problems also end when a setting is removed or nothing is left to send, so their texts
-/// claim no success.
+/// The first sentence of a recovery. Many problems also end when a setting is removed or nothing is
+/// left to send, so their sentences say only that the problem is gone, not that anything succeeded.
 fn repaired(incident: &Incident) -> String {
     let name = &incident.name;
     let was_outage = incident.severity == Severity::Error;

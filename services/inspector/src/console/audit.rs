@@ -97,7 +97,8 @@ fn filters(context: &RequestContext) -> Markup {
     } }
 }
 
-/// The ids in an entry for which a name can be looked up.
+/// The ids in an entry that the page shows as names: those of the actor, the target and the
+/// subscription.
 fn named_ids(event: &AuditEvent) -> impl Iterator<Item = &str> {
     [event.actor.as_str(), event.target_id.as_str()]
         .into_iter()
@@ -238,7 +239,8 @@ fn erasure_phrase(event: &AuditEvent) -> String {
     }
 }
 
-/// The target of an action by its name, linked to its page. Some phrases say everything without it.
+/// The name of the action's target, linked to its page. Empty if the [`phrase`] is complete without
+/// a target, as in "changed their password".
 fn target(event: &AuditEvent, name: Option<&str>) -> Markup {
     let id = event.target_id.as_str();
     let path = match event.target_type.as_str() {

@@ -1,5 +1,6 @@
-//! The results of the palette: whatever has the typed id or name, and the caller may open.
-//! `palette.js` shows them while somebody types. Without scripts they are a page.
+//! The results of the command palette: the events, sources, subscriptions, pages and actions that
+//! match the typed text, and that the caller may open. `palette.js` shows them while the user
+//! types. Without JavaScript, they appear as an ordinary page.
 
 use crate::console::help::best_sections;
 use crate::event_log::store::events::{self as store, ListPosition, WITHOUT_BODY};
@@ -23,15 +24,15 @@ use maud::{Markup, html};
 const MAX_RESULTS: usize = 5;
 /// How many sections of the guide are shown.
 const MAX_SECTIONS: usize = 3;
-/// The longest text that is looked up, in characters. It is that of the search box.
+/// The longest text that is looked up, in characters. The event search box has the same limit.
 const MAX_TEXT_CHARS: usize = 1_000;
 
-/// One result.
+/// A link in the list of results.
 struct Link {
     icon: &'static str,
     text: String,
     path: String,
-    /// What stands at the end of its line.
+    /// A note at the end of the line, such as the name of a source or a keyboard shortcut.
     remark: Markup,
 }
 
@@ -111,8 +112,8 @@ fn emphasize(text: &str, typed: &str) -> Markup {
     html! { (text[..start]) b { (text[start..end]) } (text[end..]) }
 }
 
-/// Keeps the links that contain all typed words. The same name comes first, then those that begin
-/// with it.
+/// Keeps the best few links that contain all typed words. An exact match comes first, followed by
+/// links that begin with the typed text.
 fn best(mut links: Vec<Link>, typed: &str) -> Vec<Link> {
     let typed = typed.to_lowercase();
     links.retain(|link| {
@@ -152,7 +153,7 @@ async fn event_links(
     Ok(positions.iter().map(link).collect())
 }
 
-/// The event `demo/42`, or for `42` alone, that event of each source.
+/// Finds an event by its number, such as `demo/42`. A bare `42` finds event 42 of each source.
 async fn by_number(
     context: &RequestContext,
     db: &Connection,
@@ -176,7 +177,7 @@ async fn by_number(
     Ok(positions)
 }
 
-/// The events with this id, be it ours, the provider's or that of a delivery.
+/// Finds events by our event id, the provider's id, or the id of one of their deliveries.
 async fn by_id(
     context: &RequestContext,
     db: &Connection,
@@ -190,7 +191,7 @@ async fn by_id(
         ..EventFilter::default()
     };
 
-    // The word also finds the events of a type.
+    // The search also matches event types, so keep only the rows that have this id.
     let page = events::list(db, &visible, &filter).await?;
     let rows = page.rows.iter().map(|(row, _)| row);
     let mut positions: Vec<_> = rows
@@ -258,7 +259,7 @@ fn pages(context: &RequestContext) -> Vec<Link> {
 
     let failed = ListAddress::of_tab(Tab::Failed).path();
     let pending = ListAddress::of_tab(Tab::Pending).path();
-    // The pages that everybody may open, each with the key that leads there after `g`.
+    // The pages that everybody may open, each with its shortcut (`g`, followed by this key).
     let common = [
         ("/", "Overview", "O"),
         (ListAddress::PATH, "Events", "E"),

@@ -1,5 +1,6 @@
-//! The pages. A page reads what it needs from the features first, and renders afterwards. Only
-//! `routes` imports this module, so no rule and no API can depend on a page.
+//! The pages of the web console. Each page first reads its data from the feature modules, such as
+//! `events` and `push`, and then renders it. Only `routes` imports this module, so business rules
+//! and the API can't depend on a page.
 
 pub mod accounts;
 pub mod audit;

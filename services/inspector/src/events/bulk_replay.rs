@@ -25,21 +25,23 @@ use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use std::time::Instant;
 
-/// The maximum number of deliveries in a batch, so that one for many subscriptions ends in time.
+/// The most deliveries in a batch, so that a replay to many subscriptions doesn't time out.
 const BATCH_DELIVERIES: usize = 10_000;
-/// The next batch waits while a subscription has more untried deliveries than this.
+/// The next batch waits while more deliveries than this await their first attempt at a
+/// subscription.
 const MAX_UNTRIED: i64 = 50;
 
-/// How far a replay is. It grants nothing, so it needs no signature.
+/// The progress of a replay, which the client sends back with its next request. It needs no
+/// signature, because a forged cursor can't select more than the request itself.
 #[derive(Serialize, Deserialize)]
 struct Cursor {
     /// The last sequence that was handled.
     after: i64,
-    /// The end of the replay.
+    /// The last sequence to replay.
     last: i64,
-    /// New events up to this sequence go before the next batch.
+    /// The subscriptions must have reached this sequence before the next batch is queued.
     newest: i64,
-    /// Where subscriptions were at the start, by their id, if they were behind.
+    /// The cursors of the subscriptions that were behind when the replay began, by subscription id.
     reached: HashMap<String, i64>,
 }
 
@@ -206,7 +208,8 @@ fn event_filter(context: &RequestContext, request: &BulkReplay) -> Result<EventF
     })
 }
 
-/// Finds the sequences that are left. A cursor can only narrow what the request selects.
+/// Decodes the request's cursor, or creates one for the first batch, and narrows it to the
+/// requested period. A cursor can't widen what the request selects.
 async fn read_cursor(db: &Connection, request: &BulkReplay, newest: i64) -> Result<Cursor, Error> {
     let invalid = || Error::invalid_field("cursor", "must come from the previous response");
     let given = paging::decode(request.cursor.as_deref()).map_err(|_| invalid())?;
@@ -258,7 +261,8 @@ fn unread_ranges(request: &BulkReplay, cursor: &Cursor) -> Vec<RangeInclusive<i6
     ranges
 }
 
-/// The first ranges that together have `limit` sequences, cut at `day_last`.
+/// Takes ranges from the start of `unread` until they cover at least `limit` sequences, but nothing
+/// after the sequence `day_last`.
 fn batch_ranges(
     unread: &[RangeInclusive<i64>],
     day_last: i64,
@@ -284,8 +288,8 @@ fn batch_ranges(
 /// A claim prefers due deliveries to new events. So the events that arrive during a batch must be
 /// claimed before the next one is queued, or they would wait for the whole replay.
 ///
-/// While a batch is being sent, this moves `cursor.newest` along. It then stays, so that steady
-/// traffic cannot hold up the replay forever.
+/// While a batch is still being sent, this keeps moving `cursor.newest` to the source's head. After
+/// that, `cursor.newest` stays fixed, so that steady traffic can't hold up the replay forever.
 async fn find_busy(
     db: &Connection,
     recipients: &[Recipient],
@@ -328,8 +332,8 @@ struct SelectedEvent {
     candidates: Vec<Candidate>,
 }
 
-/// Reads one batch from the start of `unread`, which must not be empty. It ends with its day at
-/// the latest.
+/// Reads one batch from the start of `unread`, which must not be empty. A batch never spans more
+/// than one day of the event log.
 async fn read(
     db: &Connection,
     filter: &EventFilter,
@@ -385,7 +389,8 @@ async fn read(
     Ok(scan)
 }
 
-/// Applies the search, and the recipients' filters and keys. Ends before `last` if time is up.
+/// Applies the search, and the recipients' filters and keys. If time runs out, the batch ends
+/// early, before `last`.
 fn select(filter: &EventFilter, recipients: &[Recipient], hits: &[SearchHit], last: i64) -> Scan {
     let started_at = Instant::now();
     let mut events = Vec::new();

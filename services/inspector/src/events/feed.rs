@@ -1,5 +1,5 @@
-//! Follows the log for open live pages. One reader per process serves all pages, and pauses while
-//! none is open.
+//! Follows the event log for live streams, such as those of open pages. One reader per process
+//! serves all of them, and reads nothing while none is open.
 
 use crate::event_log::store::events::{self, EventRow};
 use crate::sources::store::sources::{self, Head};
@@ -12,13 +12,14 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Mutex, broadcast, mpsc};
 use tokio_util::sync::CancellationToken;
 
-/// Maximum number of new events of a source to send one by one.
+/// If a source has more new events than this at once, pages get a [`LiveUpdate::Jump`] instead.
 const MAX_SINGLE_EVENTS: i64 = 100;
 /// How many events a slow page may lag behind.
 const MAX_LAG_EVENTS: usize = 512;
 /// After a poll, the reader pauses for this multiple of the time that it took.
 ///
-/// A poll reads the heads of all sources, and under load notifications come every 10 ms.
+/// The pause is needed because each poll reads the heads of all sources, and under load, a
+/// notification arrives every 10 ms.
 const REST_FACTOR: u32 = 4;
 /// The shortest pause after a poll. Without it, one open page raised PostgreSQL's CPU time for each
 /// event by a quarter (`bench ingest --console`).
@@ -98,7 +99,8 @@ impl EventFeed {
         }
     }
 
-    /// Sends the updates since the last call. Returns the heads, or none while no page is open.
+    /// Sends the updates since the last call, and returns the heads of the sources. While no page
+    /// is open, it reads nothing and returns an empty list.
     async fn poll(&self, pool: &Pool) -> Result<Vec<Head>, StoreError> {
         let mut sent_heads = self.sent_heads.lock().await;
         if self.updates.receiver_count() == 0 {
@@ -165,8 +167,8 @@ pub(crate) async fn updates_since(
     }])
 }
 
-/// Waits for a notification of new events, and takes all others that are waiting. Never returns
-/// without LISTEN.
+/// Waits for a notification of new events, and then drains the notifications that are queued.
+/// Without LISTEN, it never returns.
 async fn next_hint(hints: &mut Option<mpsc::Receiver<Hint>>, sources: &LiveSources) {
     let Some(receiver) = hints else {
         return std::future::pending().await;

@@ -1,16 +1,17 @@
-//! Replays single events to listeners, which members may do too.
+//! Replays single events to listeners. Unlike a replay to subscriptions, this needs no operator.
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::push::listener_replay::replay_to_listeners;
 use hooks_inspector_api::sources::Listener;
 
-/// Whether the caller may replay events at all. A token that only names sources may not.
+/// Whether the caller may replay events at all. A token whose scopes are only sources may not.
 pub fn may_replay(context: &RequestContext) -> bool {
     context.caller.is_operator() || context.caller.acts_as_user()
 }
 
-/// Replays the event in the path to all listeners, or `only` to a forwarder of the caller.
+/// Replays the event that the request's path names to all listeners. If `only` is set, it goes just
+/// to that forwarder of the caller.
 pub(crate) async fn replay(context: &RequestContext, only: Option<&Listener>) -> Result<(), Error> {
     let source = context.param("source");
     let sequence = context.sequence()?;

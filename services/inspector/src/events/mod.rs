@@ -1,6 +1,6 @@
-//! Lists events of several sources, newest first, day by day, filtered and searched. Each request
-//! reads a limited number of rows. If it stops before the page is full, the next page continues
-//! there.
+//! Lists and searches the events of several sources, newest first, reading one day of the event log
+//! at a time. Each request reads a limited number of rows, so a page may end before it is full. The
+//! next page then continues where it stopped.
 
 pub mod api;
 pub mod bulk_replay;
@@ -55,11 +55,12 @@ pub struct EventFilter {
     /// Only events for this subscription. `state` then refers to it alone.
     pub subscription: Option<SubscriptionId>,
     pub state: Option<EventState>,
-    /// Whether `cancelled` includes what a newer event has replaced or a script has skipped.
+    /// Whether the state `cancelled` includes deliveries that a newer event replaced or a script
+    /// skipped.
     pub includes_skipped: bool,
     /// Leaves the summary of each row's deliveries empty, unless the filter itself needs it.
     pub without_deliveries: bool,
-    /// Only the events of these sources, each after a sequence.
+    /// If set, lists only these sources, and for each only the events after the given sequence.
     pub after: Option<HashMap<String, i64>>,
     /// The last position of the previous page.
     pub below: Option<ListPosition>,
@@ -214,7 +215,8 @@ pub(crate) async fn list(
         }
     }
 
-    // The next page begins at the end of the next day, which sorts before all its events.
+    // The next page begins at the end of the newest unread day. In a list that goes from new to
+    // old, that position comes before all of the day's events.
     page.next = next_page_day.map(|day| ListPosition {
         at: day.end(),
         source: String::new(),
@@ -223,7 +225,7 @@ pub(crate) async fn list(
     Ok(page)
 }
 
-/// The event after this one in the list that `filter` describes.
+/// The next older event in the list that `filter` describes.
 pub(crate) async fn older(
     db: &Connection,
     visible: &VisibleSources,
@@ -250,9 +252,10 @@ const MAX_PERIODS: usize = 20;
 /// How many events [`newer`] reads of one period.
 const MAX_PERIOD_EVENTS: usize = 100;
 
-/// The event before this one in the list that `filter` describes. Lists are read newest first, so
-/// this looks for the last event of one period after the other. None if there is no newer event, or
-/// none close by.
+/// The next newer event in the list that `filter` describes. None if there is none, or none nearby.
+///
+/// Lists can only be read newest first, so this lists a short period after `event` and takes its
+/// oldest event. If the period is empty, it tries a longer one after it.
 pub(crate) async fn newer(
     db: &Connection,
     visible: &VisibleSources,
@@ -305,7 +308,8 @@ struct PageReader<'a> {
     started_at: Instant,
     /// Where the previous batch ended.
     behind: Option<ListPosition>,
-    /// The sources whose older days lie before the filter's `after`.
+    /// The sources that have been read back to the filter's `after`, so older days have nothing to
+    /// add.
     ended_sources: HashSet<String>,
 }
 
@@ -360,8 +364,9 @@ impl PageReader<'_> {
         }
     }
 
-    /// Reads the summaries of deliveries that the filter or the page will use, by source and
-    /// sequence. Each costs a look-up for every subscription of its source.
+    /// Reads the delivery summaries of the rows, into a map by source and sequence. It reads only
+    /// those that the filter or the page needs, because each costs a look-up for every
+    /// subscription.
     async fn delivery_summaries(
         &self,
         rows: &[EventRow],
@@ -418,7 +423,7 @@ impl PageReader<'_> {
         .await
     }
 
-    /// Shortens the ranges to the events after the filter's sequences.
+    /// Removes the events up to the filter's `after` from the ranges.
     fn apply_after(&mut self, ranges: &mut Vec<SequenceRange>) {
         let Some(after) = &self.filter.after else {
             return;
@@ -453,7 +458,8 @@ impl PageReader<'_> {
         if !unindexed_ranges.is_empty() {
             let rows = events::list(self.db, day, &unindexed_ranges, limit).await?;
 
-            // Indexed events are older, so a source that fills the batch without them needs none.
+            // A source's indexed events are older than its unindexed ones, so skip the index for a
+            // source whose unindexed events already fill the batch.
             ranges.retain(|range| {
                 let source_rows = rows.iter().filter(|row| row.source == range.source);
                 source_rows.count() as i64 != limit
@@ -470,9 +476,9 @@ impl PageReader<'_> {
 #[derive(Default)]
 struct Batch {
     rows_read: usize,
-    /// Those that match the search.
+    /// The events that match the search.
     rows: Vec<EventRow>,
-    /// The last one that was read, if the day may have more.
+    /// The last event that was read, if the day may have more.
     end: Option<ListPosition>,
 }
 
@@ -487,7 +493,7 @@ async fn read_matches(
 ) -> Result<Batch, Error> {
     let needs_body = filter.search.needs_body();
 
-    // The wait for other searches does not shorten this one.
+    // Time spent waiting for the permit doesn't count against this search's time limit.
     let waiting_since = Instant::now();
     let _permit = if needs_body {
         Some(body_memory::permit().await)
@@ -506,17 +512,17 @@ async fn read_matches(
         .map_err(|_| Error::Internal)
 }
 
-/// Those of some events that a search finds.
+/// The result of [`search_among`].
 #[derive(Debug, Default)]
 pub struct Matches {
-    /// The source and the sequence of each.
+    /// The source and sequence of each event that matches.
     pub events: HashSet<(String, i64)>,
-    /// The last event that was compared, unless all were.
+    /// The last event that was compared, if the search stopped early.
     pub end: Option<ListPosition>,
 }
 
-/// Searches among events that are in the order of the list, until it has found more than the
-/// filter's `limit` or its time is up.
+/// Applies the filter's search to these events, which must be sorted newest first. It stops early
+/// once it has found more than the filter's `limit`, or its time is up.
 pub(crate) async fn search_among(
     db: &Connection,
     filter: &EventFilter,

@@ -1,8 +1,10 @@
-//! Lists what has not arrived, with one entry for each event and subscription.
+//! Lists the events that have not reached a subscription, with one entry for each pair of event and
+//! subscription.
 //!
-//! *Failures* has the deliveries that were given up and those that wait for a retry. *Waiting* has the
-//! untried deliveries, those that wait for their ordering key, and the backlog behind each
-//! subscription's cursor. Both read a bounded part of their deliveries, and filter it here.
+//! The tab *Failures* has the deliveries that were given up or wait for a retry. The tab *Waiting*
+//! has the deliveries that wait for their first attempt or behind their ordering key, and the
+//! backlog after each subscription's cursor. Both read a limited number of deliveries, and filter
+//! them here.
 
 use super::api::{cursor_key, parse_cursor_key};
 use super::{EventFilter, list, search_among};
@@ -23,7 +25,7 @@ use std::collections::{HashMap, HashSet};
 pub struct Entry {
     pub event: ListPosition,
     pub subscription_id: SubscriptionId,
-    /// None for an event of the backlog.
+    /// None for an event of the backlog, which has no delivery yet.
     pub delivery_id: Option<DeliveryId>,
     pub is_retrying: bool,
 }
@@ -55,14 +57,16 @@ impl Entries {
         Self { items, end }
     }
 
-    /// Combines two lists, as far as both are complete.
+    /// Combines two lists. The result stops at the newer `end`, because one list is incomplete
+    /// after it.
     pub fn merge(mut self, other: Self) -> Self {
         self.items.extend(other.items);
         let end = [self.end, other.end].into_iter().flatten().min();
         Self::new(self.items, end)
     }
 
-    /// Keeps the first `length` entries, and the others of the last event.
+    /// Keeps the first `length` entries, and a few more if needed to keep all entries of the last
+    /// event.
     pub fn first(self, length: usize) -> Self {
         let Some(last) = self.items.get(length - 1).map(|entry| entry.event.clone()) else {
             return self;
@@ -92,13 +96,14 @@ impl Entries {
     }
 }
 
-/// Names the part of the failures to read. No index has them in the order of their events, so the
-/// tab goes through one part after the other, and sorts each.
+/// Selects one part of the failures, of up to [`MAX_COUNTED`] given-up and as many open deliveries.
+/// No index sorts failures by their events, so the tab Failures reads one part at a time and sorts
+/// it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Part {
-    /// The failed deliveries before this id.
+    /// Selects the failed deliveries whose id is lower than this.
     failed_before: Option<String>,
-    /// The retries that are due before this many nanoseconds of Unix time.
+    /// Selects the retries that are due before this Unix time, in nanoseconds.
     due_before: Option<i128>,
 }
 
@@ -130,8 +135,8 @@ impl FailedCursor {
     }
 }
 
-/// Whose deliveries are listed, and for which events. The filter's search is not applied to
-/// deliveries; [`Entries::search`] does that.
+/// Selects the subscriptions and events whose deliveries are listed. The filter's search is not
+/// applied to deliveries here; [`UndeliveredEntries::search`] does that.
 #[derive(Debug, Clone, Copy)]
 pub struct Scope<'a> {
     pub subscriptions: &'a [Subscription],
@@ -150,12 +155,13 @@ impl<'a> Scope<'a> {
         let due_before = part.due_before.map(paging::parse_time).transpose()?;
         let due = undelivered::due(db, &open_ids, due_before).await?;
 
-        // These are read last, so that a delivery that is given up meanwhile is not missed.
+        // Read these last, so that a delivery that is given up in the meantime is not missed.
         let failing_ids = self.ids(|subscription| subscription.failed > 0 || subscription.open > 0);
         let before_id = part.failed_before.as_deref();
         let failed = undelivered::failed(db, &failing_ids, before_id).await?;
 
-        // Nothing is before the empty id, or before 1970.
+        // If one of the two lists is exhausted, its next part must be empty. The empty id and the
+        // time 0 achieve that, because nothing comes before them.
         let last_failed = last_if_cut(&failed);
         let last_due = last_if_cut(&due).and_then(|row| row.due_at);
         let next_part = Part {
@@ -235,7 +241,7 @@ impl<'a> Scope<'a> {
         }
         let mut entries = Entries::new(items, page.next).first(limit);
 
-        // A replay can send an event before its subscription reaches it.
+        // Drop events that already have a delivery, which a replay can create ahead of the cursor.
         let pairs: Vec<_> = entries
             .items
             .iter()

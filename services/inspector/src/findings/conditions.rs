@@ -1,15 +1,16 @@
-//! The conditions that can set a value apart from those of the delivered events.
+//! The tests that can set a value in a failed event apart from the values that delivered events
+//! have in the same field, such as "is null" or "is a longer list".
 
 use hooks_filter::Node;
 use std::collections::HashSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
-/// A longer value is never named.
+/// A finding never quotes a value that is longer than this.
 const MAX_VALUE_CHARACTERS: usize = 100;
-/// From 2^53 on, a number is rounded, so it can't be named as a limit.
+/// From 2^53 on, an `f64` rounds integers, so a finding can't quote such a number as a limit.
 const MAX_EXACT_NUMBER: f64 = (1_u64 << 53) as f64;
 
-/// What a field is like, in the order of preference.
+/// A property that a field's value can have. Among equally good tests, the earlier variant wins.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Test {
     /// `null`, `true` or `false`.
@@ -20,14 +21,16 @@ pub enum Test {
     Number(String),
     Present,
     Kind(Kind),
-    /// Has a character of four bytes, which MySQL's `utf8` can't store.
+    /// The string has a character of four bytes, which MySQL's `utf8` can't store.
     Emoji,
     NonAscii,
-    /// Is a longer list or string than every delivered one.
+    /// The list or string is longer than in every delivered event.
     Longer(Kind),
-    /// The body has more bytes than every delivered one.
+    /// The body has more bytes than that of every delivered event.
     Larger,
+    /// The number is higher than in every delivered event.
     Above,
+    /// The number is lower than in every delivered event.
     Below,
 }
 
@@ -42,13 +45,13 @@ pub enum Kind {
     Object,
 }
 
-/// A value as the tests see it.
+/// The properties of a JSON value that the tests look at.
 #[derive(Debug)]
 pub struct Value {
     kind: Kind,
-    /// The test that only equal values meet, if there is one.
+    /// The test for exactly this value. None for long values, and non-empty lists and objects.
     exact: Option<Test>,
-    /// The characters of a string, or the elements of a list.
+    /// The number of characters in a string, or of elements in a list.
     length: usize,
     number: Option<f64>,
     pub has_emoji: bool,
@@ -112,7 +115,8 @@ impl Value {
     }
 }
 
-/// Makes `1.0` the same as `1`, as filters do, but doesn't round long ids.
+/// The test for exactly this number. It treats `1.0` as `1`, as filters do, but doesn't round long
+/// integers, which may be ids.
 fn exact_number(digits: &str, number: Option<f64>) -> Option<Test> {
     let text = if digits.contains(['.', 'e', 'E']) {
         number?.to_string()
@@ -122,7 +126,7 @@ fn exact_number(digits: &str, number: Option<f64>) -> Option<Test> {
     (text.len() <= MAX_VALUE_CHARACTERS).then_some(Test::Number(text))
 }
 
-/// What the delivered events have in one field.
+/// A summary of the values that the delivered events have in one field.
 #[derive(Debug, Default, Clone)]
 pub struct Delivered {
     kinds: Vec<Kind>,
@@ -136,7 +140,7 @@ pub struct Delivered {
     highest: Option<f64>,
 }
 
-/// A test that a value meets, and no delivered one.
+/// A test that a failed event's value meets, but no delivered value does.
 #[derive(Debug)]
 pub struct Difference {
     pub test: Test,
@@ -144,7 +148,7 @@ pub struct Difference {
     pub gap: Option<Gap>,
 }
 
-/// The two sides of a limit that lies somewhere between them.
+/// A failed value and the closest delivered value. The handler's limit lies somewhere between them.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Gap {
     pub failed: f64,
@@ -177,7 +181,7 @@ impl Delivered {
         }
     }
 
-    /// The tests that this value meets, and no delivered value of the field.
+    /// The tests that this value meets, but none of the field's delivered values does.
     pub fn differences(&self, value: Value) -> Vec<Difference> {
         let mut tests = Vec::new();
         if self.kinds.is_empty() {
@@ -199,7 +203,8 @@ impl Delivered {
         differences.chain(beyond).collect()
     }
 
-    /// Compares a length or a number with those of the delivered values of the same kind.
+    /// The difference, if this value is longer, higher or lower than all delivered values of its
+    /// type.
     fn beyond(&self, value: &Value) -> Option<Difference> {
         let difference = |test, failed, delivered| {
             let gap = Some(Gap { failed, delivered });

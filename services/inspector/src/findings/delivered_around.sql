@@ -1,5 +1,6 @@
--- The delivered events among the $per_side deliveries before and after each of $sequences, but none
--- before the oldest of those. Each side reads one short range of the unique index.
+-- The delivered events near the failures in $sequences. It looks at $per_side deliveries before and
+-- after each failure, but at none before the oldest failure ($oldest). Each direction reads one
+-- short range of the unique index.
 select distinct neighbour.sequence, neighbour.received_at
 from unnest($sequences::bigint[]) as failure (sequence)
 cross join lateral (

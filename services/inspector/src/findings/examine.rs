@@ -1,4 +1,5 @@
-//! Reads the samples of a subscription's largest causes, and applies the rule to each.
+//! Computes a subscription's findings. For each of the most frequent causes of its failures, this
+//! reads failed and delivered events, and lets `rule` look for what sets them apart.
 
 use super::parts;
 use super::reader::Reader;
@@ -14,7 +15,7 @@ use hooks_inspector_api::push::{LastOutcome, Subscription};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// How many of the largest causes are examined.
+/// How many of the most frequent causes are examined.
 const MAX_CAUSES: usize = 3;
 
 pub(crate) async fn examine(
@@ -52,7 +53,8 @@ pub(crate) async fn examine(
     Ok(findings)
 }
 
-/// Whether a handler may have seen the event. A 429 is about the events before it.
+/// Whether an event's content can lead to this cause, which requires that a handler saw the event.
+/// A 429 is excluded, because it is caused by the requests before it.
 fn can_depend_on_event(cause: Cause) -> bool {
     match cause {
         Cause::Status(status) => status != 429,
@@ -98,7 +100,7 @@ fn sequences_by_error(rows: &[&FailureRow]) -> Vec<Vec<i64>> {
     errors
 }
 
-/// The key of the error with which nine in ten of these events have failed, if there is one.
+/// The key of the error with which at least 90% of these events have failed, if there is one.
 fn common_error_key(rows: &[&FailureRow], sequences: &[i64]) -> Option<i64> {
     let mut counts: BTreeMap<i64, usize> = BTreeMap::new();
     for row in rows {

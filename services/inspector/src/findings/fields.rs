@@ -1,11 +1,12 @@
-//! Lists the values of bodies by their field. The elements of a list have the field of the list.
+//! Flattens JSON bodies into pairs of a field and a value. The elements of a list count as values
+//! of the list's own field, so `items[0].id` and `items[1].id` are both in `items.id`.
 
 use hooks_filter::{Json, MAX_PATH_BYTES, Node};
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-// A body beyond one of these limits, or `MAX_PATH_BYTES`, has only a size. A pull request of GitHub
-// has about 700 values.
+// If a body exceeds one of these limits or `MAX_PATH_BYTES`, only its size is compared. For scale,
+// a pull request event from GitHub has about 700 values.
 const MAX_DEPTH: usize = 64;
 const MAX_VALUES_PER_BODY: usize = 5_000;
 const MAX_FIELDS: usize = 20_000;
@@ -15,16 +16,16 @@ pub type FieldId = usize;
 /// The body as a whole.
 pub const BODY: FieldId = 0;
 
-/// A member of the objects in a field.
+/// Identifies a field by its parent field and its own name.
 type Member<'a> = (FieldId, Cow<'a, [u8]>);
 
 /// The fields of all bodies that were listed so far.
 pub struct Fields<'a> {
-    /// The member that each field is, except [`BODY`].
+    /// The parent and name of each field, at index `id - 1`, because [`BODY`] has neither.
     members: Vec<Member<'a>>,
     /// For each field, the length of what precedes a member's name in its path, such as `data.`.
     prefix_bytes: Vec<usize>,
-    /// None for a member that holds a credential.
+    /// The id of each field. None for a field that holds a credential.
     ids: HashMap<Member<'a>, Option<FieldId>>,
     is_credential: &'a dyn Fn(&str) -> bool,
 }

@@ -1,7 +1,7 @@
 //! Says what the failing events of a subscription have in common (ADR 58).
 //!
-//! A finding quotes events. It is computed on request and only kept in memory, and nothing but its
-//! own route and page may use it: no problem, alert, log or metric.
+//! A finding quotes the content of events, so it is computed on request and kept only in memory.
+//! Only its own route and page may use it, and never a problem, an alert, a log or a metric.
 
 mod conditions;
 mod examine;
@@ -24,7 +24,7 @@ use hooks_inspector_api::push::{Findings, Subscription};
 use hooks_subscribe_api::revision::LogRevision;
 use std::time::Duration;
 
-/// How long the findings of a subscription are kept.
+/// How long the findings of a subscription are cached.
 const KEPT_FOR: Duration = Duration::from_secs(60);
 
 pub(crate) async fn list(context: RequestContext) -> Result<Json<Findings>, Error> {
@@ -36,12 +36,13 @@ pub(crate) async fn list(context: RequestContext) -> Result<Json<Findings>, Erro
 /// The findings of a subscription, at most [`KEPT_FOR`] old. The caller must be allowed to read its
 /// source.
 ///
-/// The process examines one subscription at a time, and those who wait hold no connection.
+/// Each process examines one subscription at a time. Requests that wait for that hold no database
+/// connection.
 pub(crate) async fn of(
     state: &State,
     subscription: &Subscription,
 ) -> Result<Vec<KeptFinding>, Error> {
-    // Kept findings must not outlast the last failure.
+    // Check this before the cache, so that cached findings disappear with the last failure.
     if subscription.open == 0 && subscription.failed == 0 {
         return Ok(Vec::new());
     }
@@ -50,22 +51,23 @@ pub(crate) async fn of(
         return Ok(findings);
     }
 
-    let turn = state.findings_turn.clone().lock_owned().await;
-    // Somebody else may have asked for the same meanwhile.
+    let permit = state.findings_turn.clone().lock_owned().await;
+    // Another request may have examined this subscription while this one waited.
     if let Some(findings) = recent(state, subscription).await? {
         return Ok(findings);
     }
 
-    // The task keeps its turn and its result if the reader leaves, so reloading adds no work.
+    // A spawned task keeps the permit and caches its result even if the client disconnects, so
+    // reloading the page adds no work.
     let (state, subscription) = (state.clone(), subscription.clone());
     let task = tokio::spawn(async move {
-        let _permit = turn;
+        let _permit = permit;
         examine_and_keep(state, subscription).await
     });
     task.await.map_err(|_| Error::Internal)?
 }
 
-/// The findings that are kept, unless their events may have changed since.
+/// The cached findings, unless their events may have changed since, for example by an erasure.
 async fn recent(
     state: &State,
     subscription: &Subscription,

@@ -1,4 +1,5 @@
-//! Tells apart several bugs behind one cause, by applying the rule to parts of its failures.
+//! Tells apart several bugs behind one cause, such as two different bugs that both give a 500. It
+//! splits the failures into *parts*, and applies the rule (`rule::find`) to each part.
 //!
 //! A small share of the failures often has something in common by chance. So each part must pass
 //! the rule by itself, and together the parts must explain as much as a single pattern has to.
@@ -7,11 +8,12 @@ use super::rule::{self, Pattern, Share};
 use super::samples::{Event, Samples};
 use crate::http::error::Error;
 
-/// The most patterns of one cause. Finding them applies the rule up to seven times, and once
-/// more for each of as many recorded errors.
+/// The most patterns that are reported for one cause. Finding them applies the rule up to seven
+/// times, plus once for each of up to three recorded errors.
 const MAX_PARTS: usize = 3;
 
-/// Has access to the bodies of events.
+/// Applies the rule, and supplies the bodies that it needs. Tests implement this without a
+/// database.
 pub trait Examiner {
     /// Calls [`rule::find`], after reading those bodies of the samples that it hasn't read yet.
     fn apply_rule(
@@ -23,8 +25,9 @@ pub trait Examiner {
 
 /// Finds the patterns of the failures with one cause. No event belongs to two of them.
 ///
-/// `errors` has the sequences of the failures for each recorded error, the most frequent first. An
-/// error shows by itself that its failures belong together, so they need not be the majority.
+/// `errors` has the sequences of the failures for each recorded error, the most frequent first.
+/// Failures with the same error evidently belong together, so they can have a pattern even if they
+/// are a minority. `neighbours` are the delivered events around the failures.
 pub(crate) async fn find(
     examiner: &mut impl Examiner,
     failed: &[Event],
@@ -69,7 +72,8 @@ async fn find_by_content(
         parts.push(pattern.events);
     }
 
-    // A single part has either passed the rule already, or is too small.
+    // A single part is either the dominant pattern, which has passed the rule, or too small to
+    // report.
     if parts.len() < 2 {
         return Ok(Vec::from_iter(dominant));
     }

@@ -1,5 +1,8 @@
 //! Reads the bodies that the rule needs for one cause. However often the rule is applied, each body
-//! is read and parsed once, and each side has one limit. An event beyond it has only a size.
+//! is read and parsed only once.
+//!
+//! The failed and the delivered events are the two *sides* of the comparison, and each side may
+//! read [`MAX_BYTES_PER_SIDE`] in total. Events beyond that limit are compared only by size.
 
 use super::parts::Examiner;
 use super::rule::{self, Bodies, Pattern, Share};
@@ -27,7 +30,7 @@ struct Progress {
     bodies: Bodies,
 }
 
-/// The failed or the delivered events.
+/// The progress of reading either the failed or the delivered events.
 #[derive(Default)]
 struct Side {
     unread: Times,
@@ -74,7 +77,7 @@ impl Examiner for Reader<'_> {
             .schemes
             .locations(self.source)
             .credential_fields();
-        // The empty name stands for a body that is a credential as a whole.
+        // An empty field name means that the whole body is a credential, so no body may be read.
         let [failed, delivered] = if credentials.contains("") {
             [Vec::new(), Vec::new()]
         } else {
@@ -109,7 +112,7 @@ impl Side {
                 continue;
             };
 
-            // Going on with the events that still fit would favour small ones.
+            // Stop instead of skipping to events that still fit, which would favour small bodies.
             self.read_bytes += event.bytes_to_read();
             if self.read_bytes > MAX_BYTES_PER_SIDE {
                 break;

@@ -1,5 +1,10 @@
-//! Finds what sets failed events apart from delivered ones. This is a pure function of the samples
-//! and their bodies. A wrong claim is worse than none, and ADR 58 explains each threshold.
+//! The *rule*, which finds what sets failed events apart from delivered ones. It is a pure function
+//! of the samples and their bodies. A wrong claim is worse than none, so it is strict, and ADR 58
+//! explains each threshold.
+//!
+//! A *run* is a series of failures with no delivered event between them. Only the first failure of
+//! a run has a *vote*, so that an outage counts as one piece of evidence however many events it
+//! hits.
 
 use super::conditions::{Delivered, Difference, Gap, Test, Value};
 use super::fields::{BODY, FieldId, Fields};
@@ -12,14 +17,15 @@ use std::hash::BuildHasher as _;
 
 /// With fewer votes, nothing is reported.
 pub const MIN_VOTES: usize = 8;
-/// With longer runs on average, the receiver fails at certain times, whatever the events are.
+/// If runs are longer than this on average, the failures depend on the time, not on the events.
 const MAX_FAILURES_PER_RUN: usize = 10;
-/// The odds against a split by chance. Thousands of conditions are tried, so they must be high.
+/// The least odds against a condition separating failed from delivered events by chance. They must
+/// be high, because thousands of conditions are tested.
 const MIN_ODDS: f64 = 1e7;
-/// No framework rejects a smaller body for its size.
+/// Smaller bodies are never blamed for their size, because no framework has such a low limit.
 const MIN_LARGE_BODY_BYTES: usize = 2 << 10;
 
-/// The bodies that have fields, by sequence. Any other event has only a size.
+/// The parsed JSON bodies, by sequence. An event that is missing here is compared only by size.
 pub type Bodies = HashMap<i64, Json>;
 
 /// How many of the failures a pattern must describe.
@@ -41,24 +47,25 @@ impl Share {
     }
 }
 
-/// What a share of the failed events has, and no delivered one.
+/// Something that many of the failed events have in common, and that no delivered event has.
 #[derive(Debug)]
 pub struct Pattern {
     pub shared: Shared,
     /// The sequences of the failed events that have it.
     pub events: Vec<i64>,
-    /// Whether one of [`Samples::other_failed`] has it too, as an event with two bugs does.
+    /// Whether one of [`Samples::other_failed`] has it too, as happens if an event triggers two
+    /// bugs.
     pub has_more_events: bool,
-    /// With how many delivered events they were compared.
+    /// How many delivered events the failed ones were compared with.
     pub delivered: usize,
 }
 
 #[derive(Debug)]
 pub enum Shared {
-    /// These types are never delivered.
+    /// The failed events have these types, and no nearby delivered event does.
     Types(Vec<String>),
     Content {
-        /// The same events meet all of these. The best is first, and each has another field.
+        /// The conditions, best first. Each is on another field, but all describe the same events.
         conditions: Vec<Condition>,
         /// The types of the delivered events. Empty unless all have one.
         types: Vec<String>,
@@ -70,11 +77,12 @@ pub struct Condition {
     /// The names that lead to the field. Empty for the whole body.
     pub path: Vec<String>,
     pub test: Test,
-    /// The narrowest one, if the test compares a length or a number.
+    /// If the test compares a length or a number, the narrowest gap of any failed event.
     pub gap: Option<Gap>,
 }
 
-/// Whether the failures are spread enough to say anything, so that their bodies are worth reading.
+/// Whether the failures form enough separate runs for a finding. If not, their bodies need not be
+/// read.
 pub fn has_enough_runs(samples: &Samples) -> bool {
     let runs = samples.runs();
     runs >= MIN_VOTES && runs * MAX_FAILURES_PER_RUN >= samples.failed.len()
@@ -93,7 +101,8 @@ pub fn find(
     by_types(samples, share).or_else(|| by_content(samples, share, bodies, is_credential))
 }
 
-/// Whether these failures, given by their index, are enough against this many delivered events.
+/// Whether it is unlikely to be chance that these `failures` (indexes into `samples.failed`) meet a
+/// condition that none of `delivered` events meets. `lost_votes` is subtracted from their votes.
 fn is_convincing(
     samples: &Samples,
     share: Share,
@@ -106,7 +115,7 @@ fn is_convincing(
         .filter(|index| samples.failed[**index].votes);
     let votes = voters.count().saturating_sub(lost_votes);
 
-    // The number of ways to choose the voters among them and the delivered events.
+    // The binomial coefficient: the number of ways to choose `votes` among `votes + delivered`.
     let odds: f64 = (1..=votes)
         .map(|n| (delivered + n) as f64 / n as f64)
         .product();
@@ -137,7 +146,7 @@ fn by_types(samples: &Samples, share: Share) -> Option<Pattern> {
     let mut other_types = others.filter_map(|event| event.event_type.as_ref());
     let has_more_events = other_types.any(|name| types.contains(name));
 
-    // Any event can be called the only one of its type, so each further type costs a vote.
+    // A long enough list of types describes any events, so each type after the first costs a vote.
     let lost_votes = types.len().saturating_sub(1);
     is_convincing(samples, share, &failures, lost_votes, samples.neighbours).then(|| Pattern {
         shared: Shared::Types(types.into_iter().collect()),
@@ -149,7 +158,7 @@ fn by_types(samples: &Samples, share: Share) -> Option<Pattern> {
 
 /// What the delivered events are like.
 struct Baseline<'a> {
-    /// All of them, and those whose fields are known.
+    /// All delivered events. `with_fields` has only those whose bodies could be split into fields.
     all: Vec<&'a Event>,
     with_fields: Vec<&'a Event>,
     by_field: Vec<Delivered>,
@@ -193,7 +202,7 @@ impl<'a> Baseline<'a> {
         }
     }
 
-    /// The events against which a test is made.
+    /// The delivered events to which a test applies. Only the size is known for all of them.
     fn compared(&self, test: &Test) -> &[&'a Event] {
         if *test == Test::Larger {
             &self.all
@@ -202,7 +211,8 @@ impl<'a> Baseline<'a> {
         }
     }
 
-    /// All that sets a failed event apart. Without a delivered event of its type, nothing does.
+    /// Everything that sets a failed event apart from the delivered ones. Empty if no delivered
+    /// event has its type, because the differences could then be due to the type.
     fn differences(
         &self,
         event: &Event,
@@ -296,9 +306,9 @@ fn present_fields(values: &[(FieldId, Node<'_>)]) -> Vec<FieldId> {
 /// The failures that meet a condition.
 #[derive(Debug, Default)]
 struct Tally {
-    /// Their indexes, in order.
+    /// Their indexes in [`Samples::failed`], ascending.
     failures: Vec<usize>,
-    /// The gap of each, if the test has one. In a list, the most extreme element counts.
+    /// The gap of each failure, if the test has one. For a list, the most extreme element counts.
     gaps: Vec<Gap>,
 }
 
@@ -324,8 +334,8 @@ fn tally<'a>(
     fields: &mut Fields<'a>,
 ) -> HashMap<(FieldId, Test), Tally> {
     let mut tallies: HashMap<(FieldId, Test), Tally> = HashMap::new();
-    // Most conditions are an id of one event. To keep them from filling the memory, a condition is
-    // only a hash until a second failure meets it.
+    // Most conditions match a single event, such as "has this id". To keep those from filling the
+    // memory, only a condition's hash is stored until a second failure meets it.
     let mut first_failures: HashMap<u64, usize> = HashMap::new();
 
     for (index, event) in samples.failed_events().enumerate() {
@@ -334,7 +344,7 @@ fn tally<'a>(
 
         for (field, Difference { test, gap }) in baseline.differences(event, values) {
             let key = (field, test);
-            // A field has only a few conditions with a gap.
+            // Conditions with a gap are stored at once, because a field has only a few of them.
             if gap.is_some() || tallies.contains_key(&key) {
                 tallies.entry(key).or_default().add(index, gap);
                 continue;
@@ -355,7 +365,8 @@ fn tally<'a>(
     tallies
 }
 
-/// A condition that is convincing. There can be thousands, so only the winners get a path.
+/// A condition that has passed [`is_convincing`]. There can be thousands, so only those that
+/// [`winners`] chooses become a [`Condition`] with its own copy of the path.
 struct Candidate {
     field: FieldId,
     test: Test,
@@ -459,12 +470,13 @@ fn winners(mut candidates: Vec<Candidate>, fields: &Fields<'_>) -> Vec<Candidate
     candidates
         .retain(|candidate| candidate.failures == failures && seen_fields.insert(candidate.field));
 
-    // The whole body adds nothing to a field that has the same events.
+    // If a field describes the same events, a condition on the whole body adds nothing.
     if candidates.len() > 1 {
         candidates.retain(|candidate| candidate.field != BODY);
     }
 
-    // A missing customer explains a missing `customer.id`. A long list doesn't explain its items.
+    // Drop the conditions that one on a parent field explains: if `customer` is missing, so is
+    // `customer.id`. The length of a list explains nothing about its items, though.
     let explaining: HashSet<FieldId> = candidates
         .iter()
         .filter(|candidate| !matches!(candidate.test, Test::Longer(_)))

@@ -1,10 +1,11 @@
-//! Chooses the failed and the delivered events that the rule compares. ADR 58 explains each step.
+//! Chooses the failed and the delivered events that `rule` compares, which are the two *sides* of
+//! the comparison. ADR 58 explains each step.
 
 use std::collections::{HashMap, HashSet};
 
 /// The most events on each side.
 pub const MAX_EVENTS: usize = 200;
-/// A larger body has only a size.
+/// A larger body is not read, so it is compared only by its size.
 pub const MAX_BODY_BYTES: usize = 256 << 10;
 /// How much is read for each side.
 pub const MAX_BYTES_PER_SIDE: usize = 8 << 20;
@@ -26,7 +27,7 @@ impl Event {
         self.body_bytes <= MAX_BODY_BYTES
     }
 
-    /// How much of its side's limit it takes.
+    /// How much the event counts against [`MAX_BYTES_PER_SIDE`].
     pub fn bytes_to_read(&self) -> usize {
         if self.is_readable() {
             self.header_bytes + self.body_bytes
@@ -39,8 +40,8 @@ impl Event {
 #[derive(Debug)]
 pub struct Failure {
     pub event: Event,
-    /// Whether it begins a run of failures without a delivered event between them. Only these vote,
-    /// so that an outage has one vote.
+    /// Whether this is the first failure of a *run*, a series with no delivered event in between.
+    /// Only such failures count as evidence (*vote*), so that a whole outage counts only once.
     pub votes: bool,
 }
 
@@ -49,13 +50,14 @@ pub struct Failure {
 pub struct Samples {
     /// Oldest first.
     pub failed: Vec<Failure>,
-    /// If those are a part of a cause's failures, the others. They count for neither side.
+    /// If `failed` has only some of a cause's failures, these are the others. They are on neither
+    /// side.
     pub other_failed: Vec<Event>,
     /// The nearest delivered events with the types of the failed ones.
     pub delivered: Vec<Event>,
     /// How many delivered events of any type lie around the failures.
     pub neighbours: usize,
-    /// The types of those.
+    /// The types of those events.
     pub neighbour_types: HashSet<Option<String>>,
 }
 
@@ -117,7 +119,7 @@ fn within_limits(events: Vec<Event>) -> Vec<Event> {
         .collect()
 }
 
-/// Finds the runs. Both lists are in the order of the log.
+/// Marks the first failure of each run. Both lists must be sorted by sequence.
 fn with_votes(failed: Vec<Event>, delivered: &[Event]) -> Vec<Failure> {
     let mut failures = Vec::new();
     let mut previous_count = None;
@@ -131,8 +133,9 @@ fn with_votes(failed: Vec<Event>, delivered: &[Event]) -> Vec<Failure> {
     failures
 }
 
-/// Lets each failure in turn take the nearest delivered event of its type. Being near cancels
-/// traffic that drifts, and having the same type finds a bug in the handler of one type.
+/// Lets the failures take turns at picking the nearest delivered event of their own type. Nearby
+/// events rule out differences that come from traffic changing over time, and events of the same
+/// type reveal a bug in the handler for that one type.
 fn nearest_of_same_type(failed: &[Event], delivered: &[Event]) -> Vec<Event> {
     let mut by_type: HashMap<&Option<String>, Vec<&Event>> = HashMap::new();
     for event in delivered {
@@ -152,7 +155,8 @@ fn nearest_of_same_type(failed: &[Event], delivered: &[Event]) -> Vec<Event> {
     }
 }
 
-/// Removes the event that is nearest to a sequence from a list in the order of the log.
+/// Removes and returns the event that is nearest to `sequence`. `events` must be sorted by
+/// sequence.
 fn take_nearest(events: &mut Vec<&Event>, sequence: i64) -> Option<Event> {
     let next = events.partition_point(|event| event.sequence < sequence);
     let adjacent = next.saturating_sub(1)..events.len().min(next + 1);

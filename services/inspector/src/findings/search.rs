@@ -1,4 +1,4 @@
-//! The search for the events that have a pattern.
+//! Writes a finding's pattern as a search, with which users can list the events that have it.
 
 use super::conditions::{Kind, Test};
 use super::rule::{Condition, Shared};
@@ -6,12 +6,13 @@ use crate::events::search::search_for;
 use hooks_filter::{Field, Filter};
 use serde_json::{Value, json};
 
-/// With more types than this, a search for a condition leaves them out.
+/// A search for a condition is limited to the compared event types, unless there are more than
+/// this.
 const MAX_TYPES: usize = 10;
 /// A number with more digits is written with an exponent.
 const MAX_DIGITS: usize = 24;
 
-/// None if filters can't express the pattern.
+/// The search for a pattern. None if filters can't express it.
 pub fn of(shared: &Shared) -> Option<String> {
     let search = match shared {
         Shared::Types(types) => format!("type={}", nameable(types)?.join(",")),
@@ -52,7 +53,7 @@ fn with_types(condition: &Condition, types: Option<&[String]>) -> Option<String>
     })
 }
 
-/// The filter for a test that the short form lacks.
+/// A JSON filter, for the tests that the short form (`field=value`) can't express.
 fn json_filter(members: &[&str], test: &Test) -> Option<Value> {
     let at_field = |condition: Value| {
         let in_body = members
@@ -98,7 +99,7 @@ pub fn value(test: &Test) -> Option<&str> {
     }
 }
 
-/// A number as a payload would have it.
+/// Formats a number as it would appear in JSON, without separators or rounding.
 pub fn exact(number: f64) -> String {
     let digits = number.to_string();
     if digits.len() > MAX_DIGITS {

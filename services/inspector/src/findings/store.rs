@@ -24,7 +24,7 @@ hooks_core::statements! {
              and received_at >= $day_start and received_at < $day_end and erased_at is null";
 }
 
-/// When each of some events of a source was received, by sequence.
+/// A set of events of one source: their sequences, and when each was received.
 pub type Times = BTreeMap<i64, OffsetDateTime>;
 
 #[derive(FromRow)]
@@ -50,8 +50,8 @@ pub(crate) async fn delivered_around(
         oldest,
         per_side
     });
-    // A poll follows the index. Otherwise, PostgreSQL underestimates a subscription's deliveries,
-    // and sorts all of them for each failure.
+    // `poll_list` makes PostgreSQL use the order of the index. Otherwise, it underestimates a
+    // subscription's deliveries, and sorts all of them for each failure.
     let neighbours: Vec<Neighbour> = db.poll_list(query).await?;
     Ok(neighbours
         .iter()
@@ -59,7 +59,7 @@ pub(crate) async fn delivered_around(
         .collect())
 }
 
-/// Those of the events that are still stored and not erased.
+/// Reads the types and sizes of these events, leaving out those that have expired or were erased.
 pub(crate) async fn events(
     db: &Connection,
     source: &str,

@@ -1,5 +1,5 @@
-//! Puts a pattern into words. They state counts and never a reason, because the relay can't see
-//! into the handler.
+//! Puts a pattern into words. The text states counts and never a reason, because the relay can't
+//! see into the handler.
 
 use super::conditions::{Kind, Test};
 use super::rule::{Condition, Pattern, Shared};
@@ -18,7 +18,7 @@ const MAX_CHARACTERS: usize = 100;
 #[derive(Debug, Clone, Copy)]
 pub struct Failures {
     pub cause: Cause,
-    /// How many were examined, of how many in all.
+    /// How many of the `total` failures were examined.
     pub examined: usize,
     pub total: usize,
     /// Whether there may be more than `total`.
@@ -61,8 +61,8 @@ pub fn finding(failures: Failures, pattern: Pattern) -> Finding {
     }
 }
 
-/// Such as `31 of 33 events that failed with 413`. It names the whole cause, so it stays true
-/// beneath one of the cause's groups.
+/// The start of a finding, such as `31 of 33 events that failed with 413`. It counts all failures
+/// of the cause, so it stays true when a page shows it beneath just one of the cause's errors.
 fn subject(failures: Failures, matching: usize) -> String {
     let Failures {
         cause,
@@ -97,7 +97,7 @@ fn subject(failures: Failures, matching: usize) -> String {
 fn predicate(condition: &Condition) -> String {
     let Condition { path, test, gap } = condition;
     let field = code(&field_name(path).unwrap_or_else(|| format!("{path:?}")));
-    let place = if path.is_empty() {
+    let location = if path.is_empty() {
         "their body"
     } else {
         &field
@@ -119,8 +119,8 @@ fn predicate(condition: &Condition) -> String {
         Test::Text(text) | Test::Number(text) => format!("have {field} = {}", code(text)),
         Test::Present => format!("have the field {field}"),
         Test::Kind(kind) => format!("have {} in {field}", kind_name(*kind)),
-        Test::Emoji => format!("have an emoji in {place}"),
-        Test::NonAscii => format!("have non-ASCII text in {place}"),
+        Test::Emoji => format!("have an emoji in {location}"),
+        Test::NonAscii => format!("have non-ASCII text in {location}"),
         Test::Longer(Kind::List) => format!("have {} or more items in {field}", number(limit)),
         Test::Longer(_) => format!("have {} or more characters in {field}", number(limit)),
         Test::Larger => format!("are {} or larger", size(limit as u64)),
@@ -213,7 +213,8 @@ fn number(count: f64) -> String {
     grouped(count as i64)
 }
 
-/// Text from an event between backticks. It is cut, and can neither end them nor control a terminal.
+/// Quotes text from an event in backticks. The text is shortened and escaped, so that it can
+/// neither end the quotation nor control a terminal.
 fn code(text: &str) -> String {
     let mut shown = String::new();
     for c in text.chars().take(MAX_CHARACTERS) {

@@ -22,7 +22,7 @@ pub enum Access {
 }
 
 impl Access {
-    /// Checks the caller's permission. Returns the error to respond with, or None if they have it.
+    /// The error to respond with if the caller lacks this permission, or None if they may proceed.
     pub fn rejection(self, caller: &Caller) -> Option<Error> {
         if self == Access::Public {
             return None;

@@ -13,7 +13,7 @@ use uuid::Uuid;
 #[derive(Debug, Clone)]
 pub struct Browser {
     pub session_id: Uuid,
-    /// The CSRF token that every changing request must repeat.
+    /// The CSRF token that the browser must send with every request that changes something.
     pub csrf: String,
 }
 
@@ -71,7 +71,8 @@ impl VisibleSources {
 }
 
 impl Caller {
-    /// A user without a session or a token, for the audit entries of what precedes their sign-in.
+    /// A user without a session or a token. This is for auditing what happens before they are
+    /// signed in, such as their sign-up.
     pub fn for_user(user: User) -> Self {
         Self {
             user: Some(user),
@@ -91,7 +92,7 @@ impl Caller {
         self.user.is_none() && self.token.is_none()
     }
 
-    /// Whose quotas the request uses. Anonymous callers share one id.
+    /// The id under which the request counts against quotas. Anonymous callers share one id.
     pub fn client_id(&self) -> Uuid {
         if let Some(rights) = &self.rights {
             return rights.client_id;
@@ -132,8 +133,8 @@ impl Caller {
         }
     }
 
-    /// Whether the caller may read anything. Listener tokens read from the subscribe service, not
-    /// here.
+    /// Whether the caller may read anything. Listener tokens may not, because they are only for the
+    /// subscribe service.
     pub fn may_read(&self) -> bool {
         let Some(token) = &self.token else {
             return self.user.is_some();
@@ -142,7 +143,7 @@ impl Caller {
             return true;
         }
 
-        // Every scope that is not special is the name of a source.
+        // Every scope that is not reserved is the name of a source.
         let names_a_source = token.scopes.iter().any(|scope| !is_special(scope));
         let has_account_scope = token.scopes.iter().any(|scope| scope == ACCOUNT_SCOPE);
         let is_personal_token = token.is_pat();
@@ -175,7 +176,7 @@ impl Caller {
             .or_else(|| self.token.as_ref()?.created_by_user_id)
     }
 
-    /// When the caller's token expires. Nothing that it creates gives access for longer.
+    /// When the caller's token expires. Tokens and invites that the caller creates expire no later.
     pub fn expires_at(&self) -> Option<OffsetDateTime> {
         self.token.as_ref()?.expires_at.map(Into::into)
     }

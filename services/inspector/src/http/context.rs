@@ -31,7 +31,7 @@ pub struct Incoming {
     /// Whether the client is on this machine and no proxy or tunnel forwarded the request.
     pub direct: bool,
     pub origin: Origin,
-    /// Headers with lower-case names. Contains only those that handlers use.
+    /// The headers that handlers use (`HANDLER_HEADERS` in `serve.rs`), by their lower-case names.
     pub headers: HashMap<&'static str, String>,
     pub cookies: Cookies,
 }
@@ -48,8 +48,8 @@ impl Incoming {
         media_type.trim().eq_ignore_ascii_case(expected)
     }
 
-    /// Whether an open page sent the request by itself: it keeps a part current, or waits for new
-    /// events.
+    /// Whether a page's script sent the request without any action of the user, to refresh a part
+    /// of the page or to stream new events.
     pub fn is_background(&self) -> bool {
         self.header("x-hooks-refresh").is_some()
             || self.header("accept") == Some("text/event-stream")
@@ -81,8 +81,8 @@ pub struct RequestContext {
     pub params: HashMap<String, String>,
     pub query: Pairs,
     pub body: Bytes,
-    /// Whether events may be read from the standby. Only requests that change nothing may, because
-    /// they run again if the standby fails.
+    /// Whether events may be read from the standby. This is false for requests that change
+    /// something, because a handler that fails on the standby is run again on the primary.
     pub may_use_standby: bool,
 }
 
@@ -92,7 +92,7 @@ impl RequestContext {
         self.params.get(name).map_or("", String::as_str)
     }
 
-    /// A path parameter that is an id. Anything else is reported as missing.
+    /// Parses a path parameter as a UUID. An invalid UUID gets the error "no such `what`".
     pub fn uuid(&self, name: &str, what: &'static str) -> Result<uuid::Uuid, Error> {
         self.param(name).parse().map_err(|_| Error::NotFound(what))
     }
@@ -115,7 +115,8 @@ impl RequestContext {
     /// The keys with which to encrypt a new secret.
     ///
     /// # Errors
-    /// If there are none, or if they are wrong, so that no other service could decrypt the secret.
+    /// If no keys are set, or if they don't belong to this database, in which case no other service
+    /// could decrypt the secret.
     pub fn keyring_for_encrypting(&self) -> Result<&Keyring, Error> {
         let refuse = |reason: &str| {
             let message = format!("the inspector cannot encrypt secrets: {reason}");
@@ -144,8 +145,8 @@ impl RequestContext {
         Ok(self.state.connection().await?)
     }
 
-    /// A connection that only reads events: on the standby if that has everything that the primary
-    /// has.
+    /// Takes a connection for reading events. It leads to the standby if the request may use the
+    /// standby and the standby has caught up, and otherwise to the primary.
     pub async fn reader(&self) -> Result<PooledConnection, Error> {
         if self.may_use_standby
             && let Some(standby) = &self.state.standby
@@ -162,8 +163,8 @@ impl RequestContext {
         Ok(hooks_core::api::body::read(&self.body)?)
     }
 
-    /// Rejects JSON bodies with members on routes that take no body, because their content would be
-    /// ignored.
+    /// For routes that take no body: rejects any JSON body other than `{}`, because its content
+    /// would be silently ignored.
     pub fn expect_no_members(&self) -> Result<(), Error> {
         if self.incoming.has_media_type(JSON_TYPE) {
             self.json::<EmptyObject>()?;

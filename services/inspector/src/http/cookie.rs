@@ -1,5 +1,6 @@
-//! Reads and writes the inspector's cookies. Callers name a cookie without the reserved prefix, by
-//! which ingest recognizes it.
+//! Reads and writes the inspector's cookies. All their names begin with the reserved prefix
+//! `hooks_`, which this module adds and strips. Browsers can send these cookies to ingest too, and
+//! the prefix tells ingest not to store them with an event.
 
 use hooks_ingest_api::cookies::PREFIX;
 use std::collections::HashMap;
@@ -41,7 +42,8 @@ pub fn set_cookie(name: &str, value: &str, max_age: u64, is_secure: bool) -> Str
     format!("{PREFIX}{name}={value}; Path=/; Max-Age={max_age}; HttpOnly; SameSite=Lax{secure}")
 }
 
-/// Whether a header sets a cookie that ingest would store. No response may have one.
+/// Whether a header sets a cookie without the reserved prefix. No response may do that, because
+/// ingest would store such a cookie.
 pub(super) fn sets_unreserved_cookie(name: &str, value: &str) -> bool {
     name.eq_ignore_ascii_case("set-cookie")
         && !hooks_ingest_api::cookies::is_reserved(value.as_bytes())

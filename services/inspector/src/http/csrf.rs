@@ -23,7 +23,7 @@ pub fn session_token(session_secret: &str) -> String {
 /// because no page can make a browser send one. For requests without credentials, such as signing
 /// in, only the origin is checked.
 ///
-/// Public routes never act for the session whose cookie came along, so they do not need its token.
+/// Public routes need no CSRF token, because they never act on behalf of an existing session.
 pub fn check(
     caller: &Caller,
     access: Access,
@@ -70,8 +70,8 @@ fn check_origin(session: Option<&Browser>, incoming: &Incoming) -> Result<(), Er
     match incoming.header("origin").or(incoming.header("referer")) {
         Some(url) if same_host(url, &incoming.host) => Ok(()),
         Some(_) => Err(OTHER_SITE),
-        // Browsers always send `Origin` with a change. This is a program, which has no cookie to
-        // abuse.
+        // Browsers always send `Origin` with a change, so this client is a program. Without a
+        // session, there is nothing to abuse.
         None if session.is_none() => Ok(()),
         None => Err(Error::Csrf(
             "csrf: the request has neither Origin nor Referer; send one that names this host",

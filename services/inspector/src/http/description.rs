@@ -24,8 +24,8 @@ impl SchemaType {
     }
 }
 
-/// A route's part of the API description. The handler's types fill all but the texts and the media
-/// types.
+/// A route's operation in the OpenAPI document. The route table supplies the texts and the media
+/// types, and the rest comes from the handler's signature.
 #[derive(Default, derive_more::Debug)]
 pub struct Description {
     /// The name of the operation. Generated clients name their functions after it.
@@ -37,7 +37,7 @@ pub struct Description {
     pub body_required: bool,
     /// The required members of the body, if they differ from those of its type.
     pub required_members: Option<&'static [&'static str]>,
-    /// The statuses of success.
+    /// The status codes of a successful response.
     pub statuses: &'static [u16],
     pub response: Option<SchemaType>,
     /// The media types of a response that has no JSON schema.

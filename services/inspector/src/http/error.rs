@@ -17,7 +17,7 @@ pub enum Error {
     InvalidAs { code: ErrorCode, message: String },
     #[error("authentication required: send a bearer token or sign in")]
     Unauthorized,
-    /// The access of a token's owner has lapsed. The text says how they make the token work again.
+    /// The token's owner has lost access until they sign in again. The text tells them what to do.
     #[error("{0} to use this token again")]
     SignInRequired(String),
     #[error("invalid email or password")]
@@ -126,7 +126,8 @@ impl Error {
 
     /// The form field that causes this kind of error, if any.
     fn field_at_fault(&self) -> Option<&'static str> {
-        // All missing things share one error code, but only an invite is entered in a form.
+        // `NotFound` has the same error code whatever is missing, but it is about a form field only
+        // if an invite is missing.
         if matches!(self, Error::NotFound("invite")) {
             return Some("code");
         }

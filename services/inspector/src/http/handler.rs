@@ -102,7 +102,8 @@ pub struct Query<T>(pub T);
 
 impl<T: DeserializeOwned + IntoParams> Input for Query<T> {
     fn extract(context: &RequestContext) -> Result<Self, Error> {
-        // `?subscription=$ID` with an unset variable must not list everybody's deliveries.
+        // Empty values are rejected, because a script that sends `?subscription=$ID` with an unset
+        // variable would otherwise get the deliveries of all subscriptions.
         for name in context.query.names() {
             let may_be_empty = matches!(name, "after" | "cursor" | "q" | "prefix");
             if !may_be_empty && !context.query.has(name) {
@@ -160,8 +161,8 @@ impl<T: DeserializeOwned + ToSchema + Default> Input for OptionalJson<T> {
     }
 }
 
-/// A body with some members of `T`, for types that tell a missing member from null and report all
-/// errors at once.
+/// A JSON object with some of the members of `T`, which the handler parses itself. That lets the
+/// handler tell a missing member from null, and report all errors at once.
 #[derive(Debug)]
 pub struct Members<T>(pub Map<String, Value>, pub PhantomData<T>);
 
@@ -227,7 +228,7 @@ impl Output for NoContent {
     }
 }
 
-/// An output with the name and value of a header.
+/// An output with an extra response header, given as its name and value.
 #[derive(Debug)]
 pub struct WithHeader<O>(pub O, pub &'static str, pub String);
 
@@ -242,7 +243,7 @@ impl<O: Output> Output for WithHeader<O> {
     }
 }
 
-/// Pages, streams and downloads. Their rows in the table name the media types.
+/// Pages, streams and downloads. Their media types are declared in the route table.
 impl Output for Response {
     fn into_response(self) -> Response {
         self

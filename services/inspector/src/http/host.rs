@@ -61,7 +61,7 @@ pub fn is_direct(peer: Option<IpAddr>, host: &str, headers: &HeaderMap) -> bool 
 }
 
 /// The path of `public_url`, such as `/hooks`, if the request came through that address. Otherwise
-/// empty. The proxy has removed it from the request, so links need it again.
+/// empty. The proxy strips this path from requests, so it must be added back to links.
 pub fn prefix(host: &str, direct: bool, config: &InspectorConfig) -> String {
     let Some(url) = public_url(config) else {
         return String::new();
@@ -70,7 +70,7 @@ pub fn prefix(host: &str, direct: bool, config: &InspectorConfig) -> String {
         return String::new();
     }
 
-    // Proxies may leave out the port, so only that of a direct request is compared.
+    // Proxies may leave the port out of `Host`, so ports are compared only for direct requests.
     if direct && !same_host(url.as_str(), host) {
         return String::new();
     }
@@ -100,7 +100,7 @@ fn same_host_name(url: &Url, host: &str) -> bool {
     host_name(host) == Some(name.to_ascii_lowercase())
 }
 
-/// Whether a URL gets the cookies of this host. Cookies ignore ports.
+/// Whether browsers send this host's cookies to the URL too. Cookies ignore ports.
 pub fn shares_cookies(url: &str, host: &str) -> bool {
     foreign_url::parse(url).is_ok_and(|url| url.host_str() == host_name(host).as_deref())
 }

@@ -1,14 +1,15 @@
 //! Reveals invisible characters in pages.
 //!
-//! A sender can put U+202E into any field, which makes `fdp.exe` read as `exe.pdf`. Foreign text is
-//! on nearly every page, so this works on the finished HTML, where no page can forget it.
+//! A sender can put U+202E into any field, which makes `fdp.exe` read as `exe.pdf`. Nearly every
+//! page shows text from senders, so this module processes the finished HTML instead of relying on
+//! each page to remember it.
 
 use hooks_core::api::name::is_invisible;
 
 /// The beginnings of the elements that can contain only text.
 const TEXT_ONLY_TAGS: [&str; 4] = ["<title", "<option", "<text", "<tspan"];
 
-/// Shows the escape of each invisible character in the text of a page.
+/// Makes each invisible character in the text of a page visible as an escape, such as `\u{202e}`.
 ///
 /// The character itself stays where possible, so that a copied body keeps its bytes. Text areas, and
 /// attributes other than tooltips, don't change, because forms and scripts send them back.
@@ -78,7 +79,8 @@ fn push_text(out: &mut String, text: &str, previous_tag: &str) {
     }
 }
 
-/// Control characters are left out, because line breaks and tabs are part of the layout.
+/// Whether a character must be revealed. Control characters are exempt, because line breaks and
+/// tabs are part of the layout.
 fn is_deceptive(character: char) -> bool {
     is_invisible(character) && !character.is_control()
 }

@@ -1,4 +1,5 @@
-//! Connects actix with the handlers: requests, responses, and the path from one to the other.
+//! The layer between actix and the handlers: the types of requests and responses, and the checks
+//! that every request passes.
 
 pub mod access;
 pub mod caller;

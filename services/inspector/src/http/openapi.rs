@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use utoipa::openapi::path::Parameter;
 
-/// Where `hooksctl dev` runs the inspector; the server of the checked-in document.
+/// The server URL in the checked-in `openapi.json`. `hooksctl dev` runs the inspector there.
 pub const DEFAULT_SERVER: &str = "http://localhost:8082";
 
 const DESCRIPTION: &str = "\
@@ -276,7 +276,7 @@ fn responses(description: &Description) -> Value {
     Value::Object(responses)
 }
 
-/// A response without a Rust type.
+/// The schema of a response for which there is no Rust type, such as a download.
 fn untyped_content(media: &str) -> Value {
     match media {
         "application/json" => json!({"schema": {"type": "object"}}),

@@ -14,7 +14,7 @@ use uuid::Uuid;
 /// Rows per page, unless the query has a `limit`.
 pub const DEFAULT_LIMIT: i64 = 100;
 
-/// The key after which the requested page of a list in HTML begins.
+/// Decodes the query parameter `cursor` into the sort key after which the requested page begins.
 pub fn cursor<T: DeserializeOwned>(context: &RequestContext) -> Result<Option<T>, Error> {
     decode(context.query.get("cursor"))
 }
@@ -38,8 +38,8 @@ pub fn encode<T: Serialize>(key: &T) -> String {
     URL_SAFE_NO_PAD.encode(serde_json::to_vec(key).unwrap_or_default())
 }
 
-/// Makes a page of rows that were read with one more than `limit`. That one tells whether there is
-/// a next page.
+/// Builds a page from rows that were read with a limit of `limit + 1`. The extra row is dropped,
+/// and only shows that there is a next page.
 pub fn page<T, K: Serialize>(
     context: &RequestContext,
     mut rows: Vec<T>,

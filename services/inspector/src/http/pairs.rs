@@ -61,7 +61,7 @@ impl Pairs {
             .map_err(|error| FieldError::new(error.path().to_string(), error.inner()).into())
     }
 
-    /// The first value of a name that is not empty.
+    /// The first non-empty value for this name.
     pub fn get(&self, name: &str) -> Option<&str> {
         let (_, value) = self
             .0
@@ -76,7 +76,7 @@ impl Pairs {
         Some(value)
     }
 
-    /// All values of a name that are not empty.
+    /// All non-empty values for this name.
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> + 'a {
         self.0
             .iter()
@@ -197,7 +197,8 @@ impl std::fmt::Display for Pairs {
     }
 }
 
-/// The start of a requested period: the later of `from` and the time that lies `last` before now.
+/// The start of a requested period. `last` is a duration such as `24h`, counted back from now. If
+/// `from` is given too, the later start wins.
 pub fn period_start(
     last: Option<&str>,
     from: Option<OffsetDateTime>,

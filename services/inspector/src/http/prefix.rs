@@ -1,8 +1,9 @@
-//! Keeps browsers under the path of `public_url`. Handlers write paths that begin with `/`, and
-//! this adds the prefix to all of them, so that no page can forget it.
+//! Lets the console run under a path such as `/hooks`, which comes from `public_url`. Handlers
+//! write paths that begin with `/`, and this module adds that prefix to them in the finished
+//! response.
 //!
-//! This is the only code that reads our own HTML. The prefix depends on the request, so every link
-//! would otherwise need it, and a link without it would break only behind a proxy.
+//! Rewriting our own HTML is unusual. But the prefix depends on the request, so it would otherwise
+//! have to be passed to every link, and a forgotten link would break only behind a proxy.
 
 use super::response::{Body, Response};
 
@@ -31,8 +32,8 @@ pub fn add(prefix: &str, mut response: Response) -> Response {
 
 /// Adds the prefix to the links in HTML.
 ///
-/// It changes only tags, never the text of a payload. That is exact, because `<` and `>` are
-/// escaped everywhere else.
+/// Only tags change, never the text of a payload. Tags can be found reliably, because `<` and `>`
+/// are escaped everywhere else.
 pub fn in_html(prefix: &str, html: &str) -> String {
     let escaped_prefix = maud::html! { (prefix) }.into_string();
 

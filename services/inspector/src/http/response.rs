@@ -11,7 +11,7 @@ type Chunks = Pin<Box<dyn Stream<Item = Result<Bytes, std::io::Error>> + Send>>;
 pub enum Body {
     Empty,
     Whole(#[debug(skip)] Bytes),
-    /// HTML whose links begin with `/`.
+    /// An HTML page. Its links begin with `/`, and get the path prefix before the page is sent.
     Page(#[debug(skip)] String),
     Stream(#[debug(skip)] Chunks),
 }

@@ -45,9 +45,10 @@ impl Method {
 
 /// The default limit of a request body: enough for forms and small JSON bodies.
 const SMALL_BODY_BYTES: usize = 64 * 1024;
-/// The limit of a body with a script and certificates. Encoding makes them up to six times as long.
+/// The limit for bodies that can contain a script and certificates, which encoding makes up to six
+/// times as long.
 const LARGE_BODY_BYTES: usize = 1024 * 1024;
-/// How much of the name of an unknown parameter an error repeats.
+/// How many characters of an unknown parameter's name the error message quotes.
 const MAX_ECHOED_CHARS: usize = 40;
 
 /// A row of the table of routes.
@@ -96,7 +97,7 @@ impl Route {
         self
     }
 
-    /// Names the required members of a [`super::Members`] body.
+    /// Names the required members of a [`super::PartialJson`] body.
     pub(crate) fn requires(mut self, members: &'static [&'static str]) -> Self {
         self.description.required_members = Some(members);
         self

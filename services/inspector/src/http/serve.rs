@@ -28,9 +28,10 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long a client waits for a handler. The handler itself runs on after that.
+/// How long a client waits for a handler. The handler itself keeps running after that.
 const HANDLER_TIMEOUT: Duration = Duration::from_secs(30);
-/// Milliseconds after which a browser tries again to open a stream that had no room.
+/// How long a browser waits before it reconnects, if it was rejected because too many streams are
+/// open.
 const FULL_RECONNECT_MILLIS: u64 = 5_000;
 /// How much of a `User-Agent` header is stored with sessions and pairings.
 const MAX_USER_AGENT_CHARS: usize = 256;
@@ -182,7 +183,8 @@ fn request_kind(route: &Route) -> RequestKind {
     }
 }
 
-/// A stream that ends at once. An `EventSource` reconnects after it, but not after a 503.
+/// A stream that ends at once and asks the browser to retry. It replaces a 503, after which an
+/// `EventSource` would never reconnect.
 fn reconnect_later() -> Response {
     let text = format!(": {}\nretry: {FULL_RECONNECT_MILLIS}\n\n", Error::Full);
     Response::stream(EVENT_STREAM, stream::iter([Ok(text.into())]))
@@ -204,8 +206,7 @@ struct Admission {
 
 /// Runs all checks that precede the handler.
 ///
-/// `caller` is set
-/// as soon as the caller is known, so that an error page can be rendered for them.
+/// `caller` is set as soon as the caller is known, so that an error page can be rendered for them.
 async fn admit(
     route: &'static Route,
     request: &HttpRequest,
@@ -449,7 +450,8 @@ fn reject(incoming: &Incoming, caller: &Caller, error: Error) -> HttpResponse {
     static LINES: LogLimit = LogLimit::new("error responses", Level::Info);
 
     let status = error.status();
-    // People look up the request id of a server error, and no client can cause one at will.
+    // Server errors are always logged, because people look up their request ids, and clients can't
+    // cause them at will. The log lines of other errors are rate-limited.
     let level = if status >= 500 {
         Level::Info
     } else {
@@ -493,7 +495,7 @@ fn reject(incoming: &Incoming, caller: &Caller, error: Error) -> HttpResponse {
     response
 }
 
-/// Adds the header that tells the client how to go on after this error, if there is one.
+/// Adds the header that tells the client what to do after this error, such as `Retry-After`.
 fn with_error_header(response: Response, error: &Error) -> Response {
     match error {
         Error::Unauthorized | Error::SignInRequired(_) => {

@@ -1,4 +1,5 @@
-//! A problem as a rule describes it, before it has a subject.
+//! What rules produce. A rule describes a problem in a [`Draft`], which becomes an [`Assessment`]
+//! once it is attached to its *subject*: a source, a subscription or a part of the relay.
 
 use crate::ui::wording::counted;
 use hooks_core::Timestamp;
@@ -11,15 +12,15 @@ use hooks_inspector_domain::push::cause::Cause;
 use time::macros::format_description;
 use time::{Duration, OffsetDateTime, UtcOffset};
 
-/// What a rule says about a problem. About an absent one, it says nothing.
+/// Whether a problem is listed and can alert. If a problem doesn't exist, its rule returns nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Presence {
     Present,
-    /// It is listed, but is no reason for an alert.
+    /// The problem is listed, but raises no alert.
     Quiet,
-    /// It exists, but another problem explains it. It is not listed, and keeps its incident.
+    /// The problem is not listed, because another one explains it. Its incident stays open.
     Hidden,
-    /// The rule cannot tell. It is not listed, and keeps its incident.
+    /// The rule can't tell if the problem exists. It is not listed, and its incident stays open.
     Unknown,
 }
 
@@ -29,7 +30,7 @@ pub struct Assessment {
     pub problem: Problem,
     pub presence: Presence,
     pub alert: AlertFacts,
-    /// The id that tells it from other problems with the same kind and subject.
+    /// An id for problems that a subject can have several of, such as periods of missing webhooks.
     pub occurrence: Option<String>,
 }
 
@@ -38,7 +39,7 @@ pub struct Assessment {
 pub struct AlertFacts {
     /// See [`Draft::alert`].
     pub text: Option<String>,
-    /// How many events or requests it affects, for the kinds that alert again when they grow.
+    /// How many events or requests are affected. Set for kinds that alert again as they grow.
     pub size: Option<i64>,
     /// When all requests began to fail, unless that only continues an earlier outage.
     pub outage_since: Option<OffsetDateTime>,
@@ -51,7 +52,8 @@ impl Assessment {
         matches!(self.presence, Presence::Present | Presence::Quiet)
     }
 
-    /// Identifies the subject, even after a subscription is renamed.
+    /// Identifies the problem among those of its kind. For a subscription this is the id, so that
+    /// renaming the subscription doesn't start a new incident.
     pub fn subject_key(&self) -> &str {
         if let Some(occurrence) = &self.occurrence {
             return occurrence;
@@ -77,8 +79,9 @@ pub struct Draft {
 }
 
 impl Draft {
-    /// The first sentence of `message` must make sense alone. It leads with the count, if there is
-    /// one, and fits 56 characters, which a terminal of 80 columns has left beside a name and an age.
+    /// Lists show only the first sentence of `message`, so it must make sense alone and begin with
+    /// the count, if there is one. It must fit into 56 characters, which is what a terminal of 80
+    /// columns has left beside a name and an age.
     pub fn new(kind: ProblemKind, severity: Severity, message: impl Into<String>) -> Self {
         Self {
             kind,
@@ -98,7 +101,7 @@ impl Draft {
         }
     }
 
-    /// Says that the rule for this kind cannot tell.
+    /// A draft which says that the rule can't tell whether a problem of this kind exists.
     pub fn unknown(kind: ProblemKind) -> Self {
         Self {
             presence: Presence::Unknown,
@@ -126,11 +129,11 @@ impl Draft {
         self
     }
 
-    /// Sets the text of its alert: what has happened to which subject, how large that is, and what
-    /// to do.
+    /// Sets the text of the alert: what has happened to which subject, how much it affects, and
+    /// what to do.
     ///
-    /// Whoever reads alerts reads about all sources. So use only fixed sentences, names, counts,
-    /// times and verdicts, and never what a user, a provider or a receiver has written.
+    /// Anybody who can read alerts sees those of all sources. So use only fixed sentences, names,
+    /// counts, times and verdicts, and never text from a user, a provider or a receiver.
     pub fn alert(mut self, text: impl Into<String>) -> Self {
         self.alert.text = Some(text.into());
         self
@@ -169,7 +172,7 @@ impl Draft {
         self
     }
 
-    /// Leads to this delivery, if there is one.
+    /// Makes the problem's next step link to this delivery, if there is one.
     pub fn delivery(mut self, id: Option<&DeliveryId>) -> Self {
         if let Some(id) = id {
             self.next_step.action = NextAction::ShowDelivery;
@@ -178,6 +181,7 @@ impl Draft {
         self
     }
 
+    /// Attaches the draft to its subject.
     pub fn about(self, subject: &Subject) -> Assessment {
         let problem = Problem {
             kind: self.kind,
@@ -198,7 +202,7 @@ impl Draft {
     }
 }
 
-/// Joins a statement and its cause to a sentence.
+/// Formats `statement: cause.`, or `statement.` if there is no cause.
 pub fn with_cause(statement: &str, cause: Option<&str>) -> String {
     match cause {
         Some(cause) => format!("{statement}: {}.", cause.trim_end_matches('.')),

@@ -1,7 +1,8 @@
-//! The rules for deliveries that fail. An outage, some retries and given-up deliveries alert at
-//! different times, but they are described alike: first the cause, and then what it costs.
+//! The rules for deliveries that fail: an outage of the receiver, retries of some deliveries, and
+//! given-up deliveries. The three alert at different times, but are described in the same way.
 //!
-//! Nothing here reads a handler's response. `push::failure_groups` adds it to a list on request.
+//! These rules never read a handler's response. `push::failure_groups` adds the handler's errors to
+//! the problems afterwards, if the caller asks for them.
 
 use super::draft::{Draft, span};
 use super::store::{LastFailure, SubscriptionFacts};
@@ -29,7 +30,7 @@ const READ_OWN_OUTPUT: &str =
 struct Diagnosis<'a> {
     /// The most frequent cause.
     cause: Option<Cause>,
-    /// Whether some deliveries have another.
+    /// Whether some deliveries fail with a different cause.
     has_other_causes: bool,
     /// Whether a recorded response names the handler's error.
     names_error: bool,
@@ -48,8 +49,9 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// A delivery has no cause after a user has retried it, or after a newer event has replaced
-    /// it. Its last try or the subscription's last response then stands in.
+    /// Diagnoses the deliveries that are being retried. A delivery has no cause after a user has
+    /// retried it or a newer event has replaced it, so this falls back on the example's last
+    /// history entry, and then on the subscription's last response.
     fn of_retries(facts: &'a SubscriptionFacts) -> Self {
         let example = facts.open_example.as_ref();
         let mut diagnosis = Self::of_example(example.or(facts.blocked_example.as_ref()));
@@ -88,7 +90,7 @@ impl Rules<'_> {
         };
         let history = "No request has succeeded";
 
-        // A receiver that comes and goes has one outage.
+        // If the receiver fails again soon after an outage, that still counts as the same outage.
         let is_relapse = facts
             .outage_ended_at
             .is_some_and(|ended_at| since - ended_at < BRIEF_FAILURE);
@@ -123,8 +125,8 @@ impl Rules<'_> {
         Some(draft)
     }
 
-    /// Describes the deliveries that are being retried. `history` begins the sentence that says for
-    /// how long.
+    /// Describes the deliveries that are being retried. `history` is the start of a sentence, such
+    /// as `No request has succeeded`, which this completes with the time that has passed `since`.
     fn retries(
         &self,
         kind: ProblemKind,
@@ -205,9 +207,9 @@ impl Rules<'_> {
         "Send a test to see the response.".to_owned()
     }
 
-    /// What to do. It follows only from the response and from the subscription's own settings.
+    /// What to do about the failures, judging only by the response and the subscription's settings.
     fn advice(&self, diagnosis: &Diagnosis<'_>) -> String {
-        // Only attempts show that a push-worker has other keys than ingest.
+        // Only attempts reveal that a push-worker can't decrypt the secret that ingest handed over.
         let signature = diagnosis.example.and_then(|last| last.signature);
         if let Some(renewal @ SignatureRenewal::SecretUnreadable) = signature {
             return wording::signature(renewal).to_owned();
@@ -250,7 +252,7 @@ impl Rules<'_> {
         first_step.to_owned()
     }
 
-    /// Names the credential that the subscription removes.
+    /// Advice for a subscription that removes the provider's credential from its requests.
     fn removed_credential(&self) -> Option<String> {
         let facts = self.facts;
         let mut settings = SubscriptionSettings {
@@ -278,8 +280,8 @@ impl Rules<'_> {
         signature_advice(verifier, &facts.signing, &facts.id, facts.declared)
     }
 
-    /// The end of an alert. The relay's own description of a failure says more than its kind, but
-    /// not more than a status.
+    /// The last sentences of an alert. During an outage, they quote the relay's own description of
+    /// the last failure, unless the cause is an error status, which the alert has named already.
     fn alert_advice(&self, cause: Option<Cause>) -> String {
         let facts = self.facts;
         let argument = name_or_id(&facts.name, facts.id.as_str());
@@ -298,8 +300,8 @@ impl Rules<'_> {
     }
 }
 
-/// How many deliveries are being retried. With `debounce`, a key's failing delivery may just have
-/// been replaced.
+/// How many deliveries are being retried. Blocked keys count too, because with `debounce`, a key's
+/// failing delivery may just have been replaced by one that has no attempt yet.
 fn failing_count(facts: &SubscriptionFacts) -> i64 {
     facts.retrying.max(facts.blockers.len() as i64).max(1)
 }
@@ -321,13 +323,14 @@ fn waiting(facts: &SubscriptionFacts, kind: ProblemKind) -> Lag {
     }
 }
 
-/// Ends the first sentence, such as `, and 30 more wait behind them`. It may be empty.
+/// The clause that says what else the failures affect, such as `, and 30 more wait behind them`. It
+/// ends the message's first sentence, and may be empty.
 fn cost(facts: &SubscriptionFacts, kind: ProblemKind) -> String {
     let mut clauses = Vec::new();
 
     let waiting = waiting(facts, kind);
     if facts.retrying > MAX_COUNTED {
-        // The retries that were not counted can't be told from waiting events.
+        // Retries beyond the limit look like waiting events, so report only the whole backlog.
         let backlog = wording::pending_count(&facts.lag);
         clauses.push(format!("{backlog} are in the backlog"));
     } else if waiting.events > 0 {
@@ -352,7 +355,7 @@ fn cost(facts: &SubscriptionFacts, kind: ProblemKind) -> String {
     }
 }
 
-/// The sentence about blocked keys, after a space. It may be empty.
+/// A sentence such as ` 3 keys are blocked.`, with its leading space. Empty if no key is blocked.
 fn blocked_keys(facts: &SubscriptionFacts) -> String {
     let keys = facts.blockers.len() as i64;
     if !facts.has_ordering_key || keys == 0 {
@@ -364,7 +367,7 @@ fn blocked_keys(facts: &SubscriptionFacts) -> String {
     format!(" {at_least}{} {} blocked.", counted(keys, "key"), are(keys))
 }
 
-/// What still fails when an incident ends. None if nothing does.
+/// A sentence about the deliveries that still fail when an incident ends. None if there are none.
 pub fn remainder(facts: &SubscriptionFacts) -> Option<String> {
     let mut parts = Vec::new();
     if facts.retrying > 0 {

@@ -19,7 +19,7 @@ hooks_core::statements! {
     MISSING_PERIODS =
         "select id, cause, since, until from hooks_relay.listed_missing_periods order by since, id";
 
-    /// The periods of one `$source`, or of all.
+    /// The periods of rejections for one `$source`, or for all sources if it is null.
     REJECTED_PERIODS =
         "select id, source, since, until, requests, dismissed_at is not null as is_dismissed,
              now() as read_at
@@ -38,11 +38,11 @@ hooks_core::statements! {
 }
 
 const THEN_DISMISS: &str = "Then dismiss this warning.";
-/// How long after the first rejection its period alerts. Until then, somebody is probably still
-/// setting the source up.
+/// How long after its first rejection a period may alert. Before that, somebody is probably still
+/// setting up the source.
 const REJECTION_DELAY: Duration = Duration::minutes(5);
 
-/// One occurrence after which webhooks may be missing.
+/// A period in which webhooks of any source may have been lost, for example in a failover.
 #[derive(Debug, FromRow)]
 pub struct MissingPeriod {
     pub id: Uuid,
@@ -54,7 +54,8 @@ pub struct MissingPeriod {
 }
 
 impl MissingPeriod {
-    /// `earlier` are the periods before it. A process that keeps crashing alerts only once.
+    /// Describes this period as a problem. `earlier` are the periods before it, which are needed so
+    /// that a process that keeps crashing alerts only once.
     pub fn assessment(&self, earlier: &[Self], state: &State) -> Assessment {
         let is_repeat = self.cause == "vanished"
             && earlier.iter().any(|other| {
@@ -71,14 +72,15 @@ impl MissingPeriod {
         let kind = ProblemKind::WebhooksMissing;
         let draft = Draft::new(kind, Severity::Warning, self.text())
             .since(self.since)
-            // `ingest.recovered` has announced dropped webhooks.
+            // The event `ingest.recovered` has already announced dropped webhooks.
             .alerts_if(self.cause != "dropped" && !is_repeat)
             .alert(alert)
             .advice(format!("{advice} {THEN_DISMISS}"));
         dismissible(draft, self.id, &super::relay::subject("Event log"))
     }
 
-    /// The period, widened to whole seconds, and its cause. It has only fixed sentences and times.
+    /// Describes the period, widened to whole seconds, and its cause. The text consists only of
+    /// fixed sentences and times.
     pub fn text(&self) -> String {
         let since = whole_second(self.since);
         let until = match self.until {
@@ -112,7 +114,7 @@ impl MissingPeriod {
     }
 }
 
-/// A time in which a source has rejected requests that looked like its provider's.
+/// A period in which a source has rejected requests that looked like its provider's.
 #[derive(Debug, FromRow)]
 pub struct RejectedPeriod {
     id: Uuid,
@@ -125,10 +127,11 @@ pub struct RejectedPeriod {
 }
 
 impl RejectedPeriod {
-    /// `rejecting_since` is set while the source is still rejecting, which then explains the period.
+    /// Describes this period as a problem. `rejecting_since` is set while the source is still
+    /// rejecting. The period is then hidden, because the problem `rejecting` already covers it.
     ///
-    /// Anybody can forge such requests. So the period alerts, and stays for a day, only if the
-    /// provider is known not to retry.
+    /// Anybody can forge such requests, so the period alerts and stays listed for a day only if the
+    /// provider is known not to retry. Otherwise, it is dropped an hour after its end.
     pub fn assessment(
         &self,
         subject: &Subject,
@@ -166,7 +169,8 @@ impl RejectedPeriod {
     }
 }
 
-/// Makes the assessment of a period, which its id tells from the subject's other periods.
+/// Turns a period's draft into an assessment that can be dismissed. `id` distinguishes the period
+/// from others of the same subject.
 fn dismissible(draft: Draft, id: Uuid, subject: &Subject) -> Assessment {
     let mut assessment = draft.action(NextAction::Dismiss).about(subject);
     assessment.problem.next_step.occurrence_id = Some(id);

@@ -1,6 +1,7 @@
 //! The one place that decides what is wrong with a source, a subscription or the relay (ADR 47).
 //!
-//! `store` reads facts. `relay`, `source`, `subscription` and `failures` have the rules.
+//! `store` reads the facts, and the rules in `relay`, `source`, `subscription`, `failures` and
+//! `missing` turn them into [`Assessment`]s. Pages and the API use [`Problems`], alerts [`Survey`].
 
 pub mod draft;
 pub mod failures;
@@ -31,7 +32,8 @@ use std::collections::HashMap;
 use store::SubscriptionFacts;
 use time::{Duration, OffsetDateTime};
 
-/// How many unreadable sources a survey skips before it fails. Each can cost a timeout.
+/// How many unreadable sources a [`Survey`] skips before it gives up. There is a limit because
+/// reading each of them can take until a timeout.
 const MAX_UNREADABLE: usize = 10;
 
 /// The problems that a caller may see. The list is never cut off, so a subject without an entry is
@@ -40,15 +42,16 @@ const MAX_UNREADABLE: usize = 10;
 pub struct Problems {
     /// The most urgent comes first.
     pub all: Vec<Problem>,
-    /// The examined subscriptions. The others have no pending or failed deliveries.
+    /// The examined subscriptions. Those that were skipped as idle have no pending or failed
+    /// deliveries.
     pub subscriptions: Vec<SubscriptionFacts>,
 }
 
 impl Problems {
     /// Examines the relay, these sources, and the subscriptions that match the query.
     ///
-    /// Without a query it examines no subscription, and with an empty one all that are visible.
-    /// The caller must be allowed to see `sources`.
+    /// If `query` is None, no subscription is examined, whereas an empty query selects all visible
+    /// ones. The caller must be allowed to see `sources`.
     pub async fn read(
         context: &RequestContext,
         sources: &[Source],
@@ -109,13 +112,14 @@ impl Problems {
     }
 }
 
-/// All assessments about the whole relay, for alerts.
+/// The assessments of the whole relay, from which alerts are made. Unlike [`Problems`], this
+/// includes hidden and unknown ones, and doesn't depend on a caller's rights.
 #[derive(Debug)]
 pub struct Survey {
     pub assessments: Vec<Assessment>,
     /// The examined subscriptions.
     pub subscriptions: Vec<SubscriptionFacts>,
-    /// The sources about whose subscriptions nothing is known.
+    /// The sources whose subscriptions could not be read.
     pub unreadable_sources: Vec<String>,
 }
 
@@ -140,7 +144,8 @@ impl Survey {
     }
 }
 
-/// Reads all subscriptions, if need be source by source. Also returns the sources that fail.
+/// Reads all subscriptions. If that fails, it reads them source by source, and also returns the
+/// names of the sources that could not be read.
 async fn readable_subscriptions(
     state: &State,
     db: &Connection,
@@ -186,7 +191,8 @@ pub(crate) async fn dismiss(context: &RequestContext) -> Result<(), Error> {
     missing::dismiss(context).await
 }
 
-/// Returns whether the id is that of a stopped service.
+/// Dismisses the warning about a stopped service. Returns false if the id in the path is not that
+/// of such a service's process.
 async fn dismiss_service(context: &RequestContext) -> Result<bool, Error> {
     let id = context.uuid("id", "problem")?;
     let db = context.connection().await?;
@@ -204,8 +210,8 @@ async fn dismiss_service(context: &RequestContext) -> Result<bool, Error> {
     .await
 }
 
-/// Leaves one problem about the failures of each subscription. The one about its retries comes
-/// first, and also counts the deliveries that were given up.
+/// Merges each subscription's problems about failures into one. The problem about retries already
+/// counts the given-up deliveries, so it replaces their problem and takes over its severity.
 fn with_failures_merged(problems: impl Iterator<Item = Problem>) -> Vec<Problem> {
     let mut merged: Vec<Problem> = Vec::new();
     for problem in problems {
@@ -222,8 +228,8 @@ fn with_failures_merged(problems: impl Iterator<Item = Problem>) -> Vec<Problem>
     merged
 }
 
-/// The sort key of a problem. The most urgent has the lowest. Failing deliveries rank with the
-/// warnings from their first minute, because they are what somebody is looking for.
+/// The sort key of a problem, which is lowest for the most urgent. Failing deliveries rank at least
+/// as warnings, even while they are only a notice, because people come to look for them.
 fn urgency(problem: &Problem) -> impl Ord {
     let mut rank = problem.severity;
     if problem.is_about_failures() {
@@ -232,7 +238,7 @@ fn urgency(problem: &Problem) -> impl Ord {
     (rank, problem.kind, &problem.subject.name)
 }
 
-/// Gives the rules the facts that the caller may see.
+/// Runs the rules, but only on the facts that the caller may see.
 struct Examiner<'a> {
     state: &'a State,
     db: &'a Connection,
@@ -268,7 +274,7 @@ impl Examiner<'_> {
         ));
 
         let mut periods = missing::periods(self.db).await?;
-        // A developer's relay is stopped every evening.
+        // Developers stop their relay all the time, so that is not worth a warning.
         if self.state.dev.is_some() {
             periods.retain(|period| period.cause != "stopped");
         }

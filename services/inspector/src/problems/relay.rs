@@ -95,7 +95,8 @@ impl Relay {
         self.services.iter().find(|facts| facts.service == name)
     }
 
-    /// Whether processes can report. While the database accepts no writes, all seem to be missing.
+    /// Whether processes can report that they are alive. While the database accepts no writes, they
+    /// can't, so all of them seem to be missing.
     fn can_report(&self) -> bool {
         !self
             .store_problems
@@ -109,8 +110,8 @@ impl Relay {
         is_needed && !self.service(name).is_some_and(|facts| facts.is_running)
     }
 
-    /// Reports a process without which events still flow. If it was its service's last, the problem
-    /// stays until one runs again, or until an administrator says that none should.
+    /// Reports a stopped process whose loss causes no outage. If it was the last process of its
+    /// service, the problem stays until another one starts or an administrator dismisses it.
     fn stopped_process(&self, facts: &ServiceFacts, state: &State) -> Assessment {
         let mut assessment = self.service_down(&facts.service, Severity::Warning, state);
         if !facts.is_running {
@@ -157,7 +158,8 @@ impl Relay {
 
     fn service_alert(&self, name: &str, state: &State) -> String {
         let facts = self.service(name);
-        // A process that stops cleanly leaves no time behind, but an alert takes this long.
+        // A process that stops cleanly deletes its row, so the time is unknown. But an alert is
+        // only raised after five minutes.
         let time = match facts.and_then(|facts| facts.missing_since) {
             Some(since) => span(OffsetDateTime::now_utc() - since),
             None => "at least 5 minutes".to_owned(),
@@ -182,7 +184,8 @@ impl Relay {
                  again. {}",
                 resend::after_outage(state)
             ),
-            // A chat gets this only once a worker is back, but a stream gets it at once.
+            // A subscription gets this alert only after a worker is back, whereas a listener gets
+            // it at once, so the text must suit both.
             WORKER => format!(
                 "No push-worker has run for {time}, so nothing was delivered. Start one unless \
                  one is running by now, and it will send the events that have waited."
@@ -196,7 +199,7 @@ impl Relay {
     }
 }
 
-/// Reports a process that runs, but can't work with its keys.
+/// Reports a running process whose `HOOKS_SECRET_KEYS` decrypt none of the stored secrets.
 fn wrong_keys(name: &str) -> Assessment {
     let cost = match name {
         INGEST => "rejects the webhooks of sources that need them",
@@ -217,8 +220,8 @@ fn wrong_keys(name: &str) -> Assessment {
 
 /// Reports maintenance that has missed several runs.
 ///
-/// The problem has no beginning, so that its alert waits: a relay that was stopped for a day first
-/// gets the time to catch up.
+/// The problem has no `since`, so the delay of its alert starts only when it is first seen. This
+/// gives a relay that was stopped for a day the time to catch up.
 pub fn overdue(facts: &MaintenanceFacts) -> Option<Assessment> {
     if !facts.is_late {
         return None;
@@ -242,7 +245,8 @@ pub fn overdue(facts: &MaintenanceFacts) -> Option<Assessment> {
     Some(draft.about(&subject("Maintenance")))
 }
 
-/// Mentions requests that got a 404. Anybody can choose their names, so they never alert.
+/// Mentions requests for sources that don't exist. This never alerts, because anybody can send such
+/// requests and choose the names in them.
 pub fn unknown_sources(unknown: &[UnknownSource]) -> Option<Assessment> {
     if unknown.is_empty() {
         return None;
@@ -250,7 +254,7 @@ pub fn unknown_sources(unknown: &[UnknownSource]) -> Option<Assessment> {
 
     let mut names = Vec::new();
     for source in unknown {
-        // A backtick would end the name, and let its rest pass for our own words.
+        // A backtick would end the quotation, and the rest of the name would pass for our text.
         let name = source.name.replace('`', "?");
         names.push(format!("`{name}` ({})", grouped(source.requests)));
     }

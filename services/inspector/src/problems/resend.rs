@@ -1,5 +1,5 @@
-//! Says how to get webhooks again that the relay has missed. That depends on whether their
-//! providers retry, and on `recover`.
+//! Advice on how to get the webhooks that the relay has missed. It depends on whether the provider
+//! retries, and on whether the source has the setting `recover`.
 
 use crate::state::State;
 use hooks_verify::{Preset, preset};
@@ -13,7 +13,7 @@ pub fn provider(state: &State, source: &str) -> Option<Preset> {
     preset(&state.schemes.get(source)?.verifier)
 }
 
-/// The advice for a time in which no webhook of any source was accepted.
+/// The advice after an outage, in which no source accepted webhooks.
 pub fn after_outage(state: &State) -> String {
     let mut by_provider: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for source in state.sources.names() {
@@ -59,7 +59,7 @@ pub fn after_rejection(state: &State, source: &str) -> Option<String> {
     let provider = provider(state, source)?;
     let advice = provider.setup?.resend.as_ref()?;
 
-    // The automatic runs skip what ingest has rejected.
+    // Automatic recovery skips the webhooks that ingest has rejected, so it must be run by hand.
     if state.recovers(source) {
         return Some(format!(
             "{} doesn't retry, so run `hooksctl sources recover {source}` to get them again.",

@@ -15,7 +15,8 @@ use hooks_inspector_api::quantity;
 use hooks_inspector_api::sources::{ManagedBy, Source, SourceStatus};
 use time::{Duration, OffsetDateTime};
 
-/// Fewer rejected requests may be forgeries. An alert takes as many (`rejection_streaks`).
+/// With fewer rejected requests than this, they may well be forgeries. The view `rejection_streaks`
+/// requires the same number for an alert.
 const MIN_REJECTIONS: i64 = 3;
 
 pub fn subject(source: &Source) -> Subject {
@@ -165,10 +166,11 @@ fn rejection_alert(name: &str, facts: &SourceFacts, reason: &str) -> String {
     )
 }
 
-/// Keeps the incident of rejections that seem to be over, for three times their longest pause.
+/// Keeps the incident open after the rejections seem to be over, for three times the longest pause
+/// between them.
 ///
-/// A second webhook with a wrong secret may send only now and then, and would otherwise raise and
-/// end an alert each time.
+/// The provider may have a second webhook with a wrong secret, which sends only now and then. Each
+/// of its requests would otherwise raise and end an alert.
 fn may_reject_again(facts: &SourceFacts) -> Option<Draft> {
     if !facts.is_rejection_over || facts.rejected_requests < MIN_REJECTIONS {
         return None;
@@ -198,7 +200,7 @@ fn disabled_webhook(source: &Source, state: &State, facts: &SourceFacts) -> Opti
 
     let provider = resend::provider(state, name)?;
     let title = provider.title;
-    // Stripe lists the events that it has not sent. GitHub lists only its deliveries.
+    // The advice differs, because Stripe lists the events that it has not sent, but GitHub doesn't.
     let advice = if provider.name == "stripe" {
         format!(
             "Enable the endpoint in Stripe's dashboard. Stripe won't resend the events of that \
@@ -219,13 +221,14 @@ fn disabled_webhook(source: &Source, state: &State, facts: &SourceFacts) -> Opti
     Some(draft.alert(alert).advice(advice))
 }
 
-/// Mentions other rejected requests. Anybody can send them, so their number means nothing.
+/// Mentions rejected requests that don't seem to be the provider's. Anybody can send those, so this
+/// stays a notice however many there are.
 fn strays(facts: &SourceFacts, recent: &Rejections) -> Option<Draft> {
     if recent.requests <= facts.excused_rejections {
         return None;
     }
 
-    // The warning about missing webhooks has these.
+    // The warning about missing webhooks already covers these requests.
     if facts.is_rejection_over && facts.rejected_requests >= MIN_REJECTIONS {
         return None;
     }
@@ -243,7 +246,7 @@ fn strays(facts: &SourceFacts, recent: &Rejections) -> Option<Draft> {
     ))
 }
 
-/// Lets the next step lead to a rejected request. Ingest's diagnosis says what to change.
+/// Links the problem's next step to a rejected request, and uses ingest's diagnosis as the advice.
 fn with_diagnosis(mut draft: Draft, rejected_id: Option<i64>, diagnosis: Option<&str>) -> Draft {
     if rejected_id.is_some() {
         draft.next_step.action = NextAction::ExplainRejection;
@@ -289,7 +292,8 @@ fn lowered_body_limit(definition: &config::Source, facts: &SourceFacts) -> Optio
         return None;
     }
 
-    // A preset's limit is the most that its provider can send, which few webhooks come close to.
+    // Only warn if somebody has configured the higher limit. A preset's limit is merely the most
+    // that its provider can send, which few webhooks come close to.
     let setting = definition.body_size_limit.or(definition.default_body_limit);
     let severity = if setting.is_some_and(|setting| setting > enforced) {
         Severity::Warning

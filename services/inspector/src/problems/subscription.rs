@@ -18,9 +18,11 @@ use hooks_verify::signature_lifetime;
 use time::{Duration, OffsetDateTime};
 use tokio_postgres::types::Json;
 
-/// A few failures are normal, so a shorter one is only a notice. This is also the delay of its alert.
+/// Occasional failures are normal, so failures that have lasted less than this are only a notice.
+/// This is also the delay of their alert.
 pub const BRIEF_FAILURE: Duration = Duration::minutes(5);
-/// A time can be a little later than the start of the statement that has read it.
+/// How far a stored time may lie in the future before the clock counts as set back. A statement can
+/// read times that are slightly later than its own start.
 const CLOCK_TOLERANCE: Duration = Duration::MINUTE;
 /// How early to warn of an expiring certificate: early enough to get a new one from another team.
 const EXPIRY_NOTICE: Duration = Duration::days(14);
@@ -50,7 +52,8 @@ impl Rules<'_> {
 
     /// Applies all rules.
     pub fn examine(&self) -> Vec<Draft> {
-        // Each of these explains those after it, and all problems with sending.
+        // The first obstacle that applies explains the later ones and all problems with sending, so
+        // those are hidden.
         let obstacles = [
             self.undelivered_alerts(),
             self.stopped(),
@@ -66,7 +69,7 @@ impl Rules<'_> {
         for draft in self.sending_problems() {
             drafts.push(draft.hidden_if(is_stopped));
         }
-        // Lag is only measured while a subscription can send.
+        // Lag is only measured while a subscription can send, so otherwise it is unknown.
         if self.facts.lag.events > 0 && (is_stopped || self.is_outage()) {
             drafts.push(Draft::unknown(ProblemKind::Lagging));
         }
@@ -80,7 +83,7 @@ impl Rules<'_> {
         drafts
     }
 
-    /// The problems of a subscription that should be sending. One cause is reported once.
+    /// The problems of a subscription that should be sending, with each cause reported only once.
     fn sending_problems(&self) -> Vec<Draft> {
         if self.only_waits_for_period() {
             return Vec::new();
@@ -93,14 +96,15 @@ impl Rules<'_> {
         drafts
     }
 
-    /// Reports failing requests in each way that applies, and hides those that repeat another.
+    /// Applies the rules for failing requests, and hides each problem that another one explains.
     fn failures(&self) -> Vec<Draft> {
         let facts = self.facts;
         let is_blocked = facts.blocked_since.is_some();
         let first_failure_at = facts.first_failure_at();
         let others_succeed = first_failure_at.is_some() && facts.recovered_at > first_failure_at;
 
-        // Each retry of a stuck delivery is a brief failure, until another delivery succeeds.
+        // While other deliveries succeed, each retry of a stuck delivery looks like a brief failure
+        // of the whole receiver. Report that as `retrying` instead.
         let is_only_a_retry = !self.is_outage() && others_succeed;
         let failing = self.failing();
         let is_failing = failing.is_some() && !is_only_a_retry;
@@ -116,7 +120,8 @@ impl Rules<'_> {
             let Some(draft) = draft else {
                 continue;
             };
-            // A brief failure may be a relapse, so it must not count as a recovery.
+            // A notice would let an open incident end, but this brief failure may be a relapse.
+            // `Unknown` keeps the incident open.
             if draft.severity == Severity::Notice && draft.kind != ProblemKind::Retrying {
                 failures.push(Draft::unknown(draft.kind));
             }
@@ -125,7 +130,7 @@ impl Rules<'_> {
         failures
     }
 
-    /// Whether requests have been failing for more than a moment.
+    /// Whether all requests have been failing for [`BRIEF_FAILURE`], or hooks already backs off.
     pub(super) fn is_outage(&self) -> bool {
         let facts = self.facts;
         let Some(since) = facts.failing_since else {
@@ -134,8 +139,9 @@ impl Rules<'_> {
         self.has_lasted(since, BRIEF_FAILURE) || facts.backoff_until.is_some()
     }
 
-    /// Whether something that began at `since` has lasted this long. If the clock was set back since
-    /// then, its age is unknown, and it must not count as brief until the clock has caught up.
+    /// Whether something that began at `since` has lasted this long. If `since` is in the future,
+    /// the clock was set back and the age is unknown. That counts as long, so that it hides no
+    /// problem.
     pub(super) fn has_lasted(&self, since: OffsetDateTime, duration: Duration) -> bool {
         let age = self.facts.read_at - since;
         age >= duration || age < -CLOCK_TOLERANCE
@@ -150,7 +156,8 @@ impl Rules<'_> {
         with_cause(&wording::pending(&self.facts.lag), Some(reason))
     }
 
-    /// Reports why alerts do not arrive here. No alert can report that.
+    /// Reports that alerts don't arrive at this subscription to `hooks.system`, which its own
+    /// readers can't learn from an alert.
     fn undelivered_alerts(&self) -> Option<Draft> {
         let facts = self.facts;
         if facts.source != SYSTEM_SOURCE {
@@ -177,7 +184,7 @@ impl Rules<'_> {
         let since = facts.failing_since?;
         let mut draft = undelivered(facts.last_error.as_deref().unwrap_or("no request succeeds"));
 
-        // Unlike a wrong URL or format, a chat's server error usually passes.
+        // A chat service's server error is usually temporary, unlike a wrong URL or format.
         let is_server_error = matches!(facts.last_status, Some(500..));
         if is_server_error && facts.failed == 0 && !self.is_outage() {
             draft.severity = Severity::Notice;
@@ -190,7 +197,8 @@ impl Rules<'_> {
         )
     }
 
-    /// Reports a subscription that sends nothing. A pause matters once events wait.
+    /// Reports a subscription that is paused or disabled, or whose source is paused. A pause is
+    /// only a notice until events wait.
     fn stopped(&self) -> Option<Draft> {
         let facts = self.facts;
         let cause = state_cause(facts.state_by.as_deref(), facts.state_reason.as_deref());
@@ -271,14 +279,16 @@ impl Rules<'_> {
         Some(Draft::new(ProblemKind::Quarantined, Severity::Error, message).advice(advice))
     }
 
-    /// Reports a receiver that gets few requests. One that is merely at its capacity is fine.
+    /// Reports that hooks sends fewer requests because the receiver is overloaded. A receiver that
+    /// is merely at its capacity is not reported.
     fn backing_off(&self) -> Option<Draft> {
         let facts = self.facts;
         if facts.lag.events == 0 {
             return None;
         }
 
-        // A handler's bug shrinks the window too, but its events wait only for their retries.
+        // A bug in the handler also shrinks the window. That is no overload if the events wait only
+        // for their retries, rather than for room in the window.
         let keeps_up = facts.untried().events <= i64::from(facts.window_size);
 
         let pace = match (facts.backoff_until, facts.window_reason) {
@@ -438,7 +448,7 @@ impl Rules<'_> {
         )
     }
 
-    /// Asks for a timeout where the default can lose events, until somebody has chosen any.
+    /// Asks the user to choose a `timeout` if the default can lose events. Any value will do.
     fn timeout_needed(&self) -> Option<Draft> {
         let facts = self.facts;
         if facts.timeout().is_some() {
@@ -480,7 +490,8 @@ impl Rules<'_> {
         )))
     }
 
-    /// Mentions a short-lived signature that is not renewed, because any delay lets it expire.
+    /// Mentions that a short-lived signature is not renewed, since even a short delay makes it
+    /// expire.
     fn renewal_turned_off(&self) -> Option<Draft> {
         let source = self.source?;
         let is_renewed = self.facts.renew_signatures && source.renew_signatures;

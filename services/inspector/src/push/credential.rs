@@ -1,5 +1,5 @@
-//! Tells users that a subscription removes its source's credential. [`RemovedCredential`] has the
-//! rule.
+//! Tells users when a subscription removes the credential, such as a token, that the provider sends
+//! with its webhooks. [`RemovedCredential`] decides whether it does.
 
 use super::{encrypted, subscriptions};
 use crate::http::RequestContext;
@@ -17,7 +17,8 @@ pub fn of_source(context: &RequestContext, source: &str) -> Option<SourceCredent
 
 /// Says how to forward the credential that a subscription removes.
 ///
-/// `None` also if its encrypted settings are hidden, because they may replace the credential.
+/// Also `None` if the subscription's encrypted settings are hidden from the caller, because those
+/// settings may replace the credential.
 pub fn note(context: &RequestContext, subscription: &Subscription) -> Option<String> {
     let has_hidden_settings = !subscription.encrypted_names.is_empty()
         && subscription.settings.encrypted().names().is_empty();

@@ -1,4 +1,4 @@
-//! The responses to operators' actions that have failed.
+//! Converts the errors of operators' actions into the inspector's HTTP errors.
 
 use crate::http::error::Error;
 use hooks_inspector_api::ErrorCode;

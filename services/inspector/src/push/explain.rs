@@ -1,4 +1,5 @@
-//! Says what a subscription is doing. Only its problems say what is wrong with it.
+//! Writes a subscription's status message. If a problem holds the subscription up, the message is
+//! that problem's, because only `problems` decides what is wrong.
 
 use super::store::status::Activity;
 use crate::problems::Problems;
@@ -7,7 +8,8 @@ use hooks_inspector_api::problems::ProblemKind;
 use hooks_inspector_api::push::{Subscription, window};
 use hooks_push_api::SubscriptionState;
 
-/// The problems that hold up a subscription's events. Each explains those after it.
+/// The problems that hold up a subscription's events. The status names the first that applies,
+/// because each one explains those after it.
 const OBSTACLES: [ProblemKind; 11] = [
     ProblemKind::Disabled,
     ProblemKind::Paused,

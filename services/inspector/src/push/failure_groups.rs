@@ -1,5 +1,5 @@
-//! Groups the failures of a subscription by their cause and their error. Problems and pages show
-//! the same groups.
+//! Groups the failures of a subscription by their *cause*, such as status 500, and within a cause
+//! by the *error* that the handler responded with. Problems and pages show the same groups.
 
 use super::api::deliveries::details;
 use super::cause::{Cause, ErrorKeys, FailureGroup, MAX_ERROR_GROUPS};
@@ -16,10 +16,10 @@ use hooks_push_api::Outcome;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// The name of the responses of a status that have no group of their own.
+/// The name of the group that collects a status's less frequent errors.
 pub const OTHER_RESPONSES: &str = "Other responses";
-/// How many causes show examples of their errors. The others are not split into groups, which
-/// would all look the same.
+/// For how many causes example responses are read. The other causes are not split by error, because
+/// without examples their groups would all look the same.
 const MAX_EXAMPLES: usize = 5;
 
 /// Adds the most frequent errors to the most urgent problems, as the caller may see them.
@@ -42,7 +42,7 @@ pub async fn add_errors(context: &RequestContext, problems: &mut [Problem]) -> R
     Ok(())
 }
 
-/// The listed deliveries of a group.
+/// A group of failures, with the number of its deliveries among those that were read.
 #[derive(Debug)]
 pub struct CountedGroup {
     pub group: FailureGroup,
@@ -82,7 +82,7 @@ fn split_by_error(rows: &[&FailureRow]) -> Vec<ErrorKeys> {
     keys.truncate(MAX_ERROR_GROUPS);
     let mut parts: Vec<_> = keys.iter().copied().map(ErrorKeys::Only).collect();
 
-    // The rest keeps its address when two errors only change places.
+    // Sort the keys, so that the id of the rest doesn't change when two errors swap ranks.
     keys.sort_unstable();
     parts.push(ErrorKeys::Except(keys));
     parts
@@ -91,9 +91,9 @@ fn split_by_error(rows: &[&FailureRow]) -> Vec<ErrorKeys> {
 /// Failures, grouped by their cause and their error.
 #[derive(Debug, Default)]
 pub struct FailureGroups {
-    /// The groups of a cause are neighbours, and the most frequent cause comes first.
+    /// The groups of one cause are adjacent, and the most frequent cause comes first.
     pub groups: Vec<CountedGroup>,
-    /// The newest delivery of each group of the first causes.
+    /// The newest delivery of each group, for the first [`MAX_EXAMPLES`] causes.
     examples: Vec<DeliveryDetail>,
     /// Whether there may be more failures than were read.
     pub is_partial: bool,
@@ -175,8 +175,8 @@ impl FailureGroups {
         examples.find(|detail| detail.delivery.id == counted.newest_id)
     }
 
-    /// The headline of an example. If another has the same, it begins with the function that raised
-    /// the error, because long lines are cut at their end.
+    /// The headline of an example's error. If another example has the same headline, the function
+    /// that raised the error is added. It goes in front, because long lines are cut at their end.
     fn error(&self, example: &DeliveryDetail) -> String {
         let text = headline_of(example).unwrap_or_default();
         let headlines = self.examples.iter().filter_map(headline_of);

@@ -23,11 +23,11 @@ pub const DEFAULT_EVENTS: i64 = 500;
 const MAX_BYTES: usize = 32 << 20;
 /// How many events one statement reads.
 const BATCH: i64 = 100;
-/// How many events a preview names for each result.
+/// How many example events a preview names for the matches, and for each excluding condition.
 const MAX_EXAMPLES: usize = 2;
 /// How many of the matching events a form lists.
 const MAX_ROWS: usize = 13;
-/// The largest body that hints read. A larger one would leave no room for other samples.
+/// The largest body that is used as a sample for hints. A larger one would crowd out other samples.
 const MAX_SAMPLE_BODY: usize = 1 << 20;
 
 /// Finds the subscriptions whose filter excludes the event, each with the condition that does.
@@ -54,7 +54,8 @@ pub(crate) async fn exclusions(
     task.await.expect("filters do not panic")
 }
 
-/// Like [`exclusions`], for an event that may have been read without its body of `body_bytes`.
+/// Like [`exclusions`], but first reads the body if `event` lacks it. `body_bytes` is its stored
+/// size.
 pub(crate) async fn stored_exclusions(
     db: &Connection,
     event: &Event,
@@ -184,8 +185,9 @@ pub struct DryRun {
     pub oldest_at: Option<OffsetDateTime>,
     /// How many events are excluded only because they lack a field that the filter negates.
     lacking_field: i64,
-    /// Whether the form with `$not` would lose an event. It does if the negated field is in a list,
-    /// and only some of the elements have the value.
+    /// Whether rewriting the filter's `!=` with `$not` would exclude an event that matches now.
+    /// That happens if the negated field is in a list, and only some of the elements have the
+    /// value.
     loses_with_not: bool,
 }
 

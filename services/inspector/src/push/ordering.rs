@@ -17,20 +17,21 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 use uuid::Uuid;
 
-/// A form, and the response to a saved subscription, wait this long for a preview.
+/// How long a form, or the response to saving a subscription, waits for a preview.
 pub const PREVIEW_TIME: Duration = Duration::from_secs(5);
 
-/// What the keys of a subscription do with the newest events.
+/// The result of applying a subscription's ordering key and `debounce` to the newest events.
 #[derive(Debug, Default)]
 pub struct KeyFindings {
-    /// Set if it has an `ordering_key`.
+    /// Set if the subscription has an `ordering_key`.
     pub preview: Option<KeyPreview>,
-    /// What is probably a mistake.
+    /// Warnings about settings that are probably a mistake.
     pub warnings: Vec<String>,
 }
 
-/// Tries the keys on the newest events that match the filter. Finds nothing without keys, or if the
-/// events cannot be read: the secret of a new subscription must still be shown.
+/// Tries the keys on the newest events that match the filter. The result is empty if the
+/// subscription has no keys, or if the events can't be read. This must not fail, because the
+/// response still has to show a new subscription's secret.
 pub(crate) async fn try_keys(
     context: &RequestContext,
     source: &str,
@@ -41,7 +42,8 @@ pub(crate) async fn try_keys(
     };
 
     let mut findings = KeyFindings::default();
-    // A preset's key names a field for each kind of event, and not all kinds need to have arrived.
+    // A preset's key names a field for each kind of event, and some kinds may not have arrived yet.
+    // So for such a key, warn only if no event has it at all.
     let fields = settings.ordering_key.clone().map(Vec::from);
     let is_presets_key = preset_key(context, source).map(|key| &key.fields) == fields.as_ref();
     if !is_presets_key || counter.preview.with_key == 0 {
@@ -67,8 +69,8 @@ pub fn preset_key(context: &RequestContext, source: &str) -> Option<&'static Ord
 
 /// Warns if a change lets events overtake open deliveries, and says how to avoid that.
 ///
-/// Those keep their old key or have none, so new events neither replace them nor wait for them.
-/// Only a change from `ordered` gives them their keys, if they are at most [`MAX_REKEYED`].
+/// Open deliveries keep their old key or have none, so new events neither replace them nor wait for
+/// them. They only get new keys in a change from `ordered`, and only up to [`MAX_REKEYED`].
 pub fn overtaking_warning(before: &Subscription, after: &SubscriptionSettings) -> Option<String> {
     // `open` is exact up to 10,000.
     let can_get_keys = after.has_keys() && before.open <= MAX_REKEYED;
@@ -171,8 +173,8 @@ impl KeyCounter {
         self.preview.with_key += 1;
         self.hashes.insert(hash);
 
-        // If a key is a credential, it stays hidden which keys differ. That would tell whether a
-        // guess in one event equals the credential in another.
+        // If a key is a credential, don't report how many keys differ. That number would reveal
+        // whether a guess in one event equals the credential in another.
         if let KeyRule::Fields(key) = &self.rule
             && visible_key(key, event, &document, &self.locations).is_none()
         {
@@ -189,7 +191,8 @@ impl KeyCounter {
     }
 }
 
-/// Finds a key with events of several types, which `debounce` would replace by each other.
+/// Finds a key whose events have different types. With `debounce`, an event of one type would then
+/// replace an event of another.
 #[derive(Default)]
 struct MixedTypes {
     /// The type of the newest event of each key.
@@ -198,7 +201,7 @@ struct MixedTypes {
 }
 
 impl MixedTypes {
-    /// Takes the events from the newest to the oldest.
+    /// Call this for the events from the newest to the oldest.
     fn add(&mut self, key_hash: Uuid, event_type: &str) {
         let newest = self
             .newest

@@ -12,7 +12,8 @@ pub fn may_change(caller: &Caller, delivery: &Delivery) -> bool {
     caller.is_admin() || (caller.is_operator() && !delivery.from_other_source)
 }
 
-/// The only source whose deliveries to this subscription the caller may change. None: any source.
+/// The only source whose deliveries to this subscription the caller may change. None if the caller
+/// may also change those that were replayed from other sources.
 pub fn only_source<'a>(caller: &Caller, subscription: &'a Subscription) -> Option<&'a str> {
     if caller.is_admin() {
         return None;

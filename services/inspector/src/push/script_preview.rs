@@ -22,16 +22,16 @@ use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 use url::Url;
 
-/// After this time, a preview starts no further event. With [`TURN_WAIT`], the response comes
-/// before the handler's timeout of 30 seconds.
+/// After this time, a preview starts no further event. Even with [`CHILD_PROCESS_WAIT`] added, the
+/// response then comes before the route's timeout of 30 seconds.
 const TIME_BUDGET: Duration = Duration::from_secs(15);
 /// How long an event waits for a child process that other previews use.
 const TURN_WAIT: Duration = Duration::from_secs(5);
 /// How much of each body is shown. Twenty of them keep the response near one megabyte.
 const MAX_SHOWN_BYTES: usize = 64 * 1024;
-/// Saving tries a script on this many events, so that it meets several types.
+/// When a script is saved, it is run on this many events, so that it meets several types.
 const DRY_RUN_EVENTS: usize = 10;
-/// How long saving tries a script. The response must not time out, because it can have the only
+/// The time limit of that dry run. The response must not time out, because it may contain the only
 /// copy of a new secret.
 const DRY_RUN_TIME: Duration = Duration::from_secs(8);
 
@@ -103,8 +103,8 @@ async fn remove_erased(
     Ok(())
 }
 
-/// Tries the script of a subscription that was just saved, if it has one. Never fails, because the
-/// change is done.
+/// Tries the script of a subscription that was just saved, if it has one. This never fails, because
+/// the change is already stored.
 pub(crate) async fn warnings(context: &RequestContext, subscription: &Subscription) -> Vec<String> {
     let Some(script) = &subscription.settings.transform else {
         return Vec::new();
@@ -222,8 +222,9 @@ async fn run(
     run.await
 }
 
-/// Builds the request that a replay of an event would be, with the code that push-workers use. It
-/// masks the sender's credentials, lacks the subscription's, and is signed with `secret`.
+/// Builds the request that a replay of this event would send, with the code that push-workers use.
+/// The request is signed with `secret`. The provider's credentials are masked, and those of the
+/// subscription are left out.
 pub(crate) async fn replayed_request(
     context: &RequestContext,
     subscription: &Subscription,

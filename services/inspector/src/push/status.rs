@@ -7,9 +7,9 @@ use crate::problems::Problems;
 use hooks_core::db::{Connection, StoreError};
 use hooks_inspector_api::push::Subscription;
 
-/// Recent results and durations are calculated from this many deliveries of a single subscription.
+/// How many deliveries are read for the recent results and durations of a single subscription.
 const NEWEST_OF_ONE: i64 = 200;
-/// How many deliveries of each subscription a list reads. Lists show neither of those.
+/// The same for a list of subscriptions. A few are enough, because lists don't show those figures.
 const NEWEST_OF_MANY: i64 = 20;
 
 /// The status of a subscription, in numbers and in words.

@@ -18,7 +18,7 @@ fn signature(
 }
 
 /// The timeout that a subscription gets if it is created without one, or if its own is removed.
-/// Applying a file without `timeout` a second time thus changes nothing.
+/// Both cases get the same value, so that applying a file without `timeout` again changes nothing.
 pub fn default(state: &State, source: &str, settings: &SubscriptionSettings) -> Option<Timeout> {
     signature(state, source, settings)?.needed_timeout(&state.config.time_limits)
 }
@@ -40,7 +40,7 @@ pub fn note(state: &State, subscription: &Subscription) -> Option<String> {
     ))
 }
 
-/// Warns of a timeout that a restart cuts short.
+/// Warns if the timeout is so long that a restart of a push-worker could cut a request short.
 pub fn warning(state: &State, settings: &SubscriptionSettings) -> Option<String> {
     state.config.time_limits.drain_warning(settings.timeout?)
 }

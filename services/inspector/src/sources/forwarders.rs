@@ -1,4 +1,5 @@
-//! Whose laptop a `hooksctl forward` runs on, and what pages call its results (ADR 59).
+//! Decides which forwarders (running `hooksctl forward` commands) belong to the caller, and how
+//! pages name forwarders and their results (ADR 59).
 
 use crate::http::RequestContext;
 use hooks_inspector_api::dev::{ADMIN_TOKEN, LISTENER_TOKEN};
@@ -11,8 +12,8 @@ pub fn runs_dev(context: &RequestContext) -> bool {
     context.state.dev.is_some() && context.caller.is_admin()
 }
 
-/// The names of the tokens without an owner that count as the caller's, which are those that `dev`
-/// and Compose create. Any other may have been given to a teammate.
+/// The names of the ownerless tokens that count as the caller's own. These are only the tokens that
+/// `hooksctl dev` and Compose create, because any other token may have been given to a teammate.
 pub fn built_in_tokens(context: &RequestContext) -> &'static [&'static str] {
     if runs_dev(context) {
         &[LISTENER_TOKEN, ADMIN_TOKEN, "bootstrap"]

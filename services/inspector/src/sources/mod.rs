@@ -10,7 +10,7 @@ use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use hooks_core::db::Connection;
 
-/// The sources in the log that the caller may see.
+/// The names of the sources in the event log that the caller may see.
 pub(crate) async fn visible_sources(
     db: &Connection,
     visible: &VisibleSources,

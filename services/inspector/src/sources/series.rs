@@ -1,4 +1,6 @@
-//! Turns samples into the lines of plots.
+//! Turns samples into the lines of plots. A *series* is a figure such as `event_count`, and its
+//! *subjects* are the sources, subscriptions or services for which it is sampled. A line has one
+//! point per *step*, which is a whole number of minutes.
 
 use super::store::samples::{self, Sample};
 use crate::ui::period;
@@ -9,10 +11,11 @@ use hooks_inspector_api::overview::{Period, Point};
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
 
-/// The series whose subjects are other series, each combined over all sources or subscriptions.
+/// The series of totals over all sources or subscriptions. Its subjects are the names of other
+/// series, such as `event_count`.
 pub const TOTAL: &str = "total";
-/// How many samples one line reads for all its subjects: the minutes of a week. More subjects get
-/// longer steps.
+/// The most samples that one line reads for all its subjects together. It equals the minutes in a
+/// week. With more subjects, the steps get longer to stay within it.
 const MAX_SAMPLES: i64 = 10_080;
 /// The fewest points of a line. Fewer would not show a trend.
 const MIN_POINTS: i64 = 12;
@@ -32,7 +35,7 @@ pub(crate) async fn span(
     Ok(Span::fitted(length, first, points))
 }
 
-/// By how much the counters of these subjects grow per minute, together.
+/// The combined growth per minute of these subjects' counters.
 pub(crate) async fn rate(
     db: &Connection,
     series: &str,
@@ -73,7 +76,7 @@ fn rate_between(earlier: &Sample, later: &Sample) -> Point {
     }
 }
 
-/// Which value stands for all samples of a step.
+/// How the samples of a step are combined into one value.
 #[derive(Debug, Clone, Copy)]
 pub enum Aggregate {
     Max,

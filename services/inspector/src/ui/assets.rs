@@ -49,8 +49,8 @@ macro_rules! scripts {
     };
 }
 
-/// The JavaScript modules. Every page names them all, so that the browser loads them at once
-/// instead of import by import, and an error in one stops only those that import it.
+/// The JavaScript modules. Every page lists them all, so the browser loads them in parallel instead
+/// of import by import, and an error in one module stops only the modules that import it.
 const SCRIPTS: &[(&str, &str)] = scripts![
     "confirm.js",
     "controls.js",
@@ -151,8 +151,8 @@ pub fn icon_path() -> &'static str {
     icon
 }
 
-/// Serves the style or the icon. A page of another build may ask for another hash; it gets the
-/// current file, which is not cached.
+/// Serves the style sheet or the icon. A page from another build may ask for a different hash. It
+/// then gets the current file, but with caching turned off.
 pub(crate) async fn file(context: RequestContext) -> Result<Response, Error> {
     let file_name = context.param("file");
     let Some(asset) = FILES.iter().find(|asset| asset.matches(file_name)) else {
@@ -167,8 +167,9 @@ pub(crate) async fn file(context: RequestContext) -> Result<Response, Error> {
     Ok(Response::new(200, asset.media, asset.text).with_header("Cache-Control", caching))
 }
 
-/// Serves a script. The folder of another build is not found, and like every error, that response
-/// is not cached, because the next request may reach an inspector that has the folder.
+/// Serves a script. A request for the folder of another build gets 404. Like every error, that
+/// response is not cached, which matters because the next request may reach an inspector of that
+/// build.
 pub(crate) async fn script(context: RequestContext) -> Result<Response, Error> {
     if context.param("folder") != SCRIPT_FOLDER.as_str() {
         return Err(Error::NotFound("page"));

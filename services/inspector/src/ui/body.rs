@@ -10,14 +10,16 @@ use std::fmt::Write as _;
 
 /// How much of a body is shown as text. Indenting can multiply the size of JSON.
 const MAX_TEXT_BYTES: usize = 3 << 20;
-/// A browser lays out longer texts in parts of about this size, and only those in view.
+/// Longer texts are split into chunks of about this size, so that the browser needs to lay out only
+/// the chunks in view.
 const CHUNK_BYTES: usize = 8 * 1024;
 /// How much of a body is shown as a hex dump.
 const MAX_HEX_BYTES: usize = 4 * 1024;
 const HEX_BYTES_PER_LINE: usize = 16;
 /// How many fields of a form are shown.
 const MAX_FORM_FIELDS: usize = 1_000;
-/// Deeper JSON is shown as text, because the pages recurse. `serde_json` has the same limit.
+/// Deeper JSON is shown as text, because rendering JSON is recursive. `serde_json` has the same
+/// limit.
 pub const MAX_JSON_DEPTH: usize = 128;
 
 /// Whether this is a type of image that browsers decode without running anything.
@@ -41,7 +43,7 @@ pub enum View {
 }
 
 impl View {
-    /// The name of the view in addresses.
+    /// The name of the view in URLs.
     pub fn name(self) -> &'static str {
         match self {
             View::Json => "json",
@@ -60,20 +62,23 @@ pub struct Body {
     pub json: Option<Json>,
     /// The names and values of a form, in the order in which they were sent.
     pub fields: Option<Vec<(String, String)>>,
-    /// The content of the view [`View::Decoded`], if the page offers it.
+    /// The content of [`BodyView::Decoded`], if the page offers that view.
     pub decoded: Option<Json>,
     pub decompressed_bytes: Option<usize>,
-    /// The body in UTF-8. None if it is binary, or has a credential that only `fields` masks.
+    /// The body in UTF-8. None if it is binary, or if it contains a credential that could be masked
+    /// only in `fields`.
     text: Option<String>,
-    /// None if they have a credential that could be found only after converting them.
+    /// The stored bytes. None if they contain a credential that was found only after converting
+    /// them, and so is not masked in them.
     stored: Option<Bytes>,
 }
 
 impl Body {
     /// Reads a body whose `stored` bytes are masked already.
     ///
-    /// Masking sees only bytes, so it misses a credential in UTF-16, for example. The result of each
-    /// conversion is therefore masked again, and if that finds something, its input is not shown.
+    /// Masking sees only bytes, so it misses a credential in UTF-16, for example. The result of
+    /// each conversion is therefore masked again, and if that finds a credential, the unconverted
+    /// form is not shown.
     pub fn read(
         headers: &[Header],
         stored: &Bytes,
@@ -105,7 +110,8 @@ impl Body {
                 let masked = locations.masked_body(&[], &json);
                 body.json = read_json(masked.as_deref().unwrap_or(&json[..]));
             }
-            // curl declares even a binary file as a URL-encoded form.
+            // curl declares even a binary file as a URL-encoded form, so such a form must be valid
+            // text.
             Some(BodyContent::Form(mut fields))
                 if body.text.is_some() || body.format.is_multipart() =>
             {
@@ -120,7 +126,7 @@ impl Body {
         body
     }
 
-    /// Whether converting has uncovered a credential that the stored bytes don't mask.
+    /// Whether converting has uncovered a credential that is not masked in the stored bytes.
     pub fn is_masked_again(&self) -> bool {
         self.stored.is_none()
     }
@@ -199,7 +205,7 @@ fn mask_fields(fields: &mut [(String, String)], locations: &Locations) -> bool {
     has_changed
 }
 
-/// The body as JSON, if the pages can show it as such. Filters use the same reader.
+/// The body as JSON, if the pages can show it as such. Filters use the same parser.
 pub fn read_json(body: &[u8]) -> Option<Json> {
     let json = Json::parse(Bytes::copy_from_slice(body)).ok()?;
     if json.depth > MAX_JSON_DEPTH {
@@ -208,7 +214,7 @@ pub fn read_json(body: &[u8]) -> Option<Json> {
     Some(json)
 }
 
-/// A value without members as JSON, with `é` for `\u00e9`.
+/// Formats a leaf value as JSON, and resolves needless escapes, so that `\u00e9` becomes `é`.
 ///
 /// A string with half a surrogate pair stays as it was sent, because no character stands for that.
 pub fn leaf_json(leaf: Node<'_>) -> String {
@@ -268,7 +274,7 @@ fn text_block(text: &str) -> Markup {
     }
 }
 
-/// Text of any length. It is split after a line break where there is one.
+/// Renders text of any length. Long text is split into chunks, at line breaks where possible.
 pub fn long_text(text: &str) -> Markup {
     if text.len() <= CHUNK_BYTES {
         return html! { (text) };

@@ -1,4 +1,4 @@
-//! The one way in which the console asks before it acts.
+//! Confirmations, which the console uses wherever it asks before it acts.
 //!
 //! A [`link`] leads to a page with one [`Confirmation`]. With scripts, `confirm.js` shows that page's
 //! form in a dialog instead. Opening the page changes nothing, and the form is an ordinary POST.
@@ -22,11 +22,12 @@ pub struct Confirmation {
     pub fields: Markup,
     /// Where the form is sent.
     pub action: String,
-    /// Where "Back" leads, unless it can close a dialog.
+    /// Where "Back" leads on the page. In a dialog, "Back" closes the dialog instead.
     pub back: String,
     /// The text of the button, such as "Delete stripe". None if there is nothing to confirm.
     pub button: Option<String>,
-    /// A button for a lesser action. It follows in the markup, because Enter presses the first.
+    /// A button for a secondary action. It comes after the main button in the markup, because Enter
+    /// presses the first button.
     pub second_button: Markup,
     /// Makes the button red, and starts with the focus on "Back".
     pub loses_data: bool,

@@ -145,7 +145,8 @@ impl<'a> Field<'a> {
                 aria-describedby=[self.described_by(is_invalid)]
                 aria-invalid=[is_invalid.then_some("true")] autofocus[is_invalid]
             {
-                // Browsers drop a leading line break, so add one to protect that of the value.
+                // Browsers drop a leading line break, so add one in case the value starts with its
+                // own.
                 @if let Some(value) = self.value { "\n" (value) }
             }
         };
@@ -245,7 +246,7 @@ pub fn check(
     } }
 }
 
-/// A filter by text.
+/// A text field for filtering a list. It shows the current value of its query parameter.
 pub fn text(context: &RequestContext, name: &str, label: &str, example: &str) -> Markup {
     let value = context.query.get(name).unwrap_or_default();
     html! { label {
@@ -254,7 +255,8 @@ pub fn text(context: &RequestContext, name: &str, label: &str, example: &str) ->
     } }
 }
 
-/// A filter by time, in UTC. The page's script converts it from and to the reader's time zone.
+/// A field for filtering a list by time, in UTC. The page's script converts it from and to the
+/// reader's time zone.
 pub fn timestamp_field(context: &RequestContext, name: &str, label: &str) -> Markup {
     let format = format_description!("[year]-[month]-[day]T[hour]:[minute]:[second]");
     let parameter = context.query.get(name).unwrap_or_default();
@@ -269,7 +271,7 @@ pub fn timestamp_field(context: &RequestContext, name: &str, label: &str) -> Mar
     } }
 }
 
-/// A button that sends a form without asking.
+/// A button that sends a form without asking for confirmation.
 pub fn button(context: &RequestContext, action: &str, text: &str, class: &str) -> Markup {
     html! { form.inline method="post" action=(action) {
         (csrf(&context.caller)) button class=(class) { (text) }

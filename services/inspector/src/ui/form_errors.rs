@@ -1,7 +1,7 @@
 //! The errors of a form that was rejected.
 //!
-//! Each field takes its own errors when it is rendered. The rest stand above the form, so that no
-//! error is lost.
+//! Each field takes its own errors when it is rendered. The remaining errors are shown above the
+//! form, so that no error is lost.
 
 use super::layout::{error_note, sentence};
 use super::wording::prose;
@@ -10,7 +10,8 @@ use hooks_core::FieldError;
 use maud::{Markup, html};
 use std::cell::RefCell;
 
-/// A message that starts with one of these continues its label as a sentence.
+/// A message that starts with one of these verbs forms a sentence with the field's label, as in
+/// "Name is required."
 const VERBS: [&str; 6] = ["must ", "is ", "cannot ", "contains ", "has ", "applies "];
 
 /// The errors of one form. The default has none.
@@ -34,7 +35,8 @@ impl FormErrors {
         }
     }
 
-    /// Replaces the start of each path, for a form whose names differ from the API's.
+    /// Replaces `in_api` with `in_form` at the start of each error's field path, for a form whose
+    /// field names differ from the API's.
     pub fn rename(mut self, in_api: &str, in_form: &str) -> Self {
         for error in self.remaining.get_mut() {
             if let Some(rest) = error.field.strip_prefix(in_api) {

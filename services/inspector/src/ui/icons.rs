@@ -1,15 +1,15 @@
-//! Icons. Every page contains their drawings once, and refers to them by name.
+//! Icons. Every page embeds the SVG sprite once, and refers to its icons by name.
 
 use maud::{Markup, PreEscaped, html};
 
 const SPRITE: &str = include_str!("../../assets/icons.svg");
 
-/// The drawings of all icons.
+/// The SVG sprite with all icons.
 pub fn sprite() -> Markup {
     PreEscaped(SPRITE.to_owned())
 }
 
-/// An icon of `icons.svg`. Screen readers skip it, so words must stand next to it.
+/// An icon of `icons.svg`. Screen readers skip it, so it needs text beside it.
 pub fn icon(name: &str) -> Markup {
     styled_icon(name, "")
 }

@@ -154,7 +154,7 @@ fn top_bar(caller: &Caller, current_path: &str) -> Markup {
     }
 }
 
-/// The box that jumps to anything. `palette.js` adds the results.
+/// The command palette ("Jump to…"). `palette.js` adds the results.
 fn palette() -> Markup {
     html! { dialog.palette id="palette" popover aria-label="Jump to" {
         form action="/jump" {
@@ -300,7 +300,8 @@ pub fn csrf_token(caller: &Caller) -> &str {
     browser.map_or("", |browser| browser.csrf.as_str())
 }
 
-/// Confirms the action that led to this page, which the parameter `done` names.
+/// The message that reports the action that led to this page, such as "Saved." The query parameter
+/// `done` names the action.
 pub fn notice(context: &RequestContext) -> Markup {
     let Some(done) = context.query.get("done") else {
         return html! {};
@@ -312,7 +313,7 @@ pub fn notice(context: &RequestContext) -> Markup {
     html! { @if let Some(text) = text { p.note.good[has_ended] role="status" { (text) } } }
 }
 
-/// Confirms the cancellation of as many deliveries as the parameter `n` says.
+/// The notice after a bulk cancellation. The query parameter `n` is the number of deliveries.
 fn bulk_notice(context: &RequestContext, done: &str) -> Option<String> {
     let total = context.query.number("n", 0, i64::MAX).ok().flatten()?;
     if done != "cancelled" {

@@ -24,7 +24,7 @@ pub enum Param {
     Until,
     /// Where the page begins.
     Cursor,
-    /// The subscription of the open row.
+    /// The subscription of the open row, in the tabs that have a row for each subscription.
     Recipient,
 }
 
@@ -70,9 +70,10 @@ pub enum Tab {
     Pending,
     Delivered,
     Cancelled,
-    /// The events of Failures, Waiting and Cancelled together. Only links lead here.
+    /// The events of Failures, Waiting and Cancelled together. It is not in the tab bar, but other
+    /// pages link to it.
     Undelivered,
-    /// The events without any delivery. Only an address leads here.
+    /// The events without any delivery. It can only be reached by typing its URL.
     WithoutDeliveries,
 }
 
@@ -87,7 +88,7 @@ impl Tab {
         Self::WithoutDeliveries,
     ];
 
-    /// Its name, and its value.
+    /// The tab's name on the page, and its value in the URL.
     fn words(self) -> (&'static str, Option<&'static str>) {
         match self {
             Self::All => ("All", None),
@@ -105,7 +106,7 @@ impl Tab {
         self.words().0
     }
 
-    /// The value of [`Param::Tab`] that chooses it. All needs none.
+    /// The value of [`Param::Tab`] that selects this tab. None for [`Tab::All`], the default.
     pub fn value(self) -> Option<&'static str> {
         self.words().1
     }
@@ -180,7 +181,8 @@ impl ListAddress {
         self.tab().is_some_and(|tab| !tab.lists_events())
     }
 
-    /// The value of a parameter for the database. Fails if that could not store it.
+    /// The value of a parameter for the database. Fails if it contains NUL, which PostgreSQL cannot
+    /// store.
     pub fn text(&self, param: Param) -> Result<Option<String>, Error> {
         self.0.text(param.name())
     }
@@ -241,8 +243,8 @@ impl ListAddress {
         with_query(path, &self.0)
     }
 
-    /// The link to the events of a period. A plot has one for each slot, so the times are left
-    /// unescaped, which is shorter.
+    /// The link to the events of a period. The times are left unescaped to keep it short, because a
+    /// plot has such a link for each of its slots.
     pub fn path_during(&self, period: &Range<OffsetDateTime>) -> String {
         let path = self.without(&Param::PERIOD).path();
         let separator = if path == Self::PATH { '?' } else { '&' };

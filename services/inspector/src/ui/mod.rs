@@ -1,6 +1,6 @@
 //! What all pages share: layout, form fields, wording, plots and assets. Pages are HTML rendered on
-//! the server, from the same functions as the API. Only the live list and the copy buttons need
-//! scripts.
+//! the server, from the same functions as the API. They work without JavaScript, which only adds
+//! conveniences such as live rows.
 
 pub mod assets;
 pub mod body;

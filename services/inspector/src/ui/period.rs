@@ -23,8 +23,8 @@ pub fn chosen(context: &RequestContext, default: Period) -> Period {
         .unwrap_or(default)
 }
 
-/// Links to the page at `path` for each period. `rest` ends each address, and is empty, a
-/// fragment, or further parameters after `&`.
+/// Links to the page at `path` for each period. `rest` is appended to each URL, and can be a
+/// `#fragment` or further parameters that start with `&`.
 pub fn links(path: &str, rest: &str, current: Period) -> Markup {
     let names = [
         (Period::Hour, "1 hour"),

@@ -1,6 +1,8 @@
-//! Plots as SVG. The picture stretches to the available width, so the labels of the axes are text
-//! outside it. Lines keep their thickness. Slots lie over the picture; each shows its values and
-//! links to its list.
+//! Plots as SVG. The picture stretches to the available width, which would distort text, so the
+//! labels of the axes are outside it. Lines keep their thickness.
+//!
+//! The time axis is divided into equal *slots*. Each slot is a link on top of the picture, which
+//! shows the slot's values on hover and opens the list for that time.
 
 use super::list_address::ListAddress;
 use super::wording::{duration, grouped};
@@ -27,7 +29,7 @@ const BAR_WIDTH: f64 = 0.7;
 const BAR_MARGIN: f64 = 0.15;
 /// The least height of a bar's part, so that one failure among thousands is visible.
 const MIN_PART_HEIGHT: f64 = 3.0;
-/// The same in a picture that is shrunk to the height of a line of text.
+/// The same minimum for sparklines, which are shrunk to the height of a line of text.
 const MIN_SPARK_PART_HEIGHT: f64 = 10.0;
 
 /// The unit of the vertical axis.
@@ -55,7 +57,7 @@ impl Unit {
         }
     }
 
-    /// The lowest round number that is not below a value.
+    /// The top of the vertical axis: the lowest round number that is not below `value`.
     fn top(self, value: f64) -> f64 {
         if self == Unit::Seconds && value > 10.0 {
             return round_seconds_up(value);
@@ -103,8 +105,8 @@ pub struct Span {
 }
 
 impl Span {
-    /// The last `chosen`, in at most `points` steps. It begins with the `first` sample if that is
-    /// younger, so that a new installation has values within minutes.
+    /// The span that ends now and lasts `chosen`, in at most `points` steps. If the `first` sample
+    /// is more recent, the span begins there, so that a new installation has values within minutes.
     pub fn fitted(chosen: Duration, first: Option<OffsetDateTime>, points: i64) -> Self {
         let to = OffsetDateTime::now_utc();
         let length = (to - first.unwrap_or(to)).max(MIN_SPAN).min(chosen);
@@ -137,10 +139,10 @@ pub struct Axis {
 }
 
 impl Axis {
-    /// The `period` before `now`, in slots of two minutes, an hour or six hours. They begin at
-    /// round times, as the totals of attempts do.
+    /// The `period` before `now`, in slots of two minutes, an hour or six hours. The slots begin at
+    /// round times, so that they line up with the stored totals of attempts.
     ///
-    /// The newest slot has not ended, so it takes one more to cover the whole period.
+    /// The newest slot is still in progress, so one extra slot is needed to cover the whole period.
     pub fn aligned(period: Duration, now: OffsetDateTime) -> Self {
         let slots = slot_count(period);
         let length = period / slots;
@@ -250,8 +252,8 @@ pub fn line(name: &str, points: &[Point], unit: Unit, span: Span) -> Plot {
     lines(name, points, ("", &[]), unit, span, &ListAddress::default())
 }
 
-/// A line over time with a second one in red, which is left out while it is zero. A click opens
-/// `list`.
+/// A line over time, plus a second line in red that is left out if all its values are zero. A click
+/// opens `list`.
 pub fn lines(
     name: &str,
     points: &[Point],
@@ -277,7 +279,7 @@ pub fn lines(
     let paths = trace(&first, top, axis, span.step);
     let mut description = unit.peak(highest(&first));
     let mut shapes = html! { path.area d=(paths.area) {} path.curve d=(paths.line) {} };
-    // The samples trail the count in a headline, which "max 0" would contradict.
+    // Samples lag behind the count in the plot's headline, so "max 0" could contradict it.
     let mut legend = html! { @if peak > 0.0 { (description) } };
 
     let has_second = highest(&second) > 0.0;
@@ -341,7 +343,7 @@ fn value_range(points: &[Point], unit: Unit) -> Option<String> {
     }
 }
 
-/// Takes the place of a slot that has nothing to show.
+/// The placeholder for a slot that has nothing to show.
 fn empty_slot() -> Markup {
     html! { i {} }
 }
@@ -351,7 +353,7 @@ fn empty_slot() -> Markup {
 pub struct Attempts {
     pub succeeded: i64,
     pub failed: i64,
-    /// Tries that failed before a request was sent. They have no duration.
+    /// Failures before a request was sent. They have no duration.
     pub unsent: i64,
     /// The sum of the durations.
     pub seconds: f64,
@@ -557,7 +559,7 @@ struct Figure<'a> {
     name: &'a str,
     /// Describes the plot for screen readers.
     description: String,
-    /// Shows the same to other readers.
+    /// The visible counterpart of `description`.
     legend: Markup,
     unit: Unit,
     /// The value at the top of the vertical axis.

@@ -93,7 +93,7 @@ impl Render for FlowEnd<'_> {
     }
 }
 
-/// Draws the way of a webhook: from its sender through the relay to its receiver.
+/// Draws the path of a webhook: from its sender through the relay to its receiver.
 pub fn flow(sender: FlowEnd<'_>, relay_state: &str, receiver: FlowEnd<'_>) -> Markup {
     html! { div.flow {
         (sender)

@@ -144,7 +144,7 @@ impl Tone {
     }
 }
 
-/// The icon of a tone, in its colour. Screen readers skip it, so words must stand next to it.
+/// The icon of a tone, in its colour. Screen readers skip it, so it needs text beside it.
 pub fn sign(tone: Tone) -> Markup {
     styled_icon(tone.icon(), &format!("sign {}", tone.class()))
 }
@@ -169,8 +169,8 @@ pub fn sentence_case(text: &str) -> String {
     first.to_uppercase().chain(letters).collect()
 }
 
-/// Text that has code between backticks, as messages for the terminal do. A backtick without a
-/// partner stays.
+/// Renders text in which backticks mark code, as in messages for the terminal. An unmatched
+/// backtick stays as it is.
 pub fn prose(text: &str) -> Markup {
     let parts: Vec<&str> = text.split('`').collect();
     html! { @for (index, part) in parts.iter().enumerate() {
@@ -180,7 +180,7 @@ pub fn prose(text: &str) -> Markup {
     } }
 }
 
-/// A count such as 1,204. Above `max` it is `max` and a plus.
+/// A count such as "1,204". A count above a `max` of 1,000 is written as "1,000+".
 pub fn count(number: i64, max: i64) -> String {
     if number > max {
         format!("{}+", grouped(max))

@@ -122,6 +122,7 @@ impl From<tokio_postgres::Error> for ClaimError {
 /// Claims deliveries. `is_cached` says whether the worker has the current settings of a
 /// subscription.
 ///
+/// # Errors
 /// If a statement fails. No transaction stays open: either it has ended, or the connection is
 /// broken.
 pub async fn claim(

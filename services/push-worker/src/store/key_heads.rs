@@ -6,8 +6,8 @@
 //! Of the unfinished deliveries of an ordering key (ADR 37), at most one has a due time: the **head
 //! of the key**. The others wait behind it. They are `pending` without a due time, and count
 //! towards no limit. If a key has no head, a row in `changed_keys` tells the next claim to choose
-//! one. A head is chosen only under the lock on the cursor row, and it is always the key's earliest
-//! unfinished event.
+//! one. A delivery becomes the head only under the lock on the cursor row, and only if it has the
+//! key's earliest unfinished event.
 //!
 //! # Invariant: the newest event wins
 //!

@@ -56,7 +56,8 @@ impl Inspector {
             .await
     }
 
-    /// Explains a failed sign-in. The usual explanations are about tokens, and there is none yet.
+    /// Explains a failed sign-in. [`Rejection::explain`] doesn't fit, because it gives advice about
+    /// a token, and the user has no token yet.
     fn explain_pairing(&self, rejection: &Rejection) -> CommandError {
         let inspector = format!("the inspector at {}", self.base);
         let message = &rejection.message;
@@ -189,8 +190,8 @@ impl Inspector {
         self.get(url, &format!("token {id}")).await
     }
 
-    /// Creates a token without an owner. For a member, who may not do that, creates one that the
-    /// member owns.
+    /// Creates a token without an owner. Members may not do that, so after a 403 this creates a
+    /// token that the caller owns instead.
     pub async fn create_token(&self, request: &NewToken) -> Result<CreatedToken> {
         let url = self.url(&["api", "tokens"]);
         let admin_request = self.api_request(Method::POST, url)?.json(request);

@@ -14,7 +14,8 @@ impl Inspector {
         self.pages(&["api", "events"], query, "events")
     }
 
-    /// Whether the token may read events here. A listener's token works only with subscribe.
+    /// Whether the token may read events through the inspector. A listener token may not, because
+    /// it works only with subscribe.
     pub async fn may_read(&self) -> Result<bool> {
         let query = SearchQuery {
             limit: Some(1),

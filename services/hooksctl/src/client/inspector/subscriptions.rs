@@ -42,7 +42,7 @@ impl Inspector {
         Ok(found.into_iter().find(|one| one.settings.name == name))
     }
 
-    /// The id of the subscription with this name. An id is returned as it is.
+    /// The id of the subscription with this name. If `name` is already an id, it is returned as is.
     pub async fn subscription_id(&self, name: &str) -> Result<SubscriptionId> {
         if name.starts_with("sub_") {
             return Ok(name.into());
@@ -72,8 +72,8 @@ impl Inspector {
         self.get(url, &about(id)).await
     }
 
-    /// What the subscription's failing events have in common. Empty if the inspector can't say,
-    /// because no command depends on it.
+    /// What the subscription's failing events have in common. If the request fails, the list is
+    /// empty, because findings are only extra information.
     pub async fn findings(&self, id: &SubscriptionId) -> Vec<Finding> {
         let url = self.subscription_url(id, &["findings"]);
         let findings: Result<Findings> = self.get(url, &about(id)).await;
@@ -97,7 +97,7 @@ impl Inspector {
         self.patch(url, change, &about(id)).await
     }
 
-    /// Returns what a change would alter, secrets included. Saves nothing.
+    /// Returns which settings and secrets a change would alter, without saving it.
     pub async fn plan_update(
         &self,
         id: &SubscriptionId,

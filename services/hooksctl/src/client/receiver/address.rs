@@ -9,7 +9,7 @@ use url::Url;
 
 const EXAMPLES: &str = "write a port such as 3000, or a URL such as http://localhost:3000/webhooks";
 
-/// An http or https URL and its parts.
+/// The http or https URL of the target, which is the receiver that `--to` names.
 #[derive(Debug, Clone)]
 pub struct Target {
     url: Url,

@@ -13,16 +13,18 @@ use std::time::Duration;
 use tokio::net::lookup_host;
 use tokio::time::{Instant, timeout_at};
 
-/// How much of a body to read. If the target sends more, only the connection is lost.
+/// How much of a response's body to read. A longer body is no error, but the connection can't be
+/// reused.
 const MAX_BODY_BYTES: usize = 256 << 10;
-/// How much to keep of a success, a redirect, or an error's extract. Push records as much.
+/// How much to keep of the body of a success or a redirect, and of the text extracted from an
+/// error. A push-worker records the same amount.
 const MAX_EXCERPT_BYTES: usize = 1024;
 
 /// A target's response.
 #[derive(Debug)]
 pub struct TargetResponse {
     pub head: Head,
-    /// The first bytes of the body. Of an error, these are enough to find its message.
+    /// The first bytes of the body. For an error response, there are enough to find its message.
     pub excerpt: Vec<u8>,
     /// Whether the body broke off, or reached [`MAX_READ_BYTES`].
     pub is_cut_off: bool,
@@ -95,8 +97,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// Creates a client. `timeout` applies to a whole attempt, from connecting to the response's
-    /// head.
+    /// Creates a client. `timeout` covers a whole attempt, from connecting until the response's
+    /// headers have arrived.
     pub fn new(target: Target, timeout: Duration, trust: &Trust) -> anyhow::Result<Self> {
         let route = target.route.clone();
         let trust = if route.tls { trust } else { &Trust::System };
@@ -144,7 +146,7 @@ impl Client {
             MAX_EXCERPT_BYTES
         };
 
-        // The status is final, whatever happens to the body.
+        // The status decides the attempt's result, so a failure to read the body is not an error.
         let mut excerpt = Vec::new();
         let reading = exchange.read_body(MAX_BODY_BYTES, &mut excerpt, max_excerpt_bytes);
         let result = timeout_at(deadline, reading).await;
@@ -165,13 +167,13 @@ impl Client {
     }
 
     fn send_error(&self, error: &std::io::Error) -> TargetError {
-        let place = self.target.place();
+        let address = self.target.place();
         if let Some(problem) = hooks_core::net::tls_error::client_certificate_problem(error) {
-            TargetError::ClientCertificate(place, problem)
+            TargetError::ClientCertificate(address, problem)
         } else if error.kind() == ErrorKind::InvalidData {
-            TargetError::NotHttp(place, error.to_string())
+            TargetError::NotHttp(address, error.to_string())
         } else {
-            TargetError::Closed(place)
+            TargetError::Closed(address)
         }
     }
 
@@ -186,20 +188,20 @@ impl Client {
     async fn resolve_and_connect(&mut self) -> Result<Connection, TargetError> {
         self.route.addresses = self.addresses().await?;
 
-        let place = self.target.place();
+        let address = self.target.place();
         let result = self.connector.connect(&self.route).await;
         result.map_err(|error| match error {
             ConnectError::Tcp(_, error) if error.kind() == ErrorKind::ConnectionRefused => {
-                TargetError::NotListening(place)
+                TargetError::NotListening(address)
             }
-            ConnectError::Tcp(_, error) => TargetError::Unreachable(place, error.to_string()),
-            ConnectError::Tls(error) => TargetError::Tls(place, error),
-            other => TargetError::Unreachable(place, other.to_string()),
+            ConnectError::Tcp(_, error) => TargetError::Unreachable(address, error.to_string()),
+            ConnectError::Tls(error) => TargetError::Tls(address, error),
+            other => TargetError::Unreachable(address, other.to_string()),
         })
     }
 
-    /// The addresses to connect to. With `--insecure` only local ones count, because a name can
-    /// resolve to any address.
+    /// The addresses to connect to. With `--insecure`, only loopback and private addresses are
+    /// used. They are checked here, after the lookup, because a name can resolve to any address.
     async fn addresses(&self) -> Result<Vec<SocketAddr>, TargetError> {
         let host = self.route.host.as_str();
         let port = self.route.port;

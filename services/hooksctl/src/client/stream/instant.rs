@@ -1,9 +1,9 @@
-//! Measures time across the sleep of a laptop.
+//! Measures elapsed time, including any time during which the computer was asleep.
 
 use std::time::{Duration, Instant, SystemTime};
 
-/// A point in time whose elapsed time includes a laptop's sleep. The monotonic clock stops during
-/// sleep.
+/// Like [`Instant`], but it also consults the wall clock, because the monotonic clock stops while
+/// the computer sleeps.
 #[derive(Debug, Clone, Copy)]
 pub struct SleepAwareInstant {
     monotonic: Instant,

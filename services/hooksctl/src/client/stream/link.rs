@@ -16,11 +16,11 @@ use std::time::Duration;
 
 /// The keepalive interval of a server that announces none.
 const ASSUMED_KEEPALIVE: Duration = Duration::from_secs(30);
-/// A longer announced interval is taken for a mistake.
+/// If the server announces a longer interval, it is treated as a mistake and ignored.
 const MAX_KEEPALIVE_SECONDS: f64 = 3600.0;
 /// How many keepalive intervals a connection may be silent. This tolerates one missing keepalive.
 const MAX_SILENT_INTERVALS: f64 = 2.5;
-/// Time limit for the head of the response, which the server sends immediately.
+/// Time limit for the response's headers, which the server sends immediately.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A piece of the stream.
@@ -67,8 +67,8 @@ pub struct Link {
 }
 
 impl Link {
-    /// Connects. The stream starts after the event `since`, a sequence or `latest`. `forward` names
-    /// the origin of its target.
+    /// Connects. The stream starts after the event `since`, which is a sequence or `latest`. A
+    /// forwarder passes the origin of its target's URL in `forward_target`.
     pub async fn open(
         endpoint: &Endpoint,
         source: &str,
@@ -127,8 +127,8 @@ impl Link {
         }
     }
 
-    /// The next bytes. A laptop's sleep counts as silence, so a dead connection is noticed right
-    /// after waking.
+    /// The next bytes. Time during which the computer sleeps counts as silence, so a dead
+    /// connection is noticed right after waking.
     pub async fn read(&mut self) -> Result<Bytes, LinkEnd> {
         let started = SleepAwareInstant::now();
         let mut chunk = std::pin::pin!(self.response.chunk());
@@ -140,7 +140,8 @@ impl Link {
                 Ok(Ok(None)) => return Err(LinkEnd::Closed),
                 Ok(Err(error)) => {
                     let cause = crate::client::cause(&error);
-                    // A relay that stops does not end the response properly.
+                    // A relay that shuts down doesn't end the response properly, so treat this as a
+                    // normal close.
                     if cause.contains("unexpected EOF") {
                         return Err(LinkEnd::Closed);
                     }

@@ -13,19 +13,20 @@ use std::borrow::Cow;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MessageBody {
     Inline(Bytes),
-    /// A path on the same service.
+    /// The body is too large for the stream, and must be fetched from this path of subscribe.
     Reference {
         path: String,
         bytes: u64,
     },
 }
 
-/// An event as received.
+/// An event as hooksctl has received it from subscribe.
 #[derive(Debug, Clone)]
 pub struct Message {
     pub source: String,
     pub sequence: i64,
-    /// Whether the event advances the reader's position. A replay has no place in the order.
+    /// Whether the event advances the reader's cursor. A replay doesn't, because it arrives out of
+    /// order.
     pub moves_cursor: bool,
     pub provider_id: String,
     pub event_id: String,
@@ -36,7 +37,7 @@ pub struct Message {
     pub method: String,
     pub path: String,
     pub headers: Vec<Header>,
-    /// The headers with the source's credentials and signature.
+    /// Which headers contain the source's credentials and signature.
     pub locations: Locations,
     pub body: MessageBody,
     pub body_sha256: String,
@@ -125,8 +126,8 @@ impl Message {
         .into())
     }
 
-    /// The service's JSON with the source in front, for `--json`. It keeps members that this build
-    /// does not know.
+    /// The service's JSON with `source` added as its first member, for `--json`. It is not parsed,
+    /// so it keeps members that this build does not know.
     pub fn to_json(&self) -> serde_json::Result<String> {
         let members = self.raw.trim_start().strip_prefix('{').unwrap_or(&self.raw);
         let source = serde_json::to_string(&self.source)?;
@@ -160,7 +161,8 @@ impl Message {
 /// Checks the path from which a large body is fetched.
 fn body_path(source: &str, body_ref: Option<String>) -> Result<String, FieldError> {
     let path = body_ref.ok_or("its body is not inline, and it has no body_ref")?;
-    // The request contains the token, so the path must not leave the service.
+    // The request for the body carries the token, so the path must stay within this source's
+    // routes.
     if !path.starts_with(&format!("/subscribe/{source}/")) || path.contains("..") {
         return Err("its body_ref does not belong to its source".into());
     }

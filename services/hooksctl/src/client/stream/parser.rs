@@ -17,7 +17,7 @@ pub enum Frame {
     Comment(String),
 }
 
-/// The stream cannot be an event stream.
+/// A line exceeds [`MAX_LINE_BYTES`], so the response can't be an event stream.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("a line of the stream is longer than {MAX_LINE_BYTES} bytes")]
 pub struct LineTooLong;
@@ -59,7 +59,8 @@ impl Parser {
         self.ready.pop_front()
     }
 
-    /// The newest `id`, even if no message followed it. The inspector's ids are not numbers.
+    /// The newest `id`, even if no message followed it. It is text, because the ids in the
+    /// inspector's stream are not numbers.
     pub fn last_id(&self) -> Option<&str> {
         self.last_id.as_deref()
     }
@@ -93,7 +94,7 @@ impl Parser {
         }
     }
 
-    /// Ends the current message. One without data is dropped.
+    /// Ends the current message. A message without data is dropped.
     fn dispatch(&mut self) {
         let id = self.id.take();
         let event = std::mem::take(&mut self.event);

@@ -1,6 +1,7 @@
-//! Reads the stream in the background, reconnects, and passes everything on in order. While a
-//! delivery is retried, the reader continues within limits. This keeps the connection alive, and a
-//! later reconnect does not skip waiting events as stale.
+//! Reads the stream in the background, reconnects, and passes everything on in order.
+//!
+//! While `forward` retries an event, the reader reads ahead, up to a limit. This keeps the
+//! connection alive, and it keeps a later reconnect from skipping the waiting events as stale.
 
 use super::link::{Link, StreamPart};
 use super::message::Message;
@@ -32,7 +33,7 @@ pub struct ReaderOptions {
     pub filter: Option<Filter>,
     /// Fetch missed events separately, so that the server does not skip stale ones.
     pub include_stale: bool,
-    /// The origin of the target, for a forwarder that reports its results.
+    /// The origin of the target's URL, for a forwarder that reports its results.
     pub forward_target: Option<String>,
 }
 
@@ -59,7 +60,7 @@ pub enum StreamItem {
 /// A new connection.
 #[derive(Debug, Clone, Copy)]
 pub struct Connected {
-    /// The last event before this connection.
+    /// The sequence after which this connection starts.
     pub cursor: i64,
     /// The sequence of the source's newest event.
     pub newest: i64,
@@ -76,7 +77,7 @@ struct QueueEntry {
     _capacity: Option<OwnedSemaphorePermit>,
 }
 
-/// Whether a reader is its queue's first one.
+/// Whether a reader is started for a new queue, or replaces the queue's previous reader.
 #[derive(PartialEq)]
 enum Launch {
     First,
@@ -87,7 +88,7 @@ enum Launch {
 #[derive(Debug)]
 pub struct Queue {
     options: ReaderOptions,
-    /// Replays from before a restart.
+    /// Replayed events that were still waiting at the last [`Self::restart`].
     replays: VecDeque<StreamItem>,
     items: mpsc::Receiver<QueueEntry>,
     task: tokio::task::JoinHandle<()>,
@@ -182,7 +183,7 @@ impl Reader {
     async fn run(mut self) -> Option<()> {
         loop {
             let reason = match self.connect().await {
-                Ok((link, connected)) => self.follow(link, connected).await?,
+                Ok((connection, connected)) => self.follow(connection, connected).await?,
                 Err(error) if self.is_final(&error) => {
                     return self.send(StreamItem::Stopped(error)).await;
                 }
@@ -199,8 +200,8 @@ impl Reader {
 
     /// Opens the stream at the current position.
     ///
-    /// Requests the newest event first. This shows how many events are missing, and fixes the
-    /// position of `latest`, so that nothing is missed between two connections.
+    /// Requests the newest sequence first. It shows how far the reader is behind, and it turns
+    /// `latest` into a number, so that no event is missed between two connections.
     async fn connect(&mut self) -> Result<(Link, Connected)> {
         let ReaderOptions {
             endpoint,
@@ -221,7 +222,7 @@ impl Reader {
         } else {
             cursor
         };
-        let link = Link::open(
+        let connection = Link::open(
             endpoint,
             source,
             since,
@@ -234,13 +235,13 @@ impl Reader {
             cursor,
             newest,
             is_reconnect: self.is_lost && self.has_connected,
-            wanted_reports: link.wanted_reports,
+            wanted_reports: connection.wanted_reports,
         };
-        Ok((link, connected))
+        Ok((connection, connected))
     }
 
     /// Passes everything on until the connection ends. Returns the reason for its end.
-    async fn follow(&mut self, mut link: Link, connected: Connected) -> Option<String> {
+    async fn follow(&mut self, mut connection: Link, connected: Connected) -> Option<String> {
         self.has_connected = true;
         self.is_lost = false;
         self.send(StreamItem::Connected(connected)).await?;
@@ -252,7 +253,7 @@ impl Reader {
         }
 
         loop {
-            match link.next().await {
+            match connection.next().await {
                 Ok(part) => self.enqueue(part).await?,
                 Err(end) => return Some(end.to_string()),
             }
@@ -351,8 +352,8 @@ impl Reader {
     }
 
     /// True if a retry cannot help: a bad token, the wrong kind of token, an unknown source, or a
-    /// bad cursor. Any other unexpected response is final only before the first connection, because
-    /// the address may be wrong. Later it may come from a hotel's network.
+    /// bad cursor. Any other unexpected response is final only before the first connection, when it
+    /// suggests a wrong address. Later, it may just be the sign-in page of a hotel's Wi-Fi.
     fn is_final(&self, error: &anyhow::Error) -> bool {
         let is_rejected = error.is_exit(Exit::Rejected)
             || error.is_exit(Exit::NotFound)
@@ -391,7 +392,8 @@ async fn find_expired(
         return Ok(None);
     }
 
-    // Retention deletes the oldest events first. If this one is only erased, so are the others.
+    // Lists also leave out erased events. Retention deletes the oldest events first, so if the
+    // first missing event is erased rather than deleted, none of the later ones has expired.
     if endpoint.is_erased(source, first).await? {
         return Ok(None);
     }

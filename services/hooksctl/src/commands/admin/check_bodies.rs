@@ -28,7 +28,7 @@ pub struct Args {
     page: i64,
 }
 
-/// One day of a source.
+/// The number of events that a source has stored on one day.
 #[derive(FromRow)]
 struct SourceDay {
     source: String,

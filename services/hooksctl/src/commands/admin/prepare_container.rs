@@ -1,5 +1,8 @@
-//! `hooksctl admin prepare-container`: what `deploy/all-in-one/start` does before it starts the
-//! services. Errors name the variables of that image.
+//! `hooksctl admin prepare-container`: checks the settings of the all-in-one image and migrates its
+//! database. `deploy/all-in-one/start` runs this before it starts the services.
+//!
+//! The *built-in file* is the hooks.yaml that comes with the image. It takes its settings from
+//! environment variables, so errors name those variables.
 
 use crate::database::roles::RoleOptions;
 use crate::database::{self, migrations, store};
@@ -75,7 +78,7 @@ pub(crate) async fn run(args: Args) -> Result<()> {
     Ok(())
 }
 
-/// The value of a variable. As in hooks.yaml, an empty one counts as not set.
+/// Reads an environment variable. As in hooks.yaml, an empty value counts as not set.
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
@@ -89,7 +92,8 @@ fn uses_variable(file_text: &str, name: &str) -> bool {
     lines.any(|line| references.iter().any(|text| line.contains(text)))
 }
 
-/// Checks the optional variables of the built-in file, so that errors name them and not their keys.
+/// Checks the optional variables of the built-in file before the file is loaded, so that an error
+/// names the variable that the user has set, and not a key of hooks.yaml.
 fn check_variables(file_text: &str) -> Result<()> {
     let check = |name: &str, is_valid: fn(&str) -> bool, expected: &str| {
         let Some(value) = variable(name) else {
@@ -129,7 +133,8 @@ fn is_valid_retention(text: &str) -> bool {
     }
 }
 
-/// Fails if a default would replace the retention with which the database was last run.
+/// Fails if the retention is not set and its default differs from the retention that was last used
+/// with this database, because the default could delete events that the user wants to keep.
 async fn check_retention_is_not_forgotten(
     connection: &Connection,
     file_text: &str,
@@ -171,8 +176,8 @@ async fn connect(config: &WholeConfig) -> Result<Connection> {
         .map_err(|error| anyhow!("{error}; {ADVICE}"))
 }
 
-/// Fails if the services may open more connections than their role has. That would otherwise show
-/// only under load.
+/// Fails if the services may open more connections than their database role allows. Without this
+/// check, the problem would only appear under load.
 async fn check_connection_limit(connection: &Connection, config: &WholeConfig) -> Result<()> {
     let needed = config.ingest.max_connections
         + config.subscribe.max_connections
@@ -196,7 +201,8 @@ async fn check_connection_limit(connection: &Connection, config: &WholeConfig) -
     Ok(())
 }
 
-/// Records the built-in file, and fails if the database was run with another one.
+/// Records that the built-in file is in use. Fails if the database has been used with a custom
+/// hooks.yaml.
 async fn record_built_in_file(connection: &Connection, config_hash: &str) -> Result<()> {
     let query = query!(store::RECORD_BUILT_IN_FILE { config_hash });
     let recorded_rows = connection.run(query).await.map_err(database::failed)?;
@@ -209,8 +215,8 @@ async fn record_built_in_file(connection: &Connection, config_hash: &str) -> Res
     Ok(())
 }
 
-/// Fails if a service would not become ready with these keys. A platform then keeps the old
-/// container.
+/// Fails if these keys can't decrypt the stored secrets, which would keep a service from becoming
+/// ready. Failing here makes a hosting platform keep the old container running.
 async fn check_keys(connection: &Connection, keyring: &Keyring, config: &Config) -> Result<()> {
     for needed in [
         NeededSecrets::OfSubscriptions,

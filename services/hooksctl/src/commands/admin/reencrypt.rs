@@ -1,4 +1,7 @@
 //! `hooksctl admin reencrypt`: changes the key that encrypts secrets in the database.
+//!
+//! To *reseal* a secret is to decrypt it, and to encrypt it again with the first key of
+//! `HOOKS_SECRET_KEYS`, which is the new key.
 
 use crate::args::Global;
 use crate::database::{self, store};
@@ -80,7 +83,7 @@ async fn reseal_subscriptions(connection: &Connection, keyring: &Keyring) -> Res
     Ok(count)
 }
 
-/// Whether one of the secrets is encrypted with another key than the first.
+/// Whether any of the secrets is encrypted with a key other than the first.
 fn any_is_outdated(keyring: &Keyring, secrets: &[Option<&[u8]>]) -> bool {
     secrets
         .iter()
@@ -109,7 +112,7 @@ struct SourceSecrets {
     captured: Option<Vec<u8>>,
     for_renewal: Option<Vec<u8>>,
     signing: Vec<Vec<u8>>,
-    /// For each of `signing`, whether it has not expired.
+    /// For each secret in `signing`, true unless it has expired.
     is_valid: Vec<bool>,
     verify_token: Option<Vec<u8>>,
     recover_key: Option<Vec<u8>>,
@@ -128,13 +131,14 @@ async fn reseal_sources(connection: &Connection, keyring: &Keyring) -> Result<u6
     for secrets in &sources {
         let ingest_rows = reseal_of_ingest(connection, keyring, secrets).await?;
         let managed_rows = reseal_managed(connection, keyring, secrets).await?;
-        // Both update the same row, which counts once.
+        // Both functions update the same row, so count the source only once.
         count += ingest_rows.max(managed_rows);
     }
     Ok(count)
 }
 
-/// Encrypts the secrets that ingest has stored. Returns how many rows changed.
+/// Reseals the secrets that ingest has stored: the secret captured from a provider's handshake, and
+/// the secrets for renewing signatures. Returns how many rows changed.
 async fn reseal_of_ingest(
     connection: &Connection,
     keyring: &Keyring,
@@ -162,8 +166,8 @@ async fn reseal_of_ingest(
     Ok(1)
 }
 
-/// Encrypts the secrets of a managed source. Nothing reads the expired ones, so they stay as they
-/// are.
+/// Reseals the secrets of a managed source, and returns how many rows changed. Expired signing
+/// secrets stay as they are, because nothing reads them.
 async fn reseal_managed(
     connection: &Connection,
     keyring: &Keyring,
@@ -215,7 +219,8 @@ async fn reseal_managed(
     Ok(1)
 }
 
-/// Fails if an update found other secrets than were read, because those may use the old key.
+/// Fails if an update changed no row. In that case somebody has edited the secrets since they were
+/// read, and the edited secrets may still use the old key.
 fn expect_updated(updated_rows: u64, kind: &str, name: &str) -> Result<(), CommandError> {
     if updated_rows == 0 {
         let message =

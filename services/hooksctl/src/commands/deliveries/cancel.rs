@@ -85,7 +85,8 @@ async fn cancel_named(
         }
     }
 
-    // Newest first, because a worker at once sends the delivery behind a cancelled one.
+    // Cancel the newest first. Otherwise a worker could send a delivery that was waiting behind a
+    // cancelled one, before this loop has cancelled it too.
     deliveries.sort_by_key(|(_, delivery)| Reverse(delivery.sequence));
     for (name, delivery) in deliveries {
         let id = &delivery.id;

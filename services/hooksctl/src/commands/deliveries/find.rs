@@ -12,14 +12,14 @@ use hooks_inspector_api::events::{EventDetail, ExcludedSubscription};
 use hooks_inspector_api::push::{Delivery, Subscription};
 use hooks_push_api::SubscriptionState;
 
-/// How many filters a message quotes.
+/// The most filters that are quoted to explain why an event has no delivery.
 const MAX_NAMED: usize = 5;
 
 /// What the name of an event or the id of a delivery refers to.
 pub enum DeliveryLookup {
     /// At least one delivery.
     Deliveries(Vec<Delivery>),
-    /// The subscription has not reached the event yet, and sends it later.
+    /// There is no delivery yet, because the subscription has not reached the event.
     Backlog(EventName, Box<Subscription>),
 }
 
@@ -58,7 +58,7 @@ pub(crate) async fn find(
         return Ok(DeliveryLookup::Deliveries(deliveries));
     }
 
-    // The subscriptions that would take the event.
+    // Split the selected subscriptions into those whose filter excludes the event, and the others.
     excluded.retain(|one| is_selected(&one.subscription_id, &one.subscription_name));
     let mut others = inspector.subscriptions(Some(&event.source)).await?;
     others.retain(|one| {
@@ -74,7 +74,8 @@ pub(crate) async fn find(
     Err(CommandError::not_found(message).into())
 }
 
-/// Says why an event has no delivery, with a replay that the filter won't refuse.
+/// Says why an event has no delivery, and suggests a `replay` command. If every subscription's
+/// filter excludes the event, that command has `--ignore-filter`.
 fn explain_missing(
     event: &EventName,
     subscription: Option<&str>,

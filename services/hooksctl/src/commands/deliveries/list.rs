@@ -15,8 +15,9 @@ use hooks_inspector_api::Role;
 use hooks_inspector_api::push::{Delivery, DeliveryQuery, StateFilter, Subscription};
 use std::time::{Duration, Instant};
 
-/// How often `--wait` reads the list, and after how long it says what it is waiting for.
+/// How often `--wait` reads the list.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// After this time, `--wait` says what it is waiting for.
 const SILENT_WAIT: Duration = Duration::from_secs(3);
 
 const COLUMNS: [Column; 5] = [

@@ -34,7 +34,8 @@ impl Action {
     }
 }
 
-/// The names to which an action could not be applied. They don't keep it from the others.
+/// Collects the errors of a command that names several deliveries, so that one failure doesn't stop
+/// the action for the remaining names.
 pub struct Failures {
     action: Action,
     name_count: usize,
@@ -50,7 +51,8 @@ impl Failures {
         }
     }
 
-    /// Keeps an error. Fails if the inspector is unreachable, because the others would fail too.
+    /// Records the error for one name. If the inspector is unreachable, returns the error instead,
+    /// because the remaining names would fail too.
     pub fn add(&mut self, name: &str, error: anyhow::Error) -> Result<()> {
         if error.is_exit(Exit::Unreachable) {
             return Err(error);
@@ -63,7 +65,8 @@ impl Failures {
         Ok(())
     }
 
-    /// If all names have failed, the first error decides the exit code. If some have, it is 1.
+    /// Returns the command's result. If all names have failed, the first error decides the exit
+    /// code. If only some have failed, the exit code is 1.
     pub fn exit(mut self) -> Result<()> {
         let count = self.errors.len();
         if count == 0 {
@@ -85,7 +88,8 @@ impl Failures {
     }
 }
 
-/// Finds the delivery with this id, or the one of this event to which the action applies.
+/// Finds the delivery that `name` refers to. If `name` is an event with several deliveries, the
+/// action must apply to exactly one of them.
 pub(crate) async fn find_one(
     inspector: &Inspector,
     name: &str,
@@ -102,8 +106,8 @@ pub(crate) async fn find_one(
 
 /// Chooses the one delivery of an event that the action applies to.
 ///
-/// If the event has only one, its state is not checked here, because the action can explain
-/// more.
+/// If the event has only one delivery, its state is not checked here, because the retry or the
+/// cancellation itself gives a more specific error.
 fn choose(mut deliveries: Vec<Delivery>, action: Action) -> Result<Delivery> {
     let event = deliveries.first().map(event_name).unwrap_or_default();
     let resend_warning = deliveries.iter().find_map(Delivery::resend_warning);

@@ -1,4 +1,4 @@
-//! `hooksctl deliveries retry`: sends deliveries now, each with a new schedule.
+//! `hooksctl deliveries retry`: sends deliveries now, and restarts their retry schedules.
 
 use super::named::{Action, Failures, find_one};
 use crate::args::Global;
@@ -101,7 +101,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     failures.exit()
 }
 
-/// Finds a named delivery. If a retry would leave it out, the error says why and what helps.
+/// Finds a named delivery. If it can't be retried, the error says why and what to do instead.
 async fn find_retryable(
     inspector: &Inspector,
     name: &str,
@@ -192,7 +192,7 @@ async fn retry(
     results.exit()
 }
 
-/// Such as `3 deliveries to shop`.
+/// Describes what is being retried, such as `3 deliveries to shop`.
 fn subject(args: &Args, count: i64) -> String {
     let deliveries = counted(count, "delivery");
     match &args.subscription {
@@ -203,7 +203,8 @@ fn subject(args: &Args, count: i64) -> String {
 
 /// Says why there is nothing to retry.
 ///
-/// If the subscription is not active, its pending deliveries need it to be resumed instead.
+/// If the subscription is stopped, the error advises resuming it, because its waiting deliveries
+/// can't be sent until then.
 async fn explain_empty(
     inspector: &Inspector,
     request: &BulkRetry,
@@ -317,7 +318,8 @@ fn summary(plan: &BulkRetryResult, state: Option<StateFilter>) -> String {
     text
 }
 
-/// Says when events were received. A pipe gets exact times, because it may be read much later.
+/// Says when the events were received. Redirected output gets exact times instead of ages, because
+/// it may be read much later.
 fn period(oldest: Timestamp, newest: Timestamp) -> String {
     let describe = |at: Timestamp| {
         if stdout_is_terminal() {
@@ -334,8 +336,8 @@ fn period(oldest: Timestamp, newest: Timestamp) -> String {
     format!("from {from} to {to}")
 }
 
-/// Queues the `count` deliveries of the plan. If a request takes too long, another one continues
-/// with the rest, as long as their number goes down.
+/// Queues the `count` deliveries of the plan. A request that times out may have queued some of
+/// them, so it is repeated for as long as the number of remaining deliveries goes down.
 async fn queue(inspector: &Inspector, request: &BulkRetry, count: i64) -> Result<BulkRetryResult> {
     let mut remaining = count;
     loop {

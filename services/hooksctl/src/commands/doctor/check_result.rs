@@ -2,15 +2,16 @@
 
 use crate::output::Hint;
 
-/// The section of all checks that have no other.
+/// The default section of the summary, for checks that [`CheckResult::section`] doesn't list.
 const SERVICES_SECTION: &str = "Services";
 
-/// How far the checks of the database got. Later checks make up for what they left out.
+/// Whether the database checks got as far as listing the running services. If they didn't, the
+/// health checks name the services in the summary instead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DatabaseCoverage {
-    /// They have listed the running services.
+    /// The database checks have listed the running services.
     Complete,
-    /// They were skipped, or stopped early.
+    /// The database checks were skipped, or stopped early.
     Partial,
 }
 
@@ -51,7 +52,7 @@ pub struct CheckResult {
     pub detail: String,
     /// What the summary says if all is well.
     pub brief: Option<String>,
-    /// A command that helps.
+    /// A command to suggest to the user.
     pub command: Option<Hint>,
 }
 
@@ -98,7 +99,7 @@ impl CheckResult {
         }
     }
 
-    /// Adds a command that helps.
+    /// Sets the command to suggest to the user.
     pub fn command(self, command: Hint) -> Self {
         Self {
             command: Some(command),

@@ -7,10 +7,11 @@ use time::OffsetDateTime;
 
 /// Smaller differences, in seconds, are ignored.
 const WARNING_SECONDS: f64 = 2.0;
-/// From this difference on, the strictest schemes reject genuine webhooks.
+/// At this difference or more, the strictest schemes reject genuine webhooks.
 const BAD_SECONDS: f64 = 60.0;
 
-/// What else to do after the database's clock was set back. Retries are due at a stored time.
+/// Advice for when the database's clock was set back. That delays retries, because each retry is
+/// due at a stored time.
 pub const STALLED_DELIVERIES: &str = "If that clock was set back, waiting deliveries are late by as \
     much; send them now with `hooksctl deliveries retry --subscription NAME`. With \
     `debounce`, also give it the name of each event that waits for newer ones";

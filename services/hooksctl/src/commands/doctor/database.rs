@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 /// How long the check of LISTEN waits for its notification.
 const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Runs all checks. Stops early if the remaining ones make no sense.
+/// Runs the database checks. Stops early if the rest can't work, as with an outdated schema.
 pub(crate) async fn examine(
     config: Option<&WholeConfig>,
     args: &Args,
@@ -125,7 +125,7 @@ async fn examine_relay(
 /// Checks the server's version and settings. `took` says how long connecting took.
 async fn server(
     connection: &Connection,
-    place: &str,
+    address: &str,
     took: &str,
     report: &mut DoctorReport,
 ) -> Result<()> {
@@ -142,10 +142,10 @@ async fn server(
     let version = version_text.split_whitespace().next().unwrap_or_default();
     let role: &str = row.get("role");
     if version_number < OLDEST_SERVER {
-        let detail = format!("{place} is PostgreSQL {version}; version 15 or later is needed");
+        let detail = format!("{address} is PostgreSQL {version}; version 15 or later is needed");
         report.add(CheckResult::bad("database", detail))?;
     } else {
-        let detail = format!("{place}, PostgreSQL {version}, as {role}, connected in {took}");
+        let detail = format!("{address}, PostgreSQL {version}, as {role}, connected in {took}");
         report.add(CheckResult::good("database", detail).brief(format!("PostgreSQL {version}")))?;
     }
 
@@ -166,7 +166,7 @@ async fn server(
             "autovacuum is off, so push gets slower and the disk fills; switch it on",
         ))?;
     }
-    // Neon turns it off, because a commit waits for its storage instead of the server's disk.
+    // Neon safely runs without fsync, because its commits wait for a separate storage service.
     if !row.get::<_, bool>("fsync") && !row.get::<_, bool>("is_neon") {
         report.add(CheckResult::warning(
             "durability",
@@ -214,11 +214,11 @@ async fn future_events(connection: &Connection, report: &mut DoctorReport) -> Re
     Ok(())
 }
 
-/// Reports the alerts that have not ended, in place of the inspector's list.
+/// Reports the open incidents, as a fallback when the inspector's list of problems is unavailable.
 async fn open_incidents(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = match connection.rows(query!(store::OPEN_INCIDENTS)).await {
         Ok(rows) => rows,
-        // The role of a service may lack the right.
+        // If this is a service's database role, it may not be allowed to read incidents.
         Err(error) => return report.add(CheckResult::skipped("alerts", failed(error).to_string())),
     };
 
@@ -246,7 +246,7 @@ async fn maintenance_warnings(connection: &Connection, report: &mut DoctorReport
     Ok(())
 }
 
-/// Reports where the local file has another retention than the services.
+/// Warns if a retention in the local hooks.yaml differs from the one that the services use.
 async fn retention(
     connection: &Connection,
     config: &WholeConfig,
@@ -295,8 +295,8 @@ async fn listen(
                 "listen_database_url is off: the services poll",
             ));
         }
-        // The file may have come with a repository, and the URL can contain any environment
-        // variable.
+        // Connect only if the user has named the file. A hooks.yaml from a cloned repository could
+        // put any environment variable into this URL, and so send a secret to another server.
         Some(Listen::Url(_)) if args.config.is_none() => {
             let advice = "to connect to listen_database_url, add --config hooks.yaml";
             return report.add(CheckResult::skipped("listen", advice));

@@ -80,7 +80,7 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
         Err(_) => None,
     };
 
-    // The list comes first, so that the other checks can leave out what it has.
+    // Read the inspector's list of problems first, so that the other checks don't repeat them.
     let list = ProblemList::read(global, inspector_health.as_ref()).await;
     if let Ok(list) = &list {
         report.set_listed(&list.problems);

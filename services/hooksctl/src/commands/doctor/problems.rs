@@ -1,4 +1,5 @@
-//! Repeats the inspector's list of problems in brief. Nothing here decides what is wrong.
+//! Adds the inspector's list of problems to the report, in short form. The inspector decides what
+//! is wrong, and this module only presents it.
 
 use super::check_result::{CheckResult, CheckState};
 use super::services::HealthCheck;
@@ -24,7 +25,7 @@ pub struct ProblemList {
 impl ProblemList {
     /// Reads the list, unless the inspector's health check has timed out.
     ///
-    /// A frozen inspector would also use up the much longer time limit of the API.
+    /// If the inspector is frozen, this request would hang too, and its time limit is much longer.
     pub async fn read(global: &Global, health: Option<&HealthCheck>) -> Result<Self> {
         let inspector = global.inspector()?;
         ensure!(
@@ -42,7 +43,7 @@ impl ProblemList {
         })
     }
 
-    /// Returns a result for each problem, and one if nobody gets alerts.
+    /// Returns a result for each problem, plus a tip if no subscription receives alerts.
     pub fn results(&self) -> Vec<CheckResult> {
         let mut results = Vec::from_iter(self.problems.iter().map(result));
         match results.last_mut() {
@@ -56,8 +57,9 @@ impl ProblemList {
     }
 }
 
-/// A problem that needs attention fails this command, as it fails `status`. Only those of the relay
-/// are about the installation, and get their advice here.
+/// Turns a problem into a check result, which fails the command if the problem needs attention, as
+/// in `status`. Problems of the relay itself come with advice, because they concern the
+/// installation. Other problems are only summarised.
 fn result(problem: &Problem) -> CheckResult {
     let state = if problem.needs_attention() {
         CheckState::Bad
@@ -75,8 +77,8 @@ fn result(problem: &Problem) -> CheckResult {
     CheckResult::new(NAME, state, format!("{name}: {}", plain(problem.summary())))
 }
 
-/// Reports that the list could not be read, which must not look healthy. Without a token, the user
-/// has asked only about the installation.
+/// Reports that the list could not be read, so that this isn't mistaken for having no problems.
+/// Without a token it is only a warning, because the user is only checking the installation.
 pub fn missing_list(global: &Global, error: &anyhow::Error) -> CheckResult {
     let detail = describe_missing_list(error);
     if error.is_exit(Exit::Unreachable) {

@@ -55,15 +55,15 @@ impl DoctorReport {
         }
     }
 
-    /// True if the details of a check are shown, so that it may take its time.
+    /// Whether to run slow checks too, which is the case with `--verbose` and `--json`.
     pub fn is_thorough(&self) -> bool {
         self.style != ReportStyle::Summary
     }
 
     /// Stores the inspector's list of problems, so that no problem is reported twice.
     ///
-    /// Three kinds are also checked directly, because they matter most while the inspector is down:
-    /// ingest cannot store, a service does not run, or the database was restored.
+    /// `doctor` also checks three problems itself, because they matter most while the inspector is
+    /// down: ingest can't store events, a service isn't running, or the database was restored.
     pub fn set_listed(&mut self, problems: &[Problem]) {
         self.listed = Some(problems.to_vec());
     }

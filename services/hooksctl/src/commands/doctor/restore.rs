@@ -1,4 +1,4 @@
-//! Notices a restored dump.
+//! Checks whether the database was restored from a dump.
 
 use super::check_result::CheckResult;
 use super::report::DoctorReport;

@@ -1,4 +1,4 @@
-//! Checks whether notifications arrive. Through a transaction pooler they do not.
+//! Checks whether PostgreSQL's notifications arrive, which they don't through a transaction pooler.
 
 use hooks_core::db::{ConnectionOptions, StoreError, Target, connect, connect_and_listen, notify};
 use std::time::{Duration, Instant};
@@ -6,9 +6,9 @@ use tokio::time::timeout;
 
 /// Sends a notification from one session to another, and returns how long it took to arrive.
 ///
-/// `payload` must mean nothing to the services. One session is not enough: a pooler may use the
-/// same server connection for both steps, and then the notification arrives anyway. The error says
-/// which step failed.
+/// The services receive `payload` too, so it must be a text that they ignore. The check needs two
+/// sessions, because a pooler may run one session's LISTEN and NOTIFY on the same server
+/// connection, and then the notification arrives anyway. The error says which step failed.
 pub(crate) async fn notify_round_trip(
     target: &Target,
     application_name: &'static str,

@@ -1,5 +1,5 @@
 //! Checks the services: whether they respond, whether they report to the database, and whether
-//! they fit together.
+//! their versions, sources and connection limits are consistent.
 
 use super::check_result::{CheckResult, DatabaseCoverage};
 use super::clock;
@@ -29,7 +29,7 @@ const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a service may take to apply a change. Services poll for changes every second.
 const CATCH_UP_TIME: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// How proxies respond if the service behind them does not.
+/// The statuses with which a proxy says that it can't reach the service behind it.
 const GATEWAY_ERRORS: [StatusCode; 3] = [
     StatusCode::BAD_GATEWAY,
     StatusCode::SERVICE_UNAVAILABLE,
@@ -64,7 +64,8 @@ impl HealthCheck {
         }
     }
 
-    /// Adds the results. For ingest, call this at once, because it compares the clocks.
+    /// Adds the results to the report. For ingest, call this right after the request, because any
+    /// delay would distort the comparison of its clock with this machine's.
     pub fn add_to(&self, report: &mut DoctorReport, coverage: DatabaseCoverage) -> Result<()> {
         let endpoint = &self.endpoint;
 
@@ -92,7 +93,7 @@ impl HealthCheck {
             Err(error) => judge_error(endpoint, error),
         };
         match coverage {
-            // The summary already names the running services.
+            // The database checks have already named the running services in the summary.
             DatabaseCoverage::Complete => report.add(health)?,
             DatabaseCoverage::Partial => report.add(health.brief(endpoint.service.name()))?,
         }
@@ -106,8 +107,8 @@ impl HealthCheck {
 
 /// Requests the health check of a service.
 ///
-/// A proxy for all services cannot route `/healthz`, so each of them also has it among its own
-/// paths.
+/// If one proxy serves all services, it can't tell which of them `/healthz` is meant for. So after
+/// a 4xx, this tries the service's own path, such as `/ingest/_healthz`.
 async fn request_health(endpoint: &Endpoint) -> reqwest::Result<reqwest::Response> {
     let prefix = match endpoint.service {
         ServiceKind::Ingest => "ingest",
@@ -127,7 +128,7 @@ async fn get(endpoint: &Endpoint, path: &[&str]) -> reqwest::Result<reqwest::Res
     request.timeout(HEALTH_TIMEOUT).send().await
 }
 
-/// Reports that ingest cannot store events, unless the report already has that.
+/// Reports that ingest cannot store events, unless that has already been reported.
 pub fn report_store_problem(problem: StoreProblem, report: &mut DoctorReport) -> Result<()> {
     if report.lists(ProblemKind::CannotStore, "ingest") {
         return Ok(());
@@ -220,7 +221,8 @@ struct Instance {
     role_limit: Option<i64>,
 }
 
-/// Checks the rows in which running services report themselves.
+/// Checks the processes that report to the database: whether each service is running, and whether
+/// their versions, connection limits and sources are consistent.
 pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let instances: Vec<Instance> = connection
         .list(query!(store::INSTANCES))
@@ -262,7 +264,7 @@ pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport
     Ok(())
 }
 
-/// Reports the running services that do not apply the newest change of the managed sources.
+/// Reports the running services that have not applied the newest change to the managed sources.
 async fn services_behind(connection: &Connection) -> Result<Option<CheckResult>> {
     let deadline = Instant::now() + CATCH_UP_TIME;
     loop {
@@ -308,7 +310,7 @@ fn mixed_versions(alive: &[&Instance]) -> Option<CheckResult> {
     Some(CheckResult::warning("same version", printable(&detail)))
 }
 
-/// Compares what the running services may open with what the server allows.
+/// Warns if the running services may open more connections in total than PostgreSQL allows.
 fn connections(alive: &[&Instance], allowed: i64) -> CheckResult {
     let total: i64 = alive
         .iter()
@@ -354,7 +356,7 @@ fn role_limits(alive: &[&Instance]) -> Vec<CheckResult> {
     results
 }
 
-/// Returns the name of the check that a service runs.
+/// Returns the name of the check for whether `service` is running.
 fn alive_check(service: &str) -> &'static str {
     match service {
         "ingest" => "alive: ingest",

@@ -1,5 +1,5 @@
-//! Checks single sign-on. The inspector calls the provider, because its network and certificates
-//! are what counts.
+//! Checks single sign-on. hooksctl asks the inspector to contact the identity provider, because
+//! signing in depends on the inspector's network and certificates, not on this machine's.
 
 use super::check_result::CheckResult;
 use crate::client::Inspector;

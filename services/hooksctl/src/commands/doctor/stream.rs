@@ -1,4 +1,5 @@
-//! Checks whether the stream arrives without delay.
+//! Checks that the event stream arrives without delay. A proxy that buffers responses would hold
+//! events back.
 
 use super::check_result::CheckResult;
 use super::report::DoctorReport;
@@ -13,7 +14,8 @@ use tokio::time::timeout;
 
 /// Extra time for the network.
 const GRACE: Duration = Duration::from_secs(3);
-/// After how many keepalive intervals a [`Link`] counts as silent.
+/// A connection's silence limit, measured in keepalive intervals. It must match
+/// `MAX_SILENT_INTERVALS` in `client/stream/link.rs`, because the interval is derived from it.
 const KEEPALIVES_PER_SILENCE: f64 = 2.5;
 
 /// Opens the stream of a source, and reports whether a proxy delays it.
@@ -49,8 +51,9 @@ pub(crate) async fn examine(
 
 /// Watches the stream until something new arrives: an event, or at the latest a keepalive.
 ///
-/// It starts at the newest event, because stored events would fill a proxy's buffer and get
-/// through. On this machine there is usually no proxy, so only a thorough report waits there.
+/// The stream starts after the newest event, because stored events could fill a proxy's buffer and
+/// flush it, which would hide the problem. A relay on this machine usually has no proxy, so in that
+/// case the check waits only with `--verbose` or `--json`.
 async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Result<CheckResult> {
     let started = Instant::now();
     let no_filter = None;
@@ -92,8 +95,8 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
         return Ok(CheckResult::good("stream", detail).brief(brief));
     };
 
-    // The events of a busy source may fill the buffer before a keepalive is due. The newest events
-    // are then still in it.
+    // One event proves nothing, because a busy source can fill a proxy's buffer and flush it. The
+    // newest events would then still be stuck in the buffer, so wait for them too.
     let newest = endpoint.newest(source).await?;
     let until_newest = async {
         while sequence < newest {

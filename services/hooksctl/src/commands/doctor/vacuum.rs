@@ -1,5 +1,6 @@
-//! Finds what keeps vacuum from removing dead rows. While that lasts, every claim reads the dead
-//! rows of all deliveries since, and deleted events keep their disk space.
+//! Finds what keeps vacuum from removing dead rows, such as an old transaction. While vacuum is
+//! held back, push gets slower, because every claim has to read past the dead rows that deliveries
+//! leave behind. Deleted events also keep their disk space.
 
 use super::check_result::CheckResult;
 use super::report::DoctorReport;

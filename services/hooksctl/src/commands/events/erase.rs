@@ -23,8 +23,8 @@ const SHOWN_EVENTS: usize = 15;
 const SHOWN_UNREADABLE: usize = 5;
 /// An erasure rewrites the search index in blocks of this many events.
 const BLOCK_EVENTS: i64 = 1024;
-/// The most blocks of one request. Each can have several megabytes, and the request must end within
-/// 30 seconds.
+/// The most index blocks that one request may rewrite, because a block can hold several megabytes
+/// and the request must end within 30 seconds.
 const MAX_BLOCKS: usize = 50;
 
 /// Erase the content of events, for good
@@ -193,7 +193,8 @@ async fn erase(inspector: &Inspector, plan: &ErasurePlan) -> Result<ErasureResul
 
 /// Divides a plan into requests, with the newest events of each source first.
 ///
-/// Erasing the head of a blocked queue lets the events behind it be sent, so those must be gone.
+/// The order matters, because erasing an event unblocks the deliveries that wait behind it. Their
+/// events must be erased by then, or a worker could still send them.
 fn erasures(plan: &ErasurePlan) -> Vec<NewErasure> {
     let block = |event: &EventKey| (event.source.clone(), event.sequence / BLOCK_EVENTS);
     let mut events: Vec<EventKey> = plan.events.iter().map(PlannedEvent::key).collect();

@@ -1,4 +1,5 @@
-//! Asks a service why a search has found nothing. Only the services know the fields of events.
+//! Gets hints about why a search has found nothing. They come from the inspector or from subscribe,
+//! because only the services know which fields the stored events have.
 
 use crate::args::Global;
 use crate::output::{hooksctl, printable, quoted, with_commands};
@@ -6,8 +7,8 @@ use anyhow::Result;
 use hooks_core::api::SearchHint;
 use hooks_filter::{EventSearch, RecentEvents};
 
-/// The hints for a search, ready to print. If no service has any, they are those that the text
-/// alone allows.
+/// Returns the hints for a search, ready to print. If no service has any, this falls back to hints
+/// that are based on the search text alone.
 pub(crate) async fn search_hints(
     global: &Global,
     source: Option<&str>,
@@ -37,7 +38,8 @@ pub(crate) async fn search_hints(
         .collect()
 }
 
-/// The hint's message, and a command for its search unless the message quotes that.
+/// Formats a hint. If it suggests another search that its message doesn't already quote, this adds
+/// the command that runs that search.
 fn describe(hint: &SearchHint, source: Option<&str>) -> String {
     let message = printable(&hint.message).to_string();
     let Some(search) = &hint.search else {

@@ -1,5 +1,6 @@
-//! Finds events with the inspector's plan for an erasure, which changes nothing. `list`, `export`
-//! and `erase` share it, so that `--containing` finds the same events for all three.
+//! Finds events by asking the inspector for an *erasure plan*: the list of what an erasure would
+//! remove. Planning changes nothing, so `list` and `export` use it as well as `erase`, and
+//! `--containing` finds the same events in all three commands.
 
 use crate::args::Global;
 use crate::args::search::Selection;
@@ -11,9 +12,9 @@ use crate::output::{Column, Screen, counted, grouped, note, printable};
 use anyhow::Result;
 use hooks_inspector_api::erasure::{ErasurePlan, ErasureQuery, PlannedEvent};
 
-/// How many unreadable events a list or an export names. Nobody checks more by hand.
+/// The most unreadable events that `list` and `export` name, because nobody checks more by hand.
 const MAX_NAMED: usize = 100;
-/// Bounds the memory of a plan to about 100 MB.
+/// The most events in a plan, which limits its memory to about 100 MB.
 const MAX_PLANNED: usize = 1_000_000;
 
 pub const COLUMNS: [Column; 3] = [
@@ -82,7 +83,8 @@ pub fn cells(event: &PlannedEvent) -> Vec<String> {
     ]
 }
 
-/// Scans for the text of a list or an export, and prints a summary. None without `--containing`.
+/// Finds the events that contain the text of `--containing`, for `list` and `export`, and prints a
+/// summary. Returns `None` if that option is not given.
 pub(crate) async fn scan(
     global: &Global,
     selection: &Selection,
@@ -110,7 +112,7 @@ pub(crate) async fn scan(
 }
 
 /// Prints what a scan has found, and names up to `max_named` unreadable events. `consequence` says
-/// what happens to those.
+/// what happens to unreadable events, such as "they are left out".
 pub fn summarize_scan(plan: &ErasurePlan, max_named: usize, consequence: &str) {
     let matches = events(plan.events.len());
     let unreadable = counted(plan.unreadable.len() as i64, "body");

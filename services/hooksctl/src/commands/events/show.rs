@@ -20,7 +20,7 @@ use hooks_verify::Header;
 use serde_json::Value;
 use std::borrow::Cow;
 
-/// The most that a compressed body may grow to, as in the console.
+/// The size limit for a decompressed body, which is the same as in the console.
 const MAX_DECOMPRESSED_BYTES: usize = 1 << 20;
 
 /// Show the headers and the body of an event
@@ -59,7 +59,7 @@ pub(crate) async fn run(global: &Global, args: ShowArgs) -> Result<()> {
     show_text(&endpoint, &event, &message, &detail).await
 }
 
-/// Reads `demo/2` as the name of an event, and looks up anything else as an id.
+/// Reads `demo/2` as the name of an event, and looks up anything else as a provider's id.
 async fn find(endpoint: &Endpoint, args: &ShowArgs) -> Result<EventName> {
     if let Ok(name) = args.event.parse() {
         return Ok(name);
@@ -211,7 +211,8 @@ async fn request_lines(endpoint: &Endpoint, message: &Message) -> Result<Vec<Str
     Ok(lines)
 }
 
-/// The body decompressed and in UTF-8. A form with a binary file becomes the JSON that filters see.
+/// Returns the body decompressed and in UTF-8, or `None` if it isn't text. A multipart form that
+/// contains a binary file is converted to the JSON that filters see.
 fn body_text(headers: &[Header], body: &Bytes) -> Option<String> {
     let format = BodyFormat::from_headers(headers);
     let plain = format.decompress_up_to(body, MAX_DECOMPRESSED_BYTES).ok()?;

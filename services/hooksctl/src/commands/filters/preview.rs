@@ -77,7 +77,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     Ok(())
 }
 
-/// Lists the newest events for the end of a line, as `: demo/7, demo/5`.
+/// Formats example events as the end of a line, such as `: demo/7, demo/5`.
 fn examples(source: &str, events: &[ExampleEvent]) -> String {
     let names: Vec<String> = events
         .iter()

@@ -15,7 +15,7 @@ use url::Url;
 
 /// The longest `--name`, which must leave room for the rest of the file's name.
 const MAX_NAME_BYTES: usize = 64;
-/// How much of the hash of its URL names a listener.
+/// How many bytes of the hash of the target's URL make up a listener's default name.
 const LISTENER_HASH_BYTES: usize = 8;
 
 /// The cursor of one listener: for one source of one server, and one target.
@@ -86,7 +86,8 @@ impl CursorFile {
 
 /// Saves the cursor in the background, so that a slow disk does not limit the rate of events.
 ///
-/// The file can be up to two writes behind. After a crash, that repeats events but skips none.
+/// The file can be up to two writes behind, so after a crash some events may be sent again, but no
+/// event is skipped.
 #[derive(Debug)]
 pub struct CursorWriter {
     newest: watch::Sender<i64>,
@@ -95,8 +96,8 @@ pub struct CursorWriter {
 }
 
 impl CursorWriter {
-    /// Saves the first cursor before it returns. A run that finds no file starts with new events,
-    /// and would skip those in between.
+    /// Saves the first cursor before it returns. Otherwise a crash could leave no file, and the
+    /// next run would start with new events and miss those that arrived in between.
     pub fn start(file: CursorFile, sequence: i64) -> Self {
         let first_error = Arc::new(OnceLock::new());
         let error_slot = first_error.clone();
@@ -122,7 +123,7 @@ impl CursorWriter {
         }
     }
 
-    /// Queues a cursor, in place of one that still waits.
+    /// Queues a cursor for saving. It replaces any cursor that has not been written yet.
     pub fn save(&self, sequence: i64) {
         self.newest.send_replace(sequence);
     }

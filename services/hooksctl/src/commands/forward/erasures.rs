@@ -1,4 +1,4 @@
-//! Keeps `forward` from sending an event that was erased while it waited here.
+//! Keeps `forward` from sending an event that was erased while it waited in the local queue.
 
 use crate::client::Endpoint;
 use crate::client::stream::{Message, SleepAwareInstant};
@@ -6,24 +6,27 @@ use anyhow::Result;
 use hooks_subscribe_api::{ListQuery, Order};
 use std::time::Duration;
 
-/// How long an answer of the relay allows sending. An erasure takes effect within five seconds.
+/// How long to trust the relay's answer that an event is not erased. This is short, because an
+/// erasure must take effect within five seconds.
 const VALID_FOR: Duration = Duration::from_secs(4);
 /// How long to wait for that answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The last answer of the relay. It covers a page of events, so that a long queue needs few
-/// requests.
+/// Asks the relay whether events were erased, and caches its last answer. An answer covers a whole
+/// page of events, so that a long queue needs few requests.
 #[derive(Debug, Default)]
 pub struct ErasureCheck {
     asked_at: Option<SleepAwareInstant>,
-    /// The events that were not erased. None if the relay did not answer; then all events are sent.
+    /// The sequences of the events that were not erased. `None` if the relay did not answer, in
+    /// which case all events are sent.
     intact: Option<Vec<i64>>,
 }
 
 impl ErasureCheck {
     /// Whether the event was erased.
     ///
-    /// Asks the relay before a retry, and if what is known about the event is too old.
+    /// This always asks the relay before a retry. Otherwise it asks only if the event was not
+    /// recently known to be intact.
     pub async fn is_erased(
         &mut self,
         endpoint: &Endpoint,
@@ -75,7 +78,8 @@ impl ErasureCheck {
         let intact = self
             .intact
             .insert(page.iter().map(|event| event.sequence).collect());
-        // The list also leaves out what retention has deleted, which is still sent.
+        // An event is also missing from the list if retention has deleted it. Such an event should
+        // still be sent, so confirm the erasure.
         Ok(!intact.contains(&sequence) && endpoint.is_erased(source, sequence).await?)
     }
 }

@@ -1,4 +1,5 @@
-//! Reads `r` and `r NUMBER`, each followed by Enter. The terminal's settings stay as they are.
+//! Reads the commands `r` and `r NUMBER`, with which the user of `forward` sends an event again.
+//! Each ends with Enter, so the terminal's settings don't have to be changed.
 
 use crate::output::Screen;
 use crate::platform::terminal;
@@ -6,15 +7,15 @@ use std::io::{BufRead as _, IsTerminal as _, stdin};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
-/// How often to look whether the shell has moved the command to the foreground.
+/// How often to check whether the shell has moved the command to the foreground.
 pub const FOREGROUND_POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How many lines can wait for an open request. The terminal keeps further ones.
+/// How many typed lines are queued during a request. Further lines wait in the terminal's buffer.
 const MAX_WAITING_LINES: usize = 8;
 
-/// What a line that is not empty asks for.
+/// A command that the user has typed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
-    /// `r`: send the event again that has failed last.
+    /// `r`: send the most recently failed event again.
     LastFailure,
     /// `r 3` or `r stripe/3`: send this event again.
     Event {
@@ -52,22 +53,22 @@ struct TypedLine {
     read_at: Instant,
 }
 
-/// The input of `forward`. The default never reads anything.
+/// Reads what the user types while `forward` runs. `Keyboard::default()` never reads anything.
 #[derive(Debug, Default)]
 pub struct Keyboard {
     lines: Option<mpsc::Receiver<TypedLine>>,
 }
 
 impl Keyboard {
-    /// Starts to read, unless a stream is redirected or the output is JSON. In a pipe, the keys may
-    /// be meant for another program, such as `less`.
+    /// Starts reading, unless input or output is redirected or the output is JSON. In a pipeline,
+    /// the user's keystrokes may be meant for another program, such as `less`.
     pub fn start(screen: &Screen) -> Self {
         let is_interactive = stdin().is_terminal() && screen.has_prompt();
         if screen.json || !is_interactive {
             return Self::default();
         }
 
-        // The runtime would wait for a blocking task on exit, but nothing waits for a thread.
+        // Use a plain thread, because on exit the runtime would wait for a blocking task to end.
         let (sender, lines) = mpsc::channel(MAX_WAITING_LINES);
         match std::thread::Builder::new().spawn(move || read_lines(&sender)) {
             Ok(_) => Self { lines: Some(lines) },
@@ -87,7 +88,8 @@ impl Keyboard {
         while let Some(lines) = &mut self.lines
             && let Some(line) = lines.recv().await
         {
-            // A result may have been printed below an earlier line, and would be erased instead.
+            // Erase the typed line only if it was typed just now. After an older line, a result may
+            // have been printed, and that result would be erased instead.
             if line.read_at >= waiting_since {
                 screen.erase_input();
             }
@@ -111,7 +113,8 @@ fn read_lines(lines: &mpsc::Sender<TypedLine>) {
     }
 }
 
-/// Returns `None` in the background and after Ctrl-D. In both cases, more lines can follow.
+/// Reads one line. Returns `None` while the command is a background job, and after Ctrl-D. In both
+/// cases, more lines can follow later.
 fn read_line() -> Option<TypedLine> {
     terminal::wait_for_input();
     if !terminal::owns_input() {

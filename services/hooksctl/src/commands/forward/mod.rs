@@ -1,4 +1,5 @@
-//! `hooksctl forward`: sends every event of a source to a local URL, as it was received.
+//! `hooksctl forward`: sends every event of a source to a local URL, as it was received. The
+//! code calls the receiver at that URL the *target*.
 
 mod cursor;
 mod erasures;
@@ -88,7 +89,8 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         .sending
         .replay_options(global, &args.source, forwarder.target(), filter.as_ref())
         .await;
-    // The user runs these commands after a fix, by which time most signatures are stale.
+    // The user runs the suggested `replay` commands after fixing their handler. By then most
+    // signatures are stale, so the commands must sign again unless signatures are renewed anyway.
     if forwarder.renewal.is_none() {
         options.always_sign();
     }

@@ -1,4 +1,4 @@
-//! Tells the relay what the target has responded, so that the console can show it (ADR 59).
+//! Reports the results of `forward` to the relay, so that the console can show them (ADR 59).
 //!
 //! Forwarding never waits for this. Results are masked and sent in the background, and dropped if
 //! they pile up or the relay doesn't take them.
@@ -20,24 +20,26 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{sleep, timeout};
 
-/// How many results can wait.
+/// How many results can wait to be reported. Further results are dropped.
 const MAX_WAITING: usize = 500;
-/// How many bytes of events and responses the waiting results can hold, as many as the stream's
-/// reader does. Further results are reported without their response.
+/// How many bytes of event bodies and responses the waiting results may hold. The stream's reader
+/// has the same limit. Results beyond it are reported without their response.
 const MAX_WAITING_BYTES: usize = 32 << 20;
-/// The pause after each report, in which the next one collects its results.
+/// The pause after each report, which lets results accumulate for the next report.
 const PAUSE: Duration = Duration::from_millis(250);
 /// How long a report may take.
 const REPORT_TIME: Duration = Duration::from_secs(5);
-/// How long the end of the command waits for the last report.
+/// How long the command waits for the last report before it exits.
 const LAST_REPORT_TIME: Duration = Duration::from_millis(500);
-/// As JSON, a result takes at most this, and six bytes for each byte of its response.
+/// The maximum size of a result as JSON, without its response. Escaping can make the response six
+/// times as long.
 const RESULT_BYTES: usize = 200;
 
 pub struct Reporter {
     /// The target's scheme, host and port.
     pub target: String,
-    /// What the connected service wants. None until it has said so.
+    /// Which reports subscribe has asked for when the stream connected. With `None`, nothing is
+    /// reported.
     pub wanted: Option<Wanted>,
     is_signed: bool,
     /// Has a permit for each free byte of [`MAX_WAITING_BYTES`].
@@ -72,7 +74,8 @@ impl WaitingResult {
 }
 
 impl Reporter {
-    /// `own_secrets` are what a handler may know and repeat, although no request contains it.
+    /// Starts the background task. `own_secrets` are masked in responses: no request contains
+    /// them, but a handler may know them and print them, as with a signing secret.
     pub fn start(
         endpoint: &Endpoint,
         source: &str,
@@ -169,7 +172,7 @@ async fn send_all(
             target: target.clone(),
             results: batch(first, &mut waiting, &own_secrets).await,
         };
-        // The terminal has shown these results, so losing them is not worth a message.
+        // Ignore a failure, because the user has already seen these results in the terminal.
         let _ = timeout(REPORT_TIME, endpoint.report(&source, &report)).await;
 
         if !waiting.is_closed() {
@@ -178,7 +181,7 @@ async fn send_all(
     }
 }
 
-/// Takes and masks as many waiting results as one report can have.
+/// Takes and masks as many waiting results as fit into one report.
 async fn batch(
     first: WaitingResult,
     waiting: &mut mpsc::Receiver<WaitingResult>,

@@ -1,4 +1,5 @@
-//! Follows the stream: delivers events, retries, saves the position, and reports.
+//! The main loop of `forward`. It takes events from the stream, sends each to the *target* (the
+//! receiver at `--to`) with retries, shows the results, and saves the cursor.
 
 mod again;
 
@@ -29,11 +30,11 @@ const TARGET_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// After an outage of this length, waiting events may be too old for the target.
 pub const LONG_OUTAGE: Duration = Duration::from_secs(60);
 
-/// How long to wait for the relay to say which events exist. This also delays the end of the
-/// command.
+/// The time limit for looking up events in the relay. It is short, because a lookup can delay the
+/// command's exit.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The state of a run.
+/// How far a run has got, and what has happened to its events.
 #[derive(Debug, Default)]
 pub struct Progress {
     /// The last event that is finished. `None` until the first connection.
@@ -48,13 +49,14 @@ pub struct Progress {
     unaccepted: Unaccepted,
     /// What the status line says about an event that holds up the others. Empty if none does.
     activity: String,
-    /// Numbers that the server has skipped and that are not reported yet. Includes filtered ones.
+    /// Sequences that the stream has left out, and that the user has not been told about yet. They
+    /// can include events that didn't match the filter.
     skipped: Ranges,
     /// Whether the user was already told that the cursor cannot be saved.
     cursor_error_shown: bool,
     erasures: ErasureCheck,
-    /// The last event whose retries began again, because a probe found the target down. This
-    /// outlasts a restart of the stream.
+    /// The last event that got a second round of attempts because a probe found the target down.
+    /// It is kept here, so that a restart of the stream doesn't give that event a third round.
     retried_after_outage: Option<i64>,
 }
 
@@ -91,8 +93,8 @@ pub struct Run {
     pub progress: Progress,
     /// Since when the target cannot be reached.
     pub unreachable_since: Option<SleepAwareInstant>,
-    /// The target was down for long. The stream must restart, so that the server skips the events
-    /// that are stale now.
+    /// Set after a long outage of the target. The stream must then restart, so that the server
+    /// skips the events that have become stale.
     pub needs_restart: bool,
 }
 
@@ -101,9 +103,10 @@ pub struct Run {
 enum EventOutcome {
     Delivered,
     Cancelled,
+    /// The event was given up, and `forward` continues with the next event.
     Skipped,
     Erased,
-    /// The stream sends it again if it is still fresh.
+    /// The stream restarts, and sends the event again unless it has become stale.
     Postponed,
 }
 
@@ -273,8 +276,8 @@ impl Run {
         }
     }
 
-    /// Reports gaps between the events that came, if the connection ended before the server could
-    /// report them. With a filter, most gaps are events that do not match.
+    /// Reports gaps between the received events, in case the connection ended before the server
+    /// could explain them. With a filter, gaps are ignored, because most are non-matching events.
     async fn report_gaps(&mut self) {
         if self.filter.is_some() {
             self.progress.skipped = Ranges::default();
@@ -302,8 +305,9 @@ impl Run {
         }
     }
 
-    /// Finds out how to sign skipped events again. The stream has not sent them, so this fetches
-    /// the first one. Returns `None` if a replay renews its signature without any option.
+    /// Finds out how the suggested `replay` command must sign the skipped events. The stream has
+    /// not sent them, so this fetches the first one. Returns `None` if `replay` needs no option,
+    /// because it can renew the signature by itself.
     async fn fresh_signature(&mut self, events: &Ranges) -> Option<FreshSignature> {
         let first = events.iter().next().map_or(0, |range| *range.start());
         let lookup = self.endpoint.event(&self.source, first);
@@ -322,8 +326,8 @@ impl Run {
         Some(FreshSignature::for_event(&message))
     }
 
-    /// Shortens each range to its first and last event. Some numbers have none: retention deletes
-    /// events, and a failover skips numbers.
+    /// Narrows each range to its first and last stored event. Not every sequence has an event,
+    /// because retention deletes events and a failover skips numbers.
     async fn trim_to_events(&self, numbers: &Ranges) -> Result<Ranges> {
         let filter = self.filter.as_ref();
         let mut events = Ranges::default();
@@ -439,7 +443,7 @@ impl Run {
         }
     }
 
-    /// Sends an event until the rule says that it is finished.
+    /// Sends an event until the retry rule says that it is finished.
     async fn attempts(
         &mut self,
         message: &Message,
@@ -540,7 +544,7 @@ impl Run {
         }
     }
 
-    /// Shows an attempt here and in the console.
+    /// Prints an attempt in the terminal, and reports it to the relay for the console.
     fn report_attempt(
         &self,
         message: &Message,
@@ -555,10 +559,11 @@ impl Run {
         Ok(())
     }
 
-    /// Probes the target before an event is skipped. True if the event should wait for it instead.
+    /// Probes the target before an event is given up. Returns true if the target is down, so that
+    /// the event should wait for it instead.
     ///
-    /// An event gets this chance only once, because it may be what crashes the application. A
-    /// replayed one has no retries.
+    /// An event gets this chance only once, because the event itself may be what crashes the
+    /// application. A replayed event never gets it, because replays are not retried.
     async fn is_outage(&mut self, message: &Message, attempt: &Attempt) -> bool {
         let is_replay = !message.moves_cursor;
         let has_had_chance = self.progress.retried_after_outage == Some(message.sequence);
@@ -568,7 +573,7 @@ impl Run {
         self.forwarder.is_down().await
     }
 
-    /// Waits until the target accepts connections or, after a failed probe, until one passes.
+    /// Waits until the target accepts connections or, if `probe_failed`, until a probe succeeds.
     /// Returns the event's outcome if `r` finishes it first.
     async fn wait_for_target(
         &mut self,
@@ -583,8 +588,8 @@ impl Run {
         ));
 
         loop {
-            let next_look = Instant::now() + TARGET_POLL_INTERVAL;
-            if let Some(outcome) = self.pause(message, next_look).await? {
+            let next_check = Instant::now() + TARGET_POLL_INTERVAL;
+            if let Some(outcome) = self.pause(message, next_check).await? {
                 return Ok(Some(outcome));
             }
 
@@ -599,8 +604,9 @@ impl Run {
         }
     }
 
-    /// Moves the cursor to `sequence`. The events from the old cursor up to `next` were not sent.
-    /// Never moves back: the server may report skipped events after newer messages.
+    /// Moves the cursor to `sequence`, and remembers the sequences between the old cursor and
+    /// `next` as skipped. The cursor never moves back, although the server may report skipped
+    /// events after newer messages.
     fn move_cursor(&mut self, next: i64, sequence: i64) {
         let cursor = self.progress.cursor.unwrap_or(0);
         if cursor >= sequence {

@@ -5,8 +5,8 @@ use crate::forwarding::suggestion::FreshSignature;
 use crate::ranges::Ranges;
 use std::collections::VecDeque;
 
-/// How many events are remembered. Their numbers fit into a command of cmd.exe, which has the
-/// lowest limit: 8,191 characters.
+/// How many events are remembered. Their numbers must fit into one `replay` command even in
+/// cmd.exe, which has the lowest limit of all shells: 8,191 characters.
 const MAX_EVENTS: usize = 500;
 
 /// An event that the target has not accepted.
@@ -15,7 +15,8 @@ pub struct UnacceptedEvent {
     pub sequence: i64,
     /// Set if the event may need a fresh signature.
     pub signature: Option<FreshSignature>,
-    /// Whether its `replay` command is left for the end of the run, because `r` was offered.
+    /// Whether the suggested `replay` command is printed only at the end of the run. Until then,
+    /// the user can type `r` to send the event again.
     pub is_command_deferred: bool,
 }
 
@@ -33,7 +34,8 @@ pub struct Unaccepted {
 }
 
 impl Unaccepted {
-    /// Makes an event the newest. Returns the oldest event if there is no more room for it.
+    /// Records an event as the most recent failure. If the list is full, removes and returns the
+    /// oldest event.
     pub fn push(&mut self, event: UnacceptedEvent) -> Option<UnacceptedEvent> {
         self.remove(event.sequence);
         self.events.push_back(event);
@@ -51,12 +53,12 @@ impl Unaccepted {
         self.events.len() < count
     }
 
-    /// The event that has failed last.
+    /// The sequence of the most recently failed event.
     pub fn newest(&self) -> Option<i64> {
         self.events.back().map(|event| event.sequence)
     }
 
-    /// Prints one command for all events, unless each has already had its own.
+    /// Prints one `replay` command for all events, unless a command was already printed for each.
     pub fn suggest_all(&self, report: &AttemptPrinter) {
         if !self.events.iter().any(|event| event.is_command_deferred) {
             return;

@@ -14,7 +14,7 @@ use serde_json::Value;
 /// The longest search. It is sent in a URL, where escaping can triple it, and proxies accept 8 KiB
 /// by default.
 const MAX_SEARCH_BYTES: usize = 2048;
-/// The arguments for which 0 has no meaning. In others, such as `after`, it has one.
+/// The arguments for which 0 counts as "not given". For others, such as `after`, 0 is a real value.
 const COUNTED_FROM_ONE: [&str; 3] = ["before", "limit", "id"];
 
 /// Arguments that do not match their schema.
@@ -22,8 +22,8 @@ const COUNTED_FROM_ONE: [&str; 3] = ["before", "limit", "id"];
 #[error("invalid arguments: {0}")]
 pub struct InvalidArguments(serde_path_to_error::Error<serde_json::Error>);
 
-/// Reads the arguments of a tool. Some models fill every optional argument with `""` or 0, and some
-/// clients send every value as a string.
+/// Parses the arguments of a tool leniently, because some models fill every optional argument with
+/// `""` or 0, and some clients send every value as a string.
 pub fn parse_leniently<T: DeserializeOwned + JsonSchema + 'static>(
     mut arguments: JsonObject,
 ) -> Result<T, InvalidArguments> {
@@ -58,8 +58,8 @@ fn is_placeholder(name: &str, value: &Value) -> bool {
     }
 }
 
-/// Returns the JSON Schema of a struct of arguments, without lists of types and Rust's number
-/// formats, which some clients reject.
+/// Returns the JSON Schema of a tool's arguments. Some clients reject lists of types, such as
+/// `["string", "null"]`, and Rust's number formats, such as `uint64`, so these are removed.
 pub fn input_schema<T: JsonSchema + 'static>() -> JsonObject {
     let mut schema = JsonObject::clone(&schema_for_type::<T>());
     schema.remove("title");
@@ -158,7 +158,8 @@ impl From<Search> for String {
 pub struct Limit(pub u8);
 
 impl Limit {
-    /// One page of subscribe's list, and about 20 KB in the agent's context.
+    /// This many results fit on one page of subscribe's list, and take about 20 KB of the agent's
+    /// context.
     pub const MAX: u8 = 100;
 }
 

@@ -1,5 +1,5 @@
-//! Selects a bounded part of a body. It stays text, because JavaScript clients would round large
-//! JSON integers.
+//! Cuts an excerpt of limited size from a body. The excerpt is returned as text and not as parsed
+//! JSON, because JavaScript clients would round large integers.
 
 use crate::error::CommandError;
 use base64::Engine as _;
@@ -12,7 +12,7 @@ use std::collections::HashMap;
 
 /// The longest excerpt of text, about 4,000 tokens. Most webhooks fit.
 const MAX_TEXT_BYTES: usize = 16 << 10;
-/// The longest excerpt of binary data. In base64, it is as long as one of text.
+/// The longest excerpt of binary data. In base64, it takes [`MAX_TEXT_BYTES`].
 const MAX_BINARY_BYTES: usize = MAX_TEXT_BYTES / 4 * 3;
 /// The most steps of a JSON Pointer. Each step parses its part of the body again.
 const MAX_POINTER_STEPS: usize = 32;
@@ -35,8 +35,8 @@ pub struct Excerpt {
     pub next_offset: Option<usize>,
 }
 
-/// Returns the body as filters see it, or `None` if that changes nothing or it cannot be
-/// decompressed.
+/// Returns the body as filters see it: decompressed, in UTF-8, and a form as JSON. Returns `None`
+/// if decoding changes nothing, or if the body cannot be decompressed.
 pub fn decode(format: &BodyFormat, body: &Bytes) -> Option<Bytes> {
     let plain = format.decompress(body).ok()?;
     let decoded = format.json(&plain).unwrap_or_else(|| format.text(&plain));

@@ -1,7 +1,7 @@
 //! Finds the next event after a cursor, for `wait_for_event`.
 //!
-//! This uses the list. A stream skips stale events when it connects, so an agent that was away
-//! would miss them.
+//! This polls subscribe's list of events instead of opening a stream, because a new stream skips
+//! stale events, and an agent that was away for a while would miss them.
 
 use crate::client::Endpoint;
 use anyhow::Result;
@@ -19,21 +19,21 @@ pub struct EventReader<'a> {
 /// The result of one search after a cursor.
 #[derive(Debug, Default)]
 pub struct Batch {
-    /// The first match. Can be missing although one follows, because a request checks a limited
-    /// number of events.
+    /// The first matching event. It can be `None` although a later event matches, because one
+    /// request checks only a limited number of events.
     pub event: Option<EventSummary>,
-    /// Where the next batch starts.
+    /// The sequence after which the next search starts.
     pub cursor: i64,
     pub has_more: bool,
-    /// Events may be missing before this batch. Erased ones do not count.
+    /// Whether events may have been deleted before they were read. Erased events don't count.
     pub truncated: bool,
 }
 
 impl EventReader<'_> {
     /// Looks for the first match after a sequence.
     pub async fn read(&self, after: i64) -> Result<Batch> {
-        // Read first and used as the upper bound, so that the cursor never passes an event that the
-        // list has not seen.
+        // Read the newest sequence first and use it as the upper bound, so that the cursor never
+        // passes an event that the search has not checked.
         let newest = self.endpoint.newest(self.source).await?;
 
         match after.cmp(&newest) {
@@ -62,7 +62,7 @@ impl EventReader<'_> {
             .and_then(|next: ListQuery| next.after)
             .unwrap_or(newest);
 
-        // Checked after the list, so that a deletion in between is reported.
+        // Check this after listing, so that a deletion during the search is reported too.
         let truncated = self.has_expired(after).await?;
         Ok(Batch {
             event: events.into_iter().next(),
@@ -91,8 +91,8 @@ impl EventReader<'_> {
         })
     }
 
-    /// Whether retention has deleted the event after a sequence. It deletes the oldest events
-    /// first.
+    /// Whether retention has deleted the event that follows `after`. Retention deletes the oldest
+    /// events first, so this compares it with the oldest stored event.
     async fn has_expired(&self, after: i64) -> Result<bool> {
         let query = ListQuery {
             order: Some(Order::OldestFirst),

@@ -20,7 +20,7 @@ use server::Server;
 use std::path::PathBuf;
 use tokio::sync::Semaphore;
 
-/// The most concurrent calls of `wait_for_event`. Each sends four requests per second.
+/// The most concurrent calls of `wait_for_event`. Each polls the relay four times per second.
 const MAX_WAITS: usize = 16;
 
 /// Let coding agents wait for, read and replay events
@@ -48,8 +48,8 @@ pub struct Args {
     sending: SendOptions,
 }
 
-/// What all requests share. It has no addresses or tokens: clients often start the server before
-/// the relay, so each request looks them up again.
+/// The state that all requests share. It holds no addresses or tokens, because clients often start
+/// this server before the relay. Each request looks them up again instead.
 #[derive(Debug)]
 struct Context {
     global: Global,

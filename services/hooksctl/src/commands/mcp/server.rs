@@ -14,8 +14,8 @@ use rmcp::{ErrorData, RoleServer, ServerHandler};
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
-/// The most concurrent requests. It is twice the number of waits, so that waits cannot block other
-/// tools.
+/// The most concurrent requests. It is twice the limit for `wait_for_event`, so that waiting calls
+/// cannot block other tools.
 const MAX_REQUESTS: usize = 2 * super::MAX_WAITS;
 /// The longest error message. An error can quote an argument of any length.
 const MAX_ERROR_BYTES: usize = 2000;
@@ -37,8 +37,8 @@ impl Server {
         }
     }
 
-    /// Runs `work` within the limit of requests, until the client cancels it. `rmcp` only signals a
-    /// cancellation.
+    /// Runs `work`, unless too many requests are running. If the client cancels the request, this
+    /// stops the work, because `rmcp` only signals the cancellation.
     async fn run(
         &self,
         request: &RequestContext<RoleServer>,

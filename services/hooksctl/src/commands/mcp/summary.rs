@@ -1,12 +1,12 @@
-//! Describes an event without its content.
+//! Summarises events for agents, and shortens text that comes from third parties.
 
 use crate::client::stream::Message;
 use hooks_core::Timestamp;
 use hooks_subscribe_api::EventSummary;
 use serde::Serialize;
 
-/// Limits each text from a third party, except bodies. Signatures and the first lines of an error
-/// fit.
+/// The length limit for any text from a third party, except bodies. It is enough for a signature
+/// or for the first lines of an error.
 const MAX_TEXT_BYTES: usize = 512;
 
 /// An event without its headers and body.

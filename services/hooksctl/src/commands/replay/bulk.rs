@@ -17,17 +17,18 @@ use hooks_inspector_api::bulk_replay::{
 use hooks_inspector_api::events::ReplayTargets;
 use serde_json::json;
 
-/// What a user sees after Ctrl-C, while a request that queues events is open.
+/// What a user sees after Ctrl-C, while a request that queues events is in progress.
 const FINISHING: &str = "Waiting for the open request. Press Ctrl-C again to quit now.";
 
-/// The most ranges in one request. They fill a batch, and fit into the inspector's 64 KiB.
+/// The most ranges of event numbers in one request. That is enough to fill a batch, and keeps the
+/// request within the inspector's limit of 64 KiB.
 const MAX_RANGES: usize = 2 * BATCH_EVENTS;
 
-/// The requests of a replay, and how far they have got.
+/// Requests the batches of a replay one after another, and tracks which events remain.
 #[derive(Clone)]
 struct Batches {
     request: BulkReplay,
-    /// The numbers for which the inspector has not confirmed a batch.
+    /// The event numbers that the inspector has not yet confirmed as processed.
     remaining: Ranges,
 }
 
@@ -56,8 +57,8 @@ pub struct Replay<'a> {
 }
 
 impl<'a> Replay<'a> {
-    /// Plans the replay with a dry run. Its batches apply the period, the search and the state to
-    /// the events with these `numbers`.
+    /// Plans the replay with a dry run. `numbers` are the candidate events, which the inspector
+    /// narrows down by the period, the search and the state.
     pub async fn plan(
         inspector: &'a Inspector,
         args: &'a Args,
@@ -74,7 +75,7 @@ impl<'a> Replay<'a> {
         dry_run.request.dry_run = true;
         let mut batch = dry_run.next(inspector).await?;
 
-        // The first response fixes the end of the replay.
+        // The first response determines the last event, so events that arrive later are left out.
         let EventRange { first, last } = batch.range;
         batches.remaining = batches.remaining.within(first, last);
 
@@ -136,7 +137,7 @@ impl<'a> Replay<'a> {
         self.results.exit()
     }
 
-    /// Reports a replay that would leave all its events alone.
+    /// Reports that there is nothing to replay, because the events will be delivered anyway.
     pub fn report_unneeded(&self, global: &Global, plan: &ReplayPlan) -> Result<()> {
         if !global.json {
             note("Nothing to replay.");
@@ -173,8 +174,8 @@ impl<'a> Replay<'a> {
             let batch = stop.finish(request, || screen.note(FINISHING)).await?;
             let replayed = self.record(&batch);
 
-            let follow = self.results.follow(self.inspector, screen, &replayed);
-            let mostly_fails = stop.abortable(follow).await?;
+            let attempts = self.results.follow(self.inspector, screen, &replayed);
+            let mostly_fails = stop.abortable(attempts).await?;
             if self.batches.remaining.is_empty() {
                 return Ok(());
             }
@@ -228,7 +229,7 @@ fn request(args: &Args, scope: &ReplayScope, subscriptions: &ReplayTargets) -> B
         request.from = query.from;
         request.until = query.until;
     }
-    // Without a subscription, the state refers to all.
+    // Apply `--state` to the named subscription only. By default, it covers all subscriptions.
     if args.state.is_some()
         && let ReplayTargets::Only(ids) = subscriptions
     {

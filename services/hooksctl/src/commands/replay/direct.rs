@@ -1,4 +1,5 @@
-//! Sends events from here to a URL.
+//! `hooksctl replay --to`: fetches stored events from the relay, and sends them to a URL from this
+//! machine.
 
 use super::plan::ReplayPlan;
 use super::{Args, ReplayScope};
@@ -72,7 +73,7 @@ pub(crate) async fn run(
     replay.print_summary(source, &scope);
 
     match result {
-        // The attempt's own line has reported the error.
+        // The line that was printed for the attempt already shows this error.
         Err(error) if on_terminal && error.is_exit(Exit::Unreachable) => {
             Err(CommandError::silent(Exit::Unreachable).into())
         }

@@ -50,7 +50,8 @@ pub(crate) async fn run(
         return Ok(());
     }
 
-    // The subscribe service reports its listeners every five seconds.
+    // The subscribe service reports its listeners only every five seconds, so a listener that has
+    // just connected may be missing from the count.
     let text = format!(
         "{source} has no known listener. Only one that connected in the last five seconds gets \
          {event}. Connect with"

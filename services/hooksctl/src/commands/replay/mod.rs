@@ -128,13 +128,13 @@ impl Args {
         self.search.is_some() || self.state.is_some()
     }
 
-    /// The search or the filter, as the inspector takes it.
+    /// The text of `--search` or `--where`, to send to the inspector as its search query.
     fn search_text(&self) -> Option<String> {
         let filter = self.matching.filter.as_ref();
         self.search.clone().or(filter.map(Filter::to_string))
     }
 
-    /// The subscriptions, for messages.
+    /// The names given with `--subscription`, formatted for a message.
     fn names(&self) -> String {
         if self.subscription == ["all"] {
             return "all matching subscriptions".to_owned();
@@ -167,7 +167,7 @@ impl Args {
     }
 }
 
-/// A source, or some of its events.
+/// The EVENTS argument: a source (`demo`), optionally with event numbers (`demo/5..9`).
 #[derive(Debug, Clone)]
 struct Selection {
     source: String,

@@ -1,4 +1,4 @@
-//! Shows what a replay would send, and asks.
+//! Shows what a replay would send, and asks the user to confirm it.
 
 use super::{Args, ReplayScope};
 use crate::args::Global;
@@ -15,14 +15,14 @@ use std::collections::HashMap;
 /// A suggested retry names at most this many events.
 const MAX_NAMED: u64 = 10;
 
-/// The events that a replay sends. Those that arrive while the user decides are not among them.
+/// The events that a replay will send. Events that arrive while the user decides are not included.
 #[derive(Default)]
 pub struct ReplayPlan {
     pub events: Ranges,
     pub totals: ReplayTotals,
-    /// How many deliveries it queues, for all subscriptions together.
+    /// How many deliveries the replay queues, for all subscriptions together.
     pub deliveries: u64,
-    /// The events that it leaves alone because their delivery is unfinished, for each subscription.
+    /// For each subscription, the events that the replay skips because they are in its backlog.
     pub unfinished: HashMap<SubscriptionId, Ranges>,
 }
 

@@ -64,7 +64,7 @@ pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Res
     result
 }
 
-/// The numbers among which a replay selects its events.
+/// Returns the numbers of the candidate events, which the period, search and state narrow down.
 async fn numbers(inspector: &Inspector, source: &str, scope: &ReplayScope) -> Result<Ranges> {
     let provider_id = match scope {
         ReplayScope::Events(events) => return Ok(events.clone()),
@@ -74,7 +74,8 @@ async fn numbers(inspector: &Inspector, source: &str, scope: &ReplayScope) -> Re
         return Ok(Ranges::from(1..=i64::MAX));
     }
 
-    // The search has an index of the providers' ids, while a batch would read every event.
+    // Look up the provider's id with a search, which uses an index. A bulk replay would have to
+    // read every event.
     let query = SearchQuery {
         source: Some(source.to_owned()),
         provider_id: provider_id.clone(),
@@ -147,7 +148,7 @@ async fn recipients(
 
 /// Warns about each recipient that has another source or `debounce`, or that gets old signatures.
 async fn warn_about_recipients(inspector: &Inspector, source: &str, recipients: &[Subscription]) {
-    // The events of a deleted source can be replayed too.
+    // Ignore a failed lookup of the source, because a deleted source's events can be replayed too.
     let has_expiring_signatures = recipients.iter().any(keeps_old_signatures)
         && inspector
             .source(source)
@@ -192,8 +193,9 @@ fn all_filtered_out(count: i64, args: &Args) -> CommandError {
     CommandError::rejected(message)
 }
 
-/// Says why events that were left alone are not arriving. Fails if a receiver is failing, because
-/// repeating a failed replay would otherwise look like a success.
+/// For a replay whose events are all in the backlog already, explains why they are not arriving.
+/// Fails if a receiver is failing, because repeating a failed replay would otherwise look like a
+/// success.
 fn check_recipients(recipients: &[Subscription]) -> Result<()> {
     for recipient in recipients {
         let name = printable(&recipient.settings.name);
@@ -208,7 +210,8 @@ fn check_recipients(recipients: &[Subscription]) -> Result<()> {
     Ok(())
 }
 
-/// The error for `--search` or `--state` without results. `events list` explains a search.
+/// The error when `--search` or `--state` finds nothing. For a search, it suggests `events list`,
+/// which gives hints on other ways to search.
 fn nothing_found(source: &str, search: Option<&str>) -> CommandError {
     let message = format!("no events of {source} match this search");
     let Some(search) = search else {

@@ -100,7 +100,8 @@ pub struct Args {
 }
 
 impl Args {
-    /// Reads the body of `--data`. Without one, says so if the provider or the type has no sample.
+    /// Reads the body of `--data`. Without that option a sample is sent, so this tells the user if
+    /// there is no sample for the provider or the event type.
     fn read_body(&self, preset: Option<&str>) -> Result<Option<Vec<u8>>> {
         if let Some(data) = &self.data {
             return read_data("--data", data).map(Some);
@@ -133,7 +134,8 @@ impl Args {
         }
     }
 
-    /// Warns if the request with the body of `--data` does not have the type of `--type`.
+    /// Warns if `--type` had no effect, which happens when the provider puts the type in the body
+    /// and `--data` supplies that body.
     fn warn_of_other_type(&self, sent_type: Option<&str>) {
         if self.event_type.is_some() && self.event_type.as_deref() != sent_type {
             note(
@@ -180,8 +182,8 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         event_type: args.event_type.as_deref(),
         body: data.as_deref(),
     };
-    // A provider's sample has its type where the provider puts it. For other events, signing adds a
-    // header.
+    // A provider's sample already contains its event type. For a generic sample or the body of
+    // `--data`, the signer has to add the type as a header.
     let needs_type_header = data.is_some() || !signing.preset().is_some_and(sample::exists);
 
     for number in 1..=args.count {
@@ -203,8 +205,8 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
             .await
             .map_err(|error| no_response(&endpoint, (&error).into(), &error.to_string()))?;
 
-        // With the user's own body, the sample's type does not apply: the provider's scheme
-        // decides.
+        // The sample's type doesn't apply to the user's own body, so read the type from the request
+        // as the provider's scheme would.
         let sent_type = match data {
             Some(_) => signing.event_type(&request),
             None => Some(sample.event_type),
@@ -330,7 +332,7 @@ fn report(
     }
 }
 
-/// Returns the page of an event, if it is known which inspector belongs to this relay.
+/// Returns the URL of an event's page in the console, if hooksctl knows this relay's inspector.
 fn page(global: &Global, ingest: &Endpoint, source: &str, sequence: i64) -> Option<url::Url> {
     let is_dev =
         DevFolder::find().is_some_and(|folder| folder.runs(ingest.service.name(), &ingest.base));
@@ -355,7 +357,7 @@ fn rejection(
     response: &TargetResponse,
 ) -> CommandError {
     let source = event.source;
-    let place = format!("ingest at {}", endpoint.base);
+    let ingest = format!("ingest at {}", endpoint.base);
     let text = response.error().stored;
     let status = response.head.status;
     let reason = match text.lines().next() {
@@ -363,13 +365,13 @@ fn rejection(
         None => status.to_string(),
     };
 
-    // A source can reject with another status, as ClickUp's preset does.
+    // Some presets, such as ClickUp's, reject a bad signature with a status other than 401.
     let has_bad_signature = reason == Reason::BadSignature.as_str();
 
     match status {
         404 => CommandError::not_found(with_commands(
             &format!(
-                "{place} does not know the source `{source}` (404). If it is new in hooks.yaml, \
+                "{ingest} does not know the source `{source}` (404). If it is new in hooks.yaml, \
                  send ingest SIGHUP or restart it"
             ),
             &[("list its sources", &hooksctl!("sources list"))],
@@ -381,25 +383,25 @@ fn rejection(
             } else {
                 "the secret is wrong or no longer valid"
             };
-            let message = format!("{place} rejected the request ({reason}): most likely {cause}");
+            let message = format!("{ingest} rejected the request ({reason}): most likely {cause}");
             let explain = hooksctl!("sources explain {source}").needs(Role::Admin);
             CommandError::rejected(with_commands(&message, &[("find out why", &explain)]))
         }
-        403 => CommandError::rejected(format!("{place} rejected the sender ({reason})")),
+        403 => CommandError::rejected(format!("{ingest} rejected the sender ({reason})")),
         413 => CommandError::rejected(format!(
-            "{place} rejected the body: it exceeds the source's body_size_limit"
+            "{ingest} rejected the body: it exceeds the source's body_size_limit"
         )),
         300..=399 => {
             CommandError::failed(endpoint.redirects(status, response.head.header("location")))
         }
         500.. => {
-            CommandError::unreachable(format!("{place} cannot store now ({status}): {reason}"))
+            CommandError::unreachable(format!("{ingest} cannot store now ({status}): {reason}"))
         }
         200..=299 => CommandError::failed(format!(
             "{} responds with {status} without a sequence number: is it ingest? Name it with \
              --ingest or HOOKS_INGEST",
             endpoint.base
         )),
-        _ => CommandError::failed(format!("{place} responds with {status}: {reason}")),
+        _ => CommandError::failed(format!("{ingest} responds with {status}: {reason}")),
     }
 }

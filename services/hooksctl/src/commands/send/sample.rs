@@ -46,7 +46,7 @@ const FILES: &[(&str, &str)] = files! {
 
 const GENERIC: &str = include_str!("../../../samples/generic.json");
 
-/// Presets of a scheme that many senders use. They have no events of their own.
+/// Presets that stand for a verification scheme rather than a provider, and so need no sample.
 const SCHEMES: [&str; 5] = [
     "standard_webhooks",
     "svix",
@@ -61,10 +61,10 @@ const SCHEMES: [&str; 5] = [
 pub struct Template {
     #[serde(rename = "type")]
     event_type: String,
-    /// The format of the provider's provider ids.
+    /// The format of this provider's event ids, with placeholders.
     id: Option<String>,
-    /// The provider's headers. Signing adds the signature, and the preset's first header for the
-    /// id.
+    /// The headers that the provider sends, except those that signing adds: the signature, and the
+    /// first header from which the preset reads the provider id.
     #[serde(default)]
     headers: BTreeMap<String, String>,
     #[serde(default)]
@@ -143,8 +143,8 @@ impl Template {
         })
     }
 
-    /// Creates an event. Its other ids are derived from the provider id, so a new provider id
-    /// changes them all.
+    /// Creates an event. Placeholders such as `{{uuid}}` are derived from the provider id, so a new
+    /// provider id changes all other ids in the event.
     pub fn sample(&self, overrides: Overrides<'_>, now: OffsetDateTime) -> Sample {
         let id = match overrides.id {
             Some(id) => id.to_owned(),

@@ -1,5 +1,5 @@
-//! Secrets that providers send in a handshake. They are shown once, and replaced only if an
-//! operator allows it.
+//! Commands for *captured* secrets, which a provider such as Notion sends in a handshake. A
+//! captured secret is shown only once, and is replaced only if an operator allows it.
 
 use crate::args::Global;
 use crate::database::{self, store};
@@ -64,7 +64,7 @@ pub(crate) async fn show(global: &Global, SourceArg { source }: &SourceArg) -> R
             ))
         })?;
 
-    // Write the audit log first: no secret is shown without a record.
+    // Write the audit entry first, so that no secret is shown without a record.
     let captured_at: OffsetDateTime = row.get("captured_at");
     let inserted_rows = connection
         .run(query!(store::RECORD_SECRET_SHOWN {

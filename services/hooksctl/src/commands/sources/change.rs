@@ -59,7 +59,8 @@ impl AddArgs {
             return Ok(verifier);
         }
 
-        // The pages name a source `lemon-squeezy` after the preset `lemon_squeezy`.
+        // Accept hyphens, because the console suggests the name `lemon-squeezy` for a source with
+        // the preset `lemon_squeezy`.
         match hooks_verify::preset(&self.name.replace('-', "_")) {
             Some(preset) => Ok(preset.name),
             None => Err(CommandError::usage(format!(
@@ -228,7 +229,7 @@ pub(crate) async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<(
     // A generated secret is printed first, so that a later error cannot lose it.
     report::print(global, &result, "Set the secret of", &details)?;
 
-    // Cancel last: until the secret was replaced, more events could be forged.
+    // Cancel only after replacing the secret, because more forged events could arrive until then.
     if should_cancel {
         let cancel = cancel_command();
         let problem =
@@ -244,8 +245,9 @@ pub(crate) async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<(
     Ok(())
 }
 
-/// Shows how many undelivered events the end of the old secret affects. Returns whether to cancel
-/// them. Without a terminal they stay, because a question must not keep a leaked secret valid.
+/// Shows how many events are undelivered, and so may be forged if the old secret has leaked.
+/// Returns whether to cancel them. Without a terminal the answer defaults to no instead of being an
+/// error, because an unanswered question must not keep a leaked secret valid.
 async fn offer_to_cancel(inspector: &Inspector, args: &SetSecretArgs) -> Result<bool> {
     let count = cancel_undelivered(inspector, &args.name, CancelMode::CountOnly).await?;
     if count == 0 {
@@ -288,7 +290,7 @@ enum CancelMode {
     CountOnly,
 }
 
-/// Cancels what the subscriptions of a source have not delivered, or only counts it.
+/// Cancels or only counts the undelivered events of all subscriptions of a source.
 async fn cancel_undelivered(inspector: &Inspector, source: &str, mode: CancelMode) -> Result<i64> {
     let mut count = 0;
     for subscription in inspector.subscriptions(Some(source)).await? {
@@ -333,7 +335,8 @@ pub(crate) async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
         return report::print(global, &result, "Deleted the overridden source", &[]);
     }
 
-    // For any other source, the inspector explains why it cannot be deleted.
+    // Only an existing managed source can be deleted. For other sources, skip the question and let
+    // the inspector explain why it refuses.
     if source.managed_by == ManagedBy::Api && source.status != SourceStatus::Deleted {
         let subscriptions = counted(source.subscriptions, "subscription");
         note(&format!(

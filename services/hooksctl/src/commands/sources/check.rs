@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The width of the longest label, which is a key of a preset: `service_account`.
+/// The width of the longest label, which is the preset setting `service_account`.
 const LABEL_WIDTH: usize = 15;
 
 /// Check hooks.yaml and show how each source is verified
@@ -93,7 +93,7 @@ pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<()> {
             continue;
         }
 
-        // The errors follow below, together with those of other settings.
+        // Skip an invalid verifier, because `signing::check` below reports its errors.
         let Ok(compiled) = Verifier::compile(&verification(source, &config)) else {
             continue;
         };
@@ -104,7 +104,8 @@ pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<()> {
     }
     signing::check(path, &config)?;
 
-    // A file that is named as the argument may belong to another relay.
+    // Check the managed sources only without an argument, because a file given as the argument may
+    // belong to another relay.
     if args.source.is_none() {
         check_all_managed(global, &config).await?;
     }
@@ -348,7 +349,7 @@ fn as_json(
     })
 }
 
-/// One way of verifying requests, in words.
+/// Describes for the user one of the methods by which a source verifies requests.
 struct VerificationMethod {
     checked: String,
     unprotected: Vec<String>,
@@ -380,7 +381,7 @@ impl VerificationMethod {
     }
 }
 
-/// Lists what a way of verifying does not protect.
+/// Lists what a verification method does not protect.
 fn unprotected_parts(method: &SchemeSummary) -> Vec<String> {
     let mut gaps = Vec::new();
     if !method.body_protected {
@@ -451,12 +452,12 @@ fn describe_duplicates_by_id(method: &SchemeSummary, window: &str) -> String {
     text
 }
 
-/// Properties that do not depend on the way of verifying.
+/// The properties of a source that are the same for all its verification methods.
 struct SourceFacts {
     masked: Vec<String>,
     response: String,
     reject_status: u16,
-    /// The skew window in seconds, or `None` if it has no limit.
+    /// The age in seconds at which an event becomes stale, or `None` if there is no limit.
     skew: Option<u64>,
     retention: String,
     address: Option<String>,

@@ -92,7 +92,8 @@ async fn list(global: &Global, args: &ListArgs) -> Result<()> {
         let mut rows = Vec::new();
         for source in &sources {
             let mut row = health.of_source(&source.name, source);
-            // The inspector may not have read the file that turns this source off.
+            // The local hooks.yaml turns managed sources off. The inspector may not have read that
+            // file, so its problems for this source may not apply.
             if source.status == Some(SourceStatus::Deleted) && source.status_reason.is_some() {
                 row.problems = None;
             }
@@ -264,7 +265,8 @@ fn managed_by(source: &SourceSummary) -> String {
     }
 }
 
-/// Explains the stored state of a source without a listed problem. The text is usually empty.
+/// Returns a remark on the status of a source for which the inspector lists no problem, such as
+/// "(not in hooks.yaml)". The remark is usually empty.
 fn remark(source: &SourceSummary) -> String {
     if let Some(verdict) = &source.rejecting {
         return format!("rejecting: {}", printable(verdict).replace('_', " "));

@@ -1,5 +1,6 @@
-//! Asks a provider again for events that it could not deliver. Ingest does it, because only ingest
-//! has the token.
+//! `hooksctl sources recover`: asks a provider again for events that it could not deliver. Only
+//! ingest has the provider's API token, so this command leaves a request for ingest and waits for
+//! the result.
 
 use crate::args::Global;
 use crate::args::when::{Period, parse_time};

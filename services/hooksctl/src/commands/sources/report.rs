@@ -116,7 +116,7 @@ fn is_on_this_machine(url: &str) -> bool {
     Url::parse(url).is_ok_and(|url| is_loopback(&url))
 }
 
-/// Builds the URL of a source for which the inspector knows none.
+/// Builds a source's URL, for when the inspector doesn't know it.
 fn local_url(source: &Source) -> String {
     let base = ingest_url().unwrap_or_else(|| "https://<your host>".into());
     let route = if is_published(source) {
@@ -127,10 +127,11 @@ fn local_url(source: &Source) -> String {
     format!("{base}/{route}/{}", source.name)
 }
 
-/// Names the commands for a secret that the provider sends in a handshake. Returns `None` for other
-/// providers.
+/// Suggests the commands that show and replace a secret that the provider sends in a handshake.
+/// Returns `None` for other providers.
 ///
-/// A preset's text can only name them in general, without the source or the profile.
+/// The preset's own instructions can't include these commands in full, because they know neither
+/// the source nor the profile.
 pub fn handshake_commands(setup: &Setup, source: &str) -> Option<String> {
     if setup.secret.as_ref()?.origin != SecretOrigin::Handshake {
         return None;

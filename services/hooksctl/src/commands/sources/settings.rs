@@ -45,7 +45,7 @@ pub struct SourceOptions {
 }
 
 impl SourceOptions {
-    /// Combines the options into settings. `unset` names those that get their defaults again.
+    /// Combines the options into settings. `unset` lists the settings to reset to their defaults.
     pub fn read(
         &self,
         verifier: Option<&str>,

@@ -139,7 +139,7 @@ fn has_unused_secret(entry: &Declaration, plan: &[Step]) -> bool {
     !is_created
 }
 
-/// Reads the subscriptions with their variables and files.
+/// Reads and validates the declared subscriptions, expanding their variables and included files.
 async fn read_subscriptions(
     file: &Path,
     config: &WholeConfig,
@@ -217,13 +217,14 @@ async fn check_managed_sources(
     }
 }
 
-/// Checks certificates and script now. The inspector would reject them only after other changes are
-/// made.
+/// Validates a subscription's certificates and script in advance. Otherwise the inspector might
+/// reject them after `apply` has already made other changes.
 async fn content_errors(runner: &Runner, new: &NewSubscription) -> Vec<FieldError> {
     let field = |key: &str| format!("push.subscriptions.{}.{key}", new.settings.name);
     let mut errors = Vec::new();
 
-    // If the key is masked, only the inspector has it. Its dry run of the update checks them then.
+    // Only the inspector has a private key that is `***` here, so it checks such TLS settings
+    // itself, in its dry run of the update.
     if let Some(tls) = &new.settings.tls
         && !tls.key.as_ref().is_some_and(|key| key.is_mask())
     {
@@ -238,7 +239,7 @@ async fn content_errors(runner: &Runner, new: &NewSubscription) -> Vec<FieldErro
         }
     }
 
-    // Where scripts cannot run, only the inspector checks them.
+    // On platforms that cannot run scripts, such as Windows, only the inspector checks them.
     if script::IS_SUPPORTED
         && let Some(script) = &new.settings.transform
         && script != MASK
@@ -336,7 +337,7 @@ fn describe_changes(old: &Map<String, Value>, patch: &Map<String, Value>) -> Str
             Ok(_) if value.is_null() => format!("{name} removed"),
             Ok(_) if old[name].is_null() => format!("{name} added"),
             Ok(_) => format!("{name} changed"),
-            // Its default depends on the subscription's signature.
+            // The default timeout depends on the subscription's signature, so no value is shown.
             Err(_) if name == "timeout" && value.is_null() => {
                 format!("{name} {} → default", old[name])
             }

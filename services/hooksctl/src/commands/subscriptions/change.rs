@@ -204,8 +204,8 @@ fn report_alert_format(subscription: &Subscription) {
 
 /// Finds the recent events that the filter matches, or the newest event if there is no filter.
 ///
-/// Returns `None` after an error, because the subscription exists already, and its secret must
-/// still be shown.
+/// An error yields `None` instead of failing the command, because `add` has already created the
+/// subscription and must still show its secret.
 pub(super) async fn try_filter(
     inspector: &Inspector,
     source: &str,
@@ -218,8 +218,8 @@ pub(super) async fn try_filter(
     inspector.preview_filter(source, &query).await.ok()
 }
 
-/// Says how many recent events the filter matches, because one that matches none is usually a
-/// mistake.
+/// Says how many recent events the filter matches, because a filter that matches nothing is usually
+/// a mistake.
 pub(super) fn report_matches(source: &str, filter: &str, preview: &FilterPreview) {
     let checked = preview.checked;
     if checked == 0 {
@@ -311,9 +311,10 @@ pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
     print_result
 }
 
-/// Shows the warnings about a change of the order before it is made, and returns them.
+/// Before an update changes the ordering settings, shows its warnings and returns them.
 ///
-/// Asks if deliveries are open, because changing it back does not restore their order.
+/// If there are warnings and a backlog, also asks for confirmation, because undoing the change
+/// would not restore the order of the backlog.
 async fn confirm_new_order(
     inspector: &Inspector,
     id: &SubscriptionId,
@@ -476,7 +477,7 @@ pub(crate) async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
     report(global, &id, "deleted", &args.subscription)
 }
 
-/// Prints that the action, which is a verb in the past tense, has succeeded.
+/// Reports success. `action` is a verb in the past tense, such as "paused".
 fn report(global: &Global, id: &SubscriptionId, action: &str, name: &str) -> Result<()> {
     if global.json {
         return json_line(&json!({"id": id, "done": action}));

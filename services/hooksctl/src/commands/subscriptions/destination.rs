@@ -49,7 +49,7 @@ pub struct Destination {
 }
 
 impl Destination {
-    /// Reads the files and variables. Returns a change of only these settings.
+    /// Turns these options into a change, reading any files and variables that they name.
     pub fn read(&self) -> Result<SettingsChange, CommandError> {
         let key = read_file("--key", self.key.as_deref())?;
         let ca = read_file("--cacert", self.cacert.as_deref())?;

@@ -26,7 +26,7 @@ pub struct Args {
 
 pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let subscriptions = global.inspector()?.subscriptions(None).await?;
-    // Other users get shortened URLs, which `apply` would save.
+    // Only administrators may export, because others get shortened URLs, which `apply` would save.
     if !role::may_be_admin() {
         let text = format!(
             "only administrators see all settings: sign in with `{}`",
@@ -85,7 +85,7 @@ fn entry(subscription: &Subscription, url_paths: UrlPaths) -> Result<Value> {
     Ok(entry)
 }
 
-/// Keeps `apply` from reading stored text as a variable.
+/// Escapes `${` in all strings, so that `apply` doesn't expand it as an environment variable.
 fn escape(value: &mut Value) {
     match value {
         Value::String(text) => *text = text.replace("${", "$${"),

@@ -1,7 +1,7 @@
-//! Suggests how to try a new subscription.
+//! Suggests how to test a new subscription.
 //!
-//! That takes a real event or a provider's sample. The body of `subscriptions test` has none of the
-//! provider's fields, so a correct handler can fail on it.
+//! The suggestions prefer a real event or a provider's sample to `subscriptions test`, whose body
+//! has none of the provider's fields and so can make a correct handler fail.
 
 use crate::client::Inspector;
 use crate::client::definition::Definition;
@@ -28,7 +28,8 @@ pub async fn suggest(
     let wait = hooksctl!("deliveries list -s {name} --wait");
     note("");
 
-    // For a chat, a test is an ordinary message.
+    // `subscriptions test` does suit a subscription to alerts, because a chat shows the test as an
+    // ordinary message.
     if subscription.alert_format().is_some() {
         let test = hooksctl!("subscriptions test {name}").needs(Role::Operator);
         return note(&step("Send a test message", &test));
@@ -74,9 +75,9 @@ pub async fn suggest(
     note(&step("Then check that it arrives", &list));
 }
 
-/// The command that makes up an event for the subscription, if there is one.
+/// Returns a command that sends a sample event to the subscription's source, if that is suitable.
 ///
-/// Only development has one, because a sample goes to every subscription of its source.
+/// Samples are suggested only in development, because they reach every subscription of the source.
 async fn sample_command(source: &Source, subscription: &Subscription) -> Option<Hint> {
     let is_development = ingest_url().is_some();
     let may_exclude_sample = subscription.settings.r#where.is_some();

@@ -1,5 +1,5 @@
-//! Replaces secrets with `***` in plans and exports. The inspector masks credentials; this adds
-//! scripts and URLs.
+//! Replaces secrets with `***` in the output of `subscriptions apply` and `subscriptions export`.
+//! The inspector masks credentials itself, but scripts and URLs can contain secrets too.
 
 use anyhow::{Result, bail, ensure};
 use hooks_http1::destination::origin;
@@ -25,7 +25,8 @@ pub fn hidden_url(url: &str) -> String {
     format!("{}/{MASK}", origin(url))
 }
 
-/// Reads a URL from the command line, unless it was copied with the mask that a page has put in it.
+/// Reads a URL from the command line. Rejects a URL that ends in `***`, because the user has copied
+/// it from a page that hides its secret part.
 pub fn unmasked_url(url: &str) -> Result<String, String> {
     if url.ends_with(MASK) {
         return Err(format!(
@@ -35,15 +36,15 @@ pub fn unmasked_url(url: &str) -> Result<String, String> {
     Ok(url.to_owned())
 }
 
-/// Hides the path and the query of a URL, if it has any. Nothing tells a secret path from an
-/// ordinary one.
+/// Hides the path and the query of a URL, if it has any. Every path is hidden, because a secret
+/// path can't be told apart from an ordinary one.
 fn hide_path(url: &mut String) {
     if url.trim_end_matches('/') != origin(url) {
         *url = hidden_url(url);
     }
 }
 
-/// Returns the settings without credentials and script.
+/// Returns the settings with the credentials, the script and optionally the URLs' paths masked.
 pub fn mask_secrets(settings: &SubscriptionSettings, url_paths: UrlPaths) -> SubscriptionSettings {
     let transform = settings.transform.as_ref().map(|_| MASK.to_owned());
     let mut masked = settings.clone().with_encrypted(EncryptedSettings {
@@ -61,7 +62,8 @@ pub fn mask_secrets(settings: &SubscriptionSettings, url_paths: UrlPaths) -> Sub
     masked
 }
 
-/// Replaces a masked URL or script with the stored one. Fails for any mask that stands for nothing.
+/// Replaces a masked URL or script with its stored value. Fails if any setting is `***` although no
+/// matching value is stored.
 pub fn restore_masked(
     mut settings: SubscriptionSettings,
     stored: &SubscriptionSettings,
@@ -101,7 +103,8 @@ pub fn restore_masked(
 
 /// Returns the settings as the members of a JSON object.
 ///
-/// They go through text, so that a rate of 0.1 is not widened to 0.10000000149.
+/// They are serialized to a string and parsed again, because `to_value` would widen an `f32` rate
+/// of 0.1 to 0.10000000149.
 pub fn members(settings: &SubscriptionSettings) -> Result<Map<String, Value>> {
     Ok(serde_json::from_str(&serde_json::to_string(settings)?)?)
 }

@@ -1,4 +1,5 @@
-//! Compares the declared subscriptions with the existing ones.
+//! Plans `subscriptions apply`: compares the subscriptions that hooks.yaml declares with those that
+//! exist, and lists the changes to make.
 
 use super::masks::{UrlPaths, hidden_url, mask_secrets, members, restore_masked};
 use crate::client::Inspector;
@@ -20,8 +21,8 @@ pub struct Declaration {
     /// What the file asks for, with variables and files expanded.
     #[serde(skip)]
     pub desired: NewSubscription,
-    /// A copy for output, with secrets and script masked. The URL is as written, because its
-    /// variables may contain a credential.
+    /// A copy for output, with the secrets and the script masked. Variables in the URL are not
+    /// expanded, because they may contain a credential.
     pub without_secrets: NewSubscription,
 }
 
@@ -59,7 +60,8 @@ impl Declaration {
     }
 }
 
-/// One change. Subscriptions are matched by name. It is serialized without secrets.
+/// What `apply` does with one subscription, which it identifies by name. A step is serialized
+/// without secrets.
 #[derive(Serialize)]
 #[serde(tag = "action", rename_all = "snake_case")]
 pub enum Step {
@@ -71,7 +73,7 @@ pub enum Step {
         name: String,
         /// The settings that change, with the values to show.
         patch: Map<String, Value>,
-        /// Their values now.
+        /// The current values of those settings.
         old: Map<String, Value>,
         key_preview: Option<Box<KeyPreview>>,
         warnings: Vec<String>,
@@ -83,7 +85,8 @@ pub enum Step {
         id: SubscriptionId,
         subscription: Box<Declaration>,
     },
-    /// Not declared. Deleted only with `--prune`, and only if `apply` has created it.
+    /// The subscription exists, but is not in the file. It is deleted only with `--prune`, and only
+    /// if `apply` created it.
     Undeclared {
         id: SubscriptionId,
         name: String,
@@ -91,8 +94,8 @@ pub enum Step {
     },
 }
 
-/// Returns the steps from the existing subscriptions to the declared ones. Pruning is last, so a
-/// failure prevents it.
+/// Returns the steps that turn the existing subscriptions into the declared ones. The deletions of
+/// `--prune` come last, so that they don't happen if an earlier step fails.
 pub(crate) async fn plan(
     inspector: &Inspector,
     declared: &[Declaration],
@@ -139,7 +142,7 @@ async fn step(
         return update(inspector, entry, current).await;
     }
 
-    // Rejects masks now, before anything is changed.
+    // A new subscription has no stored value for `***` to keep, so reject masks before any change.
     restore_masked(
         entry.desired.settings.clone(),
         &SubscriptionSettings::default(),
@@ -180,7 +183,7 @@ async fn update(
     }
 
     let dry_run = inspector.plan_update(&current.id, &request).await?;
-    // The old URL may have come from a secret variable.
+    // Always hide the old URL's path, because it may have come from a variable with a secret.
     let old_settings = SubscriptionSettings {
         url: hidden_url(&current.settings.url),
         ..mask_secrets(&current.settings, UrlPaths::Hide)

@@ -1,4 +1,4 @@
-//! The settings of a subscription as options.
+//! The command-line options for a subscription's settings, which `add` and `update` share.
 
 use super::destination::Destination;
 use crate::error::CommandError;
@@ -149,7 +149,8 @@ pub struct SubscriptionOptions {
     retry: Option<Value>,
 }
 
-/// Parses `--where`. It keeps the short form, which is easier to read in lists.
+/// Parses `--where`. A filter in the short form (`type=push`) is not converted to JSON, because the
+/// short form is easier to read in lists.
 fn filter(text: &str) -> Result<Value, FilterErrors> {
     Filter::read(text)?;
     Ok(hooks_filter::setting(text))
@@ -169,7 +170,7 @@ fn retry(text: &str) -> Result<Value, FieldError> {
 }
 
 impl SubscriptionOptions {
-    /// Reads the files and variables that the options name. Changes only what was given.
+    /// Turns the given options into a change, reading any files and variables that they name.
     pub fn read(self) -> Result<SettingsChange, CommandError> {
         let SettingsChange {
             headers,
@@ -180,9 +181,9 @@ impl SubscriptionOptions {
             ..
         } = self.destination.read()?;
 
-        // No `..`, so that every new setting gets an option.
+        // There is no `..`, so that the compiler asks for an option for every new setting.
         Ok(SettingsChange {
-            // `add` and `update` take these in their own ways.
+            // `add` and `update` have their own arguments for these two.
             name: None,
             url: None,
             r#where: self.r#where.map(Some),

@@ -23,14 +23,13 @@ use hooks_push_api::encrypted::{EncryptedSetting, MASK, Tls};
 use hooks_push_api::settings::SubscriptionSettings;
 use serde::Serialize;
 
-/// `subscriptions show` mentions the longest wait only from this length on. Shorter ones are
-/// normal.
+/// `subscriptions show` leaves out "Longest wait" below this value, because short waits are normal.
 const MIN_NOTABLE_WAIT_SECONDS: f64 = 60.0;
 
 /// How many blocked keys `subscriptions show` names. More would bury the errors.
 const MAX_BLOCKED_KEYS: usize = 5;
 
-/// The columns that are left out if no subscription has such a setting.
+/// The positions of the two columns that are left out if no subscription has a value for them.
 const FILTER_COLUMN: usize = 2;
 const OPTIONS_COLUMN: usize = 7;
 const COLUMNS: [Column; 8] = [
@@ -118,7 +117,7 @@ impl OptionalColumns {
         }
     }
 
-    /// Removes the columns that the list does not have from a full row.
+    /// Takes a full row, and removes the cells of the optional columns that are not shown.
     fn select<T>(&self, mut cells: Vec<T>) -> Vec<T> {
         if !self.options {
             cells.remove(OPTIONS_COLUMN);
@@ -133,7 +132,7 @@ impl OptionalColumns {
 fn cells(row: &WithProblems<'_, Subscription>, mark_width: usize) -> Vec<String> {
     let subscription = row.subject;
     let settings = &subscription.settings;
-    // The path of a chat's webhook is its credential.
+    // Hide the path of a chat's webhook URL, because the path is its credential.
     let url = if settings.may_be_chat(&subscription.source) {
         printable(&super::masks::hidden_url(&settings.url))
     } else {
@@ -258,7 +257,7 @@ pub(crate) async fn show(global: &Global, args: ShowArgs) -> Result<()> {
     print_with(global, &inspector, &subscription, &findings).await
 }
 
-/// A subscription as JSON.
+/// What `subscriptions show --json` prints.
 #[derive(Serialize)]
 struct Shown<'a> {
     #[serde(flatten)]
@@ -333,7 +332,8 @@ fn print_status(
         prose(&printable(&current.status_message))?;
     }
 
-    // An open alert is also listed while the subscription is paused or has no backlog.
+    // The problem `Failing` can still be listed while the subscription is paused or has no backlog,
+    // but a retry would then send nothing.
     let can_send = subscription.state == SubscriptionState::Active && subscription.open > 0;
     for problem in listed {
         adviser.explain(problem, Some(subscription))?;
@@ -407,7 +407,7 @@ fn activity_rows(
     ]
 }
 
-/// Returns the text of a row, or an empty one, which leaves the row out.
+/// Returns `text` if the condition holds. Otherwise returns an empty string, which hides the row.
 fn text_if(condition: bool, text: &str) -> String {
     if condition {
         text.to_owned()

@@ -21,9 +21,10 @@ use tokio::time::Instant;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long to wait for a push-worker to start the test.
 const START_LIMIT: Duration = Duration::from_secs(15);
-/// How long to wait for the result. It is longer than an attempt with default settings.
+/// How long to wait for the result, which is longer than an attempt takes with default settings. A
+/// subscription's own `timeout` is added to it.
 const RESULT_LIMIT: Duration = Duration::from_secs(60);
-/// About three lines. `--json` has all that was recorded.
+/// How much of the response to print, which is about three lines. `--json` doesn't shorten it.
 const MAX_RESPONSE_CHARACTERS: usize = 240;
 
 /// Send one test request and print the response
@@ -46,7 +47,8 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let result = unless_interrupted(wait(&inspector, &id, &test_id)).await?;
 
     let TestResult { test, note, .. } = &result;
-    // The receiver may only miss the provider's signature, which the note explains.
+    // The receiver may have rejected the test only because it lacks the provider's signature. That
+    // is not a failure, and the inspector's note explains it.
     let may_need_signature = matches!(test.status, Some(400 | 401 | 403)) && note.is_some();
     let mark = if test.outcome == Some(Outcome::Succeeded) {
         Mark::Good

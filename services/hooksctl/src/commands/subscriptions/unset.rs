@@ -5,7 +5,8 @@ use clap::ValueEnum;
 use hooks_inspector_api::push::SettingsChange;
 use hooks_push_api::encrypted::{EncryptedSettings, Headers, Tls};
 
-/// The settings that no option can set back, by their keys in hooks.yaml.
+/// The settings that `--unset` accepts, named as in hooks.yaml. The others don't need `--unset`,
+/// because their own option can restore the default.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "snake_case")]
 pub enum Setting {
@@ -24,7 +25,7 @@ pub enum Setting {
     Transform,
 }
 
-/// Adds the removal of a setting to a change, which expresses it as `Some(None)`.
+/// Makes `change` remove or reset a setting. For most settings, `Some(None)` means "remove".
 ///
 /// # Errors
 /// If another option sets the same setting.
@@ -41,7 +42,8 @@ pub fn apply(key: Setting, change: &mut SettingsChange) -> Result<(), CommandErr
         Setting::BasicAuth => change.basic_auth.replace(None).is_some(),
         Setting::Oauth2 => change.oauth2.replace(None).is_some(),
         Setting::Transform => change.transform.replace(None).is_some(),
-        // The headers and certificates that other options give then replace the stored ones.
+        // These two can be combined with options that set them. `--unset headers --header …`
+        // replaces all stored headers with the given ones.
         Setting::Headers => {
             change.headers.get_or_insert(None);
             false
@@ -61,10 +63,10 @@ pub fn apply(key: Setting, change: &mut SettingsChange) -> Result<(), CommandErr
     Ok(())
 }
 
-/// Adds the stored headers and certificates that the options do not name to a change.
+/// Copies into `change` the stored headers and certificates that the options do not mention.
 ///
-/// The API replaces `headers` and `tls` as a whole. Stored secrets are `***` here, which tells
-/// the inspector to keep them.
+/// They would otherwise be lost, because the API replaces `headers` and `tls` as a whole. Their
+/// secrets are `***` here, which tells the inspector to keep the stored values.
 pub fn keep_others(unset: &[Setting], change: &mut SettingsChange, stored: EncryptedSettings) {
     if !unset.contains(&Setting::Headers)
         && let Some(Some(given)) = &mut change.headers

@@ -99,8 +99,8 @@ fn in_database() -> bool {
     std::env::var_os("HOOKS_DATABASE_URL").is_some_and(|url| !url.is_empty())
 }
 
-/// Builds the request and checks it by the inspector's rules, so that the database accepts the same
-/// tokens.
+/// Builds the request and validates it by the inspector's rules, so that those rules also apply
+/// when the token is written directly to the database.
 fn request(args: AddArgs) -> Result<NewToken> {
     let uses_api = args
         .scopes

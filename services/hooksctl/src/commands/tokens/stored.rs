@@ -1,5 +1,5 @@
-//! Tokens in the database, for an operator who has no token yet. As in the inspector, each change
-//! and its audit entry are one transaction.
+//! Manages tokens directly in the database, for an operator who has no token for the inspector yet.
+//! As in the inspector, each change is committed together with its audit entry.
 
 use crate::database::{self, store};
 use crate::error::CommandError;
@@ -22,7 +22,7 @@ async fn open() -> Result<Connection> {
     Ok(connection)
 }
 
-/// Writes the audit log in the name of the database role, because there is no user.
+/// Writes an audit entry. Its actor is the database role, because no user is signed in.
 async fn record(connection: &Connection, entry: AuditEntry) -> Result<(), tokio_postgres::Error> {
     let role: String = connection
         .row(query!(store::SESSION_USER))

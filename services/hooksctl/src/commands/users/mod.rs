@@ -19,7 +19,7 @@ use hooks_inspector_api::accounts::{Token, UpdateUserRequest, User, UserQuery};
 use serde_json::json;
 use std::path::PathBuf;
 
-/// The random bytes of a generated password. In base64, they are 24 characters.
+/// The number of random bytes in a generated password, which makes 24 characters in base64.
 const PASSWORD_BYTES: usize = 18;
 
 /// Invite, list and change users
@@ -237,7 +237,7 @@ async fn deactivate(global: &Global, inspector: &Inspector, args: DeactivateArgs
     Ok(())
 }
 
-/// Lists the tokens that a user has left behind.
+/// Lists the ownerless tokens that a demoted or deactivated user created, because they stay valid.
 fn list_unowned(tokens: &[Token]) {
     if !tokens.is_empty() {
         note(

@@ -1,6 +1,6 @@
--- Every source that was ever defined, with its newest event, its listeners and its
--- subscriptions. A managed source has no head until ingest has seen it. Listeners and subscriptions
--- are each counted in one pass.
+-- Every source that was ever defined, with its newest event and its numbers of listeners and
+-- subscriptions. A managed source has no row in `source_heads` until ingest has seen it, so
+-- `all_sources` reads both tables. Listeners and subscriptions are each counted in one pass.
 select all_sources.source,
     coalesce(upper(
         hooks_relay.used_sequences(all_sources.source, 0, coalesce(head.last_sequence, 0))

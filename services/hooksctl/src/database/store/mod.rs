@@ -6,7 +6,8 @@ hooks_core::statements! {
 
     pub RECORD_BUILT_IN_FILE = include_str!("record_built_in_file.sql");
 
-    /// The connections that this role may open to this database. Null if neither has a limit.
+    /// How many connections this role may open to this database. Null if neither the role nor the
+    /// database has a limit.
     pub OWN_CONNECTION_LIMIT =
         "select least(
              (select nullif(rolconnlimit, -1) from pg_roles where rolname = session_user),
@@ -27,7 +28,8 @@ hooks_core::statements! {
          values ($id, 'bootstrap', 'pat', '{admin}', $secret_hash)
          on conflict (secret_hash) do nothing";
 
-    /// The parts of a request in which these sources have had their credentials.
+    /// For each of these sources, the parts of a request that contain or once contained
+    /// credentials.
     pub SOURCE_CREDENTIALS =
         "select name, credentials from hooks_relay.sources where name = any($scopes) order by name";
 
@@ -88,14 +90,15 @@ hooks_core::statements! {
          where prepared < now() - interval '5 minutes' or age(transaction) >= 10000
          order by prepared limit 5";
 
-    /// Standbys without a slot whose oldest query is as old as an active slot in `OLD_SLOTS`.
+    /// Standbys without a replication slot that hold back vacuum, because their oldest query is
+    /// 100,000 transactions old. `OLD_SLOTS` uses the same limit.
     pub OLD_STANDBY_QUERIES =
         "select application_name from pg_stat_activity
          where datname is null and usename is not null and age(backend_xmin) >= 100000";
 
     pub SEQUENCES = include_str!("sequences.sql");
 
-    /// Lets a sequence continue after a value, unless it has passed that in the meantime.
+    /// Makes a sequence continue after `highest_used`, unless it has passed that value meanwhile.
     pub RAISE_SEQUENCE =
         "select setval($name::text::regclass,
              greatest($highest_used, nextval($name::text::regclass)))";
@@ -105,7 +108,7 @@ hooks_core::statements! {
         "insert into hooks_relay.repeatable_files (path, checksum) values ($path, $checksum)
          on conflict (path) do update set checksum = excluded.checksum, applied_at = now()";
 
-    /// Those of these roles that exist, although hooks has not created them. Null if none does.
+    /// Which of these roles already exist, although hooks has not created them. Null if none does.
     pub FOREIGN_ROLES =
         "select string_agg(rolname::text, ', ' order by rolname) as names
          from pg_roles
@@ -121,9 +124,9 @@ hooks_core::statements! {
 
     pub DAYS = include_str!("days.sql");
 
-    /// One page of a source's day, with the stored and the actual hash of each body. The server
-    /// computes the hashes, so that large bodies do not cross the network. Erased events have no
-    /// hash.
+    /// One page of a source's events of one day, with the stored and the actual hash of each body.
+    /// The server computes the hashes, so that large bodies do not cross the network. Erased events
+    /// are left out, because they have no hash.
     pub HASHES =
         "select sequence, encode(body_sha256, 'hex') as stored, encode(sha256(body), 'hex') as found
          from hooks_relay.events
@@ -133,8 +136,7 @@ hooks_core::statements! {
          order by sequence
          limit $limit";
 
-    /// Properties of the server for `hooksctl doctor`. `reset_val` is the value from before this
-    /// session's own settings.
+    /// Properties of the server for `hooksctl doctor`.
     pub SERVER =
         "select current_setting('server_version_num')::int as version,
              current_setting('server_version') as version_text,
@@ -145,8 +147,8 @@ hooks_core::statements! {
              current_setting('autovacuum') = 'on' as autovacuum,
              current_user::text as role";
 
-    /// The timeline on which numbers were last assigned, and the server's current one. Null if the
-    /// server does not report it.
+    /// The PostgreSQL timeline on which events were last numbered, and the server's current
+    /// timeline, which is null if the server does not report it. The two differ after a failover.
     pub TIMELINE =
         "select (select timeline from hooks_relay.log_state) as remembered,
              hooks_relay.current_timeline() as current";
@@ -159,17 +161,18 @@ hooks_core::statements! {
         "select from pg_class
          where oid = to_regclass('hooks_relay.database_identity') and not relispopulated";
 
-    /// Gives the database a new id. The next event then raises the numbers.
+    /// Gives the database a new id. The relay treats that like a restore, so it raises the heads of
+    /// all sources before it stores the next event.
     pub NEW_DATABASE_ID = "refresh materialized view hooks_relay.database_identity";
 
-    /// Raises every number past those that a lost server, or the time after a backup, may have
-    /// assigned.
+    /// Raises the head of every source past the sequences of any events that were lost in a
+    /// failover or a restore, so that those sequences are not assigned again.
     pub RAISE_HEADS = "select hooks_relay.raise_heads(true) as raised";
 
     /// What the last complete run of maintenance could not do.
     pub MAINTENANCE_WARNINGS = "select unnest(warnings) as warning from hooks_relay.last_maintenance";
 
-    /// The sources whose newest event has a time that is still to come.
+    /// The sources whose newest event has a time in the future.
     pub FUTURE_HEADS =
         "select source, last_received_at from hooks_relay.source_heads
          where last_received_at > now() + interval '1 minute' order by source";

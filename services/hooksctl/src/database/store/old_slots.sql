@@ -1,5 +1,6 @@
--- Replication slots that keep dead rows or WAL: those that nobody reads, and those that are far
--- behind. A standby reports only every ten seconds, so its slot is always some transactions behind.
+-- Replication slots that keep PostgreSQL from removing dead rows or WAL, because nobody reads them
+-- or they are far behind. The limit is high because a standby reports only every ten seconds, so
+-- even a healthy slot is some transactions behind.
 select slot_name::text as name, active,
     coalesce(xmin, catalog_xmin) is not null as holds_back_vacuum
 from pg_replication_slots

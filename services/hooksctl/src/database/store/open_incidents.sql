@@ -1,5 +1,6 @@
--- The incidents whose problem the last evaluation has found, oldest first. `doctor` checks three
--- kinds by itself. The subject of missing webhooks is an id that tells a person nothing.
+-- The open incidents whose problem still existed at the last evaluation, oldest first. Three kinds
+-- are left out, because `doctor` checks them itself. `webhooks_missing` gets a fixed name, because
+-- its subject is an id that means nothing to a user.
 select incident.kind, incident.since,
     case
         when incident.kind = 'webhooks_missing' then 'Event log'

@@ -1,6 +1,6 @@
 -- The other databases to which a set of roles belongs. Null if there are none, or if the comment on
--- the owner names this database. No comment names a copy of a database, so a database also counts
--- if the owner has objects in it.
+-- the owner role names this database. A database counts if the comment names it. It also counts if
+-- the owner role has objects in it, because the comment never names a copy of a database.
 with owner_role as (
     select oid, shobj_description(oid, 'pg_authid') as description
     from pg_roles

@@ -1,5 +1,5 @@
--- Records in the audit log that a source's captured secret is shown. Inserts nothing if it was
--- shown before or has been replaced. It must not be shown then.
+-- Records in the audit log that a source's captured secret is being shown. Inserts nothing if the
+-- secret was shown before or has been replaced, in which case the caller must not show it.
 insert into hooks_relay.audit (actor, action, subject, details)
 select 'hooksctl sources show-secret', 'source.show_secret', 'source:' || captured.source,
     jsonb_build_object('captured_at', captured.captured_at)

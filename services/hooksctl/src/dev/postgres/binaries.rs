@@ -18,8 +18,8 @@ pub struct Binaries {
     pub major: u32,
 }
 
-/// Returns the newest installation, or the one whose version matches existing data. Downloads are
-/// the last resort.
+/// Returns the newest installation, or the one whose version matches existing data. Earlier
+/// downloads are used only if no installation fits.
 pub fn find(
     required_major: Option<u32>,
     download_folders: &[PathBuf],
@@ -155,7 +155,7 @@ pub struct PostgresMissing {
 /// What the user has to do to get a download.
 #[derive(Debug)]
 pub enum DownloadAdvice {
-    /// Agree to it. The text says what would be downloaded, and how.
+    /// Agree to the download. The text says what would be downloaded, and how.
     Agree(String),
     /// Install one of these package managers.
     Install(Vec<PackageManager>),
@@ -170,8 +170,8 @@ impl PostgresMissing {
         }
     }
 
-    /// Whether downloading this version helps. It does not if the user has named the one folder to
-    /// use, or if the data needs another version.
+    /// Whether downloading this version helps. It does not if the user has set [`VARIABLE`], or if
+    /// the existing data needs another version.
     pub fn is_solved_by(&self, major: u32) -> bool {
         named_folder().is_none()
             && self

@@ -1,4 +1,5 @@
-//! Runs the PostgreSQL server of `dev`: creates, starts, adopts, watches and stops it.
+//! Runs the PostgreSQL server of `dev`: creates, starts, watches and stops it. If a killed `dev`
+//! has left its server running, this *adopts* that server instead of starting another.
 
 use super::account::{Account, set_owner};
 use super::binaries::Binaries;
@@ -38,7 +39,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How many ports to try if other programs keep taking them.
 const MAX_LAUNCH_ATTEMPTS: usize = 5;
-/// The range of the usual ports. It lies below those that systems assign to outgoing connections.
+/// The range from which [`usual_port`] chooses. It lies below the ports that systems assign to
+/// outgoing connections.
 const FIRST_USUAL_PORT: u16 = 20_000;
 const USUAL_PORT_COUNT: u16 = 10_000;
 /// An arbitrary port, in case the system assigns none.
@@ -121,7 +123,7 @@ impl Cluster {
         Ok(Secret::from(text))
     }
 
-    /// Starts the server, whatever the last `dev` left behind.
+    /// Starts the server, or adopts the one that a killed `dev` has left running.
     pub async fn start(&mut self) -> Result<()> {
         if !self.adopt().await? {
             let required_major = self.home.version();
@@ -155,7 +157,7 @@ impl Cluster {
         };
 
         let deadline = Instant::now() + STOP_TIMEOUT;
-        // It may be starting, recovering or stopping.
+        // The server may be starting, recovering or stopping, so keep trying for a while.
         while orphan.is_alive() && Instant::now() < deadline {
             self.port = orphan.port;
             if let Some(connection) = self.try_connect().await?
@@ -198,7 +200,8 @@ impl Cluster {
         row.is_ok_and(|row| same_file(Path::new(row.get::<_, &str>(0)), &self.home.data()))
     }
 
-    /// Whether a process is this folder's server, which runs in its data directory.
+    /// Whether a process is this folder's server. PostgreSQL's working directory is its data
+    /// directory, so this compares the two.
     ///
     /// If the working directory is not visible, the program's name decides.
     fn is_our_server(&self, pid: i32) -> bool {
@@ -368,7 +371,8 @@ impl Cluster {
                 return Ok(false);
             }
 
-            // Another server may have taken the port, and would reject our password.
+            // Connect only once our server has the port. Another server may have taken the port,
+            // and would reject our password.
             let has_port =
                 Postmaster::read(&self.home.data()).is_some_and(|own| own.is_listening());
             if has_port && self.try_connect().await?.is_some() {
@@ -483,7 +487,8 @@ fn same_file(left: &Path, right: &Path) -> bool {
     }
 }
 
-/// Derives the port from the folder, so that a client's saved address stays valid.
+/// Derives the port from the folder's path, so that it is the same in every run, and an address
+/// saved in a database client stays valid. If that port is in use, returns any free port.
 fn usual_port(home: &Home) -> u16 {
     let hash = Sha256::digest(home.base().as_os_str().as_bytes());
     let port = FIRST_USUAL_PORT + u16::from_be_bytes([hash[0], hash[1]]) % USUAL_PORT_COUNT;

@@ -58,7 +58,7 @@ pub(crate) async fn find_or_download(
     downloads.provide(missing, &offers, consent, console).await
 }
 
-/// Finds or downloads a PostgreSQL that has its tools, too.
+/// Finds or downloads PostgreSQL. A download includes tools such as `pg_basebackup`.
 pub(crate) async fn with_tools(consent: Consent, console: Console) -> Result<Binaries> {
     let downloads = Downloads::new(account()?);
     find_or_download(
@@ -76,7 +76,8 @@ pub(crate) async fn with_tools(consent: Consent, console: Console) -> Result<Bin
 pub struct Downloads(PathBuf);
 
 impl Downloads {
-    /// Locates the folder: in the user's cache, or for root, where the server's account can enter.
+    /// Locates the folder, which is in the user's cache. For root, it is below [`ROOT_DATA_FOLDER`]
+    /// instead, because the server's account can't enter root's home.
     pub fn new(account: Option<Account>) -> Self {
         if account.is_some() {
             return Self(Path::new(ROOT_DATA_FOLDER).join("postgresql"));
@@ -105,7 +106,7 @@ impl Downloads {
             .map(|entry| entry.path())
     }
 
-    /// Removes the rest of an interrupted download, unless a download is running.
+    /// Removes what an interrupted download has left behind, unless a download is running.
     fn remove_unfinished(&self) {
         if let Ok(lock) = File::open(self.0.join(LOCK))
             && lock.try_lock().is_ok()
@@ -161,7 +162,7 @@ impl Downloads {
             .with_context(|| format!("{} cannot be used", self.0.display()))?;
         self.remove_unfinished_under_lock();
 
-        // Another `dev` may have downloaded one while this one waited for the lock.
+        // Another `dev` may have downloaded a build while this one waited for the lock.
         let managers: Vec<_> = offers.iter().map(|offer| offer.build.manager).collect();
         let earlier_download = self
             .bin_folders(&managers)
@@ -218,15 +219,15 @@ impl Downloads {
             return self.install_with_conda(offer).await;
         }
 
-        // Use a new name each time: the package manager of a killed `dev` may still be writing to
-        // the old one.
+        // Use a new name each time, because the package manager of a killed `dev` may still be
+        // writing to the old folder.
         let folder = self
             .0
             .join(format!("{UNFINISHED}{:08x}", rand::random::<u32>()));
         std::fs::create_dir(&folder)?;
         let archive = offer.download(&folder).await;
 
-        // This finishes even if `dev` is interrupted, so it owns the lock.
+        // The blocking task keeps running even if `dev` is interrupted, so it must own the lock.
         let build = offer.build;
         let target = self.0.join(offer.build.version);
         tokio::task::spawn_blocking(move || {

@@ -1,4 +1,4 @@
-//! The folder of the server's files.
+//! The folder with the PostgreSQL server's data and log.
 
 use super::account::{Account, set_owner};
 use crate::durable::{self, Access};
@@ -10,8 +10,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-/// For root, the data of development servers is here, because another account cannot enter root's
-/// home.
+/// Where the data is kept if `dev` runs as root. The server then runs under another account, which
+/// cannot enter root's home.
 pub const ROOT_DATA_FOLDER: &str = "/var/lib/hooks-dev";
 /// Maximum length of the socket's folder. The socket's whole path must fit in 107 bytes (103 on
 /// macOS).
@@ -34,9 +34,9 @@ pub struct Home {
 }
 
 impl Home {
-    /// Uses `folder` itself. For root, uses a folder below [`ROOT_DATA_FOLDER`] whose name is
-    /// derived from it and from the superuser's random password. So a new `folder` at the same path
-    /// gets a new database.
+    /// Uses `folder` itself, unless `dev` runs as root. Root gets a folder below
+    /// [`ROOT_DATA_FOLDER`], named after a hash of `folder` and the superuser's random password.
+    /// Because of the password, deleting `.hooks` still results in a new database.
     pub fn new(folder: &Path, password: &Secret, account: Option<Account>) -> Result<Self> {
         if account.is_none() {
             return Ok(Self {
@@ -53,8 +53,8 @@ impl Home {
         create_for_account(&base, account)
             .with_context(|| format!("{} cannot be made", base.display()))?;
 
-        // This link helps users to find the data. Replace it, because in a copy of the folder it
-        // still leads to the original's data.
+        // This link helps users to find the data. Replace an existing link, because in a copy of
+        // `.hooks` it still leads to the original's data.
         let _ = std::fs::remove_file(folder.join("pg"));
         let _ = std::os::unix::fs::symlink(base.join("pg"), folder.join("pg"));
         Ok(Self { base, account })
@@ -93,8 +93,8 @@ impl Home {
             .is_ok_and(|disk| disk.f_bavail * disk.f_frsize < MIN_FREE_BYTES)
     }
 
-    /// Why the server does not run. A full disk comes first: PostgreSQL logs it before the last
-    /// lines, or not at all, because the log is on the same disk.
+    /// Explains why the server does not run, usually with the last lines of its log. A full disk is
+    /// checked first, because those lines may not mention it: the log is on the same disk.
     pub fn complaint(&self) -> String {
         let text = self.log_text();
         if text.contains("No space left on device") || self.is_on_full_disk() {
@@ -188,12 +188,12 @@ mod tests {
         );
 
         std::fs::write(home.log(), format!("{full}{}", refused.repeat(9))).expect("a log");
-        let complaint = home.complaint();
+        let text = home.complaint();
         let disk = mount_point(folder.path()).display().to_string();
         assert!(
-            complaint.contains(&format!("the disk at {disk} is full"))
-                && !complaint.contains("recovery"),
-            "{complaint}"
+            text.contains(&format!("the disk at {disk} is full"))
+                && !text.contains("recovery"),
+            "{text}"
         );
     }
 }

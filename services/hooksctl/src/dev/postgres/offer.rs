@@ -31,7 +31,7 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// Returns those of `builds` whose package manager is on `path`, in the same order.
+    /// Returns an offer for each build whose package manager is on `path`, in the same order.
     pub fn all(builds: impl Iterator<Item = Build>, path: &OsStr) -> Vec<Self> {
         builds.filter_map(|build| Self::find(build, path)).collect()
     }
@@ -113,8 +113,8 @@ impl Offer {
         self.read_archive(folder, u64::from(self.build.megabytes) * BYTES_PER_MEGABYTE)
     }
 
-    /// Lets conda install the build in `folder`. It cannot be moved afterwards, so a link marks it
-    /// as finished.
+    /// Lets conda install the build in `folder`. A conda environment can't be renamed once it is
+    /// complete, so a link named `finished` marks it as complete instead.
     pub async fn install(&self, folder: &Path) -> Result<Binaries> {
         self.run(folder).await?;
 

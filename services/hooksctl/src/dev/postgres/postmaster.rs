@@ -21,7 +21,8 @@ impl Postmaster {
         is_alive(self.pid)
     }
 
-    /// Whether the server has got its port. Only then does it write its socket folder to the file.
+    /// Whether the server has bound its port. The socket folder shows this, because the server
+    /// writes it to the file only afterwards.
     pub fn is_listening(&self) -> bool {
         self.is_alive() && !self.socket_folder.as_os_str().is_empty()
     }

@@ -33,9 +33,10 @@ pub fn create_new(path: &Path, access: Access) -> io::Result<File> {
         .open(path)
 }
 
-/// Opens a file to read, cut and extend it. A missing file is created as a private one.
+/// Opens a file for reading, truncating and appending. A missing file is created as private.
 ///
-/// Seek to the end before writing to a file that is not empty. Only Unix does that by itself.
+/// The caller must seek to the end before it writes to a file that is not empty, because on Windows
+/// the file is not in append mode.
 pub fn open_or_create_private(path: &Path) -> io::Result<File> {
     File::options()
         .read(true)
@@ -53,7 +54,7 @@ pub fn create_folders(path: &Path, access: Access) -> io::Result<()> {
         .create(path)
 }
 
-/// Renames a file or folder, in place of a file that has the new name.
+/// Renames a file or folder, replacing any file that has the new name.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     std::fs::rename(from, to)
 }

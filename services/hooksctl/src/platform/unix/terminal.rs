@@ -1,4 +1,4 @@
-//! What the terminal can show, what happens to output, and who gets the input.
+//! What the terminal can show, whether redirected output is changed, and which job gets the input.
 
 use console::Term;
 use std::io::{Error, ErrorKind};
@@ -37,7 +37,9 @@ pub fn is_in_background() -> bool {
 
 /// Returns `None` if the stream is not the controlling terminal, as after `setsid`.
 fn is_foreground_of(stream: RawFd) -> Option<bool> {
-    // In a container, a group can be 0, which rustix's `Pid` can't hold.
+    // Uses libc, because in a container a process group's id can be 0, which rustix's `Pid` can't
+    // hold.
+    //
     // SAFETY: Neither function takes a pointer, and an invalid descriptor is only an error.
     let (foreground, own) = unsafe { (libc::tcgetpgrp(stream), libc::getpgrp()) };
     if foreground < 0 {
@@ -46,15 +48,16 @@ fn is_foreground_of(stream: RawFd) -> Option<bool> {
     Some(foreground == own)
 }
 
-/// Makes a read in the background fail, instead of stopping the whole job. Ctrl-Z and `bg` can come
-/// between [`owns_input`] and the read.
+/// Makes a read from the terminal fail in a background job, instead of suspending the whole job.
+/// This is needed because the user can press Ctrl-Z and run `bg` between [`owns_input`] and the
+/// read.
 pub fn survive_background_reads() {
     // SAFETY: Ignoring a signal installs no handler.
     unsafe { libc::signal(libc::SIGTTIN, libc::SIG_IGN) };
 }
 
-/// Blocks until there is input, without taking it. A blocked read would take the next line even if
-/// the shell has got the terminal back in the meantime.
+/// Blocks until there is input, without consuming it. A blocking read would consume the next line
+/// even if the shell had taken the terminal back in the meantime.
 pub fn wait_for_input() {
     const NO_TIMEOUT: libc::c_int = -1;
     let mut input = libc::pollfd {

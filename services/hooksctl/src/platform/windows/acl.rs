@@ -149,7 +149,8 @@ pub fn permissions(path: &Path) -> io::Result<Permissions> {
     }
 }
 
-/// Returns who has any right. A missing list and an entry of an unknown type admit everyone.
+/// Returns the SIDs that have any right. A missing list, or an entry of an unknown type, counts as
+/// access for everyone.
 ///
 /// # Safety
 /// `list` must be null or valid.
@@ -212,7 +213,7 @@ pub fn current_user() -> io::Result<String> {
     unsafe { sid_text(buffer.token_user.User.Sid) }
 }
 
-/// Returns the text form of a SID. A file without an owner has none, and belongs to everyone.
+/// Returns the text form of a SID. A null SID, as for a file without an owner, counts as everyone.
 ///
 /// # Safety
 /// `sid` must be null or valid.

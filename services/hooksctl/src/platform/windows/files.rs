@@ -16,7 +16,7 @@ use windows_sys::Win32::Storage::FileSystem::{
     CREATE_NEW, FILE_FLAG_BACKUP_SEMANTICS, OPEN_ALWAYS,
 };
 
-/// With [`RENAME_PAUSE`], two seconds: far longer than a virus scanner needs for a small file.
+/// The retries last two seconds in all, far longer than a virus scanner needs for a small file.
 const RENAME_RETRIES: u32 = 40;
 const RENAME_PAUSE: Duration = Duration::from_millis(50);
 
@@ -27,7 +27,7 @@ pub fn create_new(path: &Path, access: Access) -> io::Result<File> {
     }
 }
 
-/// Does not use append mode, in which Windows cannot cut a file.
+/// Does not use append mode, in which Windows cannot truncate a file.
 pub fn open_or_create_private(path: &Path) -> io::Result<File> {
     acl::open_private_file(path, OPEN_ALWAYS)
 }
@@ -72,8 +72,8 @@ pub fn sync(file: &File) -> io::Result<()> {
     }
 }
 
-/// A folder opens only with a special flag, and syncs only if it is open for writing. Not every
-/// user and file system may do that.
+/// Windows opens a folder only with a special flag, and syncs it only if it is open for writing. If
+/// the user or the file system doesn't allow that, this skips the sync.
 pub fn sync_folder(path: &Path) -> io::Result<()> {
     let folder = File::options()
         .write(true)
@@ -94,7 +94,7 @@ pub fn is_on_root_file_system(_folder: &Path) -> bool {
     false
 }
 
-/// Fails unless only this user, the system and administrators own and may use a file.
+/// Fails if anyone but this user, the system or the administrators owns a file or may use it.
 pub fn ensure_private(path: &Path) -> Result<()> {
     let trusted = [
         acl::current_user()?,

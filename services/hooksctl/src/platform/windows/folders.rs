@@ -1,7 +1,8 @@
 //! The user's folders for hooksctl. By default, both are `%LOCALAPPDATA%\hooks`.
 //!
-//! `%APPDATA%` would copy tokens and cursors to other machines of a domain. `HOME` does not count,
-//! because only some shells set it, and all must find the same cursor.
+//! `%APPDATA%` is not used, because Windows would copy the tokens and cursors in it to other
+//! machines of a domain. `HOME` is ignored, because only some shells set it, and every shell must
+//! find the same cursor.
 
 use crate::platform::path_variable;
 use anyhow::{Context as _, Result};

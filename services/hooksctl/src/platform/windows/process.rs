@@ -4,7 +4,8 @@ use std::io;
 use std::process::ExitCode;
 use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ctrl_close};
 
-/// The stack of the main thread on Linux and macOS, where the tests run. Windows gives it 1 MiB.
+/// The stack size of the main thread on Linux and macOS, where the tests run. Windows gives the
+/// main thread only 1 MiB, so [`run`] starts another thread with this size.
 const STACK_BYTES: usize = 8 << 20;
 
 pub fn run(main: fn() -> ExitCode) -> ExitCode {
@@ -22,7 +23,8 @@ pub fn run(main: fn() -> ExitCode) -> ExitCode {
     }
 }
 
-/// Ctrl-C, Ctrl-Break, and closing the console. After the last, Windows allows five seconds.
+/// Ctrl-C, Ctrl-Break, and closing the console. After the console is closed, Windows gives the
+/// process five seconds to end.
 #[derive(Debug)]
 pub struct Signals {
     ctrl_c: CtrlC,
@@ -32,8 +34,9 @@ pub struct Signals {
 
 impl Signals {
     pub fn watch() -> io::Result<Self> {
-        // Unlike on Unix, these events end the process again once nothing listens. A command may
-        // still be saving its cursor then, so one listener for the console stays.
+        // Unlike on Unix, these events go back to ending the process once all listeners are
+        // dropped. A command may still be saving its cursor then, so leak one listener for closing
+        // the console.
         std::mem::forget(ctrl_close()?);
 
         Ok(Self {

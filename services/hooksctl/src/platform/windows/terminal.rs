@@ -1,4 +1,4 @@
-//! What the terminal can show, what happens to output, and who gets the input.
+//! What the terminal can show, whether redirected output is changed, and which job gets the input.
 
 use console::Term;
 use std::io::{IsTerminal as _, stderr, stdout};
@@ -11,7 +11,8 @@ pub fn enable_colours(terminal: &Term) -> bool {
 }
 
 /// The fonts of the old console lack our symbols. Windows Terminal and editors' terminals have
-/// them, and set these variables. PowerShell decodes redirected output with a legacy code page.
+/// them, and are recognised by these variables. Redirected output stays ASCII, because PowerShell
+/// decodes it with a legacy code page.
 pub fn supports_unicode() -> bool {
     let is_set = |name| std::env::var_os(name).is_some();
     let has_symbols = is_set("WT_SESSION") || is_set("TERM_PROGRAM");
@@ -37,7 +38,7 @@ pub fn owns_input() -> bool {
     true
 }
 
-/// A console has no background.
+/// A console has no background jobs.
 pub fn is_in_background() -> bool {
     false
 }

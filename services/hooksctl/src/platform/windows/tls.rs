@@ -1,7 +1,8 @@
 //! Connections to receivers, with the certificates that this machine trusts.
 //!
-//! Windows downloads most root certificates only when it checks a chain itself, so a copy of its
-//! store is incomplete. It therefore does the check, unless a variable names other authorities.
+//! Windows downloads most root certificates only when it verifies a chain itself, so a copy of its
+//! store would be incomplete. Verification is therefore left to Windows, unless `SSL_CERT_FILE` or
+//! `SSL_CERT_DIR` names the authorities to trust.
 
 use hooks_core::net::https::has_own_authorities;
 use rustls::ClientConfig;

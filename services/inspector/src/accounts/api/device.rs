@@ -1,4 +1,4 @@
-//! Pairs a command line with an account.
+//! The API routes with which `hooksctl login` starts a pairing and polls for its token.
 
 use crate::accounts::device;
 use crate::http::error::Error;

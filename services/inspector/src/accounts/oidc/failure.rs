@@ -1,4 +1,4 @@
-//! Why the provider identified nobody, for the person who signs in and for administrators.
+//! Failures of single sign-on, with messages for the person who signs in and for administrators.
 
 use hooks_push_api::oauth2;
 
@@ -36,7 +36,8 @@ pub struct Rejection {
 }
 
 impl Rejection {
-    /// Whether the provider clearly rejects the code. Glewlwyd calls that `invalid_code`.
+    /// Whether the provider clearly rejects the authorisation code. The standard error for that is
+    /// `invalid_grant`, but the provider Glewlwyd sends `invalid_code`.
     pub fn is_about_code(&self) -> bool {
         matches!(self.code.as_deref(), Some("invalid_grant" | "invalid_code"))
     }
@@ -45,8 +46,8 @@ impl Rejection {
 impl Failure {
     /// The failure for the `error` parameter with which a browser has returned.
     ///
-    /// Anybody can put an `error` into a link, so only what looks like a code is shown, and no host
-    /// name.
+    /// Anybody can craft a link with an `error`, so the text is shown only if it looks like an
+    /// error code and can't be a host name.
     pub fn denied(error: &str) -> Self {
         if !oauth2::is_error_code(error) || error.contains(['.', '-']) {
             return Self::Denied("unknown error".to_owned());

@@ -1,4 +1,5 @@
-//! Sends a browser to the provider. When it returns, finds, creates or connects its user.
+//! The steps of single sign-on. [`start`] sends the browser to the identity provider. When the
+//! browser returns, [`finish`] finds, creates or connects the user's account, and signs them in.
 
 use super::failure::Failure;
 use super::id_token::Identity;
@@ -24,8 +25,8 @@ use uuid::Uuid;
 const COOKIE: &str = "oidc";
 /// How long a user may take at the provider.
 const LIFETIME: Duration = Duration::from_secs(600);
-/// The longest path that is stored as the page after a sign-in. Unauthenticated clients choose it,
-/// so a longer one is dropped.
+/// The length limit for the path to open after a sign-in. The path is stored, and unauthenticated
+/// clients choose it, so a longer path is ignored.
 const MAX_NEXT_BYTES: usize = 4096;
 /// The longest reason in the audit log: enough for our message and the provider's explanation.
 const MAX_REASON_CHARS: usize = 800;
@@ -70,7 +71,8 @@ pub enum Purpose<'a> {
     UseInvite {
         code: &'a str,
     },
-    /// Continues after [`CallbackOutcome::NeedsEmail`].
+    /// Uses the invite again after [`CallbackOutcome::NeedsEmail`], with the address that the user
+    /// has entered.
     JoinAs {
         email: &'a str,
     },
@@ -87,11 +89,12 @@ pub enum CallbackOutcome {
         session: Box<SignedIn>,
         next: String,
     },
-    /// The provider sent no address for a new account. The cookie keeps the invite.
+    /// A new account needs an email address, but the provider sent none, so the user must enter it.
+    /// The cookie refers to the stored sign-in, which remembers the invite.
     NeedsEmail { cookie: String },
 }
 
-/// What sends a browser to the provider.
+/// The redirect that sends a browser to the provider.
 #[derive(Debug)]
 pub struct ProviderRedirect {
     pub url: Url,
@@ -128,8 +131,9 @@ pub(crate) async fn start(
 
 /// Handles the browser's return from the provider.
 ///
-/// This has no rate limit, because any web page could use it up with image links. Each return that
-/// reaches the provider consumes a start, and those are limited.
+/// This has no rate limit, because any web page could use up a visitor's limit by embedding this
+/// URL as an image. Requests to the provider are still bounded, because each consumes a sign-in
+/// from [`start`], which is rate-limited.
 pub(crate) async fn finish(context: &RequestContext) -> Result<CallbackOutcome, Error> {
     let settings = settings(context)?;
     // Fail before the sign-in is used up if commits are waiting for a standby.
@@ -163,8 +167,8 @@ pub(crate) async fn finish(context: &RequestContext) -> Result<CallbackOutcome, 
     .await
 }
 
-/// Counts a start. A browser that has signed in before has its own limit, because unauthenticated
-/// clients may share its address.
+/// Applies the rate limit for starting a sign-in. A browser that has signed in before has its own
+/// limit, because unauthenticated clients may share its address.
 async fn limit_starts(context: &RequestContext) -> Result<(), Error> {
     let db = context.connection().await?;
     let browser = known_browser::find_for_any_user(&db, &context.incoming).await?;
@@ -186,7 +190,7 @@ async fn take_request(context: &RequestContext) -> Result<PendingSignIn, Error> 
     store::oidc::take(&db, &seed.hash()).await?.ok_or(ENDED)
 }
 
-/// Runs a step, and records why it failed.
+/// Runs a step. If it fails, records the reason in the audit log.
 async fn audit_failures<T>(
     context: &RequestContext,
     step: impl Future<Output = Result<T, StepError>>,
@@ -297,7 +301,8 @@ async fn save(
     ))
 }
 
-/// Selects the account and begins its session. Must run in a transaction.
+/// Determines which account the identity signs in to, and begins its session. Must run in a
+/// transaction.
 async fn admit(
     context: &RequestContext,
     db: &Connection,
@@ -385,7 +390,7 @@ async fn session_user(
     db: &Connection,
     session_id: Uuid,
 ) -> Result<Uuid, Error> {
-    // Read again, because the session may have ended during the exchange.
+    // Read the session again, because it may have ended while the provider was being asked.
     let session = store::sessions::find(db, session_id).await?.ok_or(ENDED)?;
     if context.caller.session_id() != Some(session_id) {
         return Err(ENDED);
@@ -426,7 +431,8 @@ fn email_in_use() -> Error {
     )
 }
 
-/// Ends the other ways into an account that gets a new identity.
+/// Ends the sessions and connect links of an account that is being connected to a new identity. If
+/// the account had another identity before, also ends its tokens and invites.
 async fn end_other_access(
     context: &RequestContext,
     db: &Connection,

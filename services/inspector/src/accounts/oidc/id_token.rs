@@ -1,8 +1,8 @@
 //! Reads and verifies an ID token.
 //!
 //! `openidconnect` rejects a token if any standard claim has another type, such as a numeric
-//! `phone_number`. So it checks the claims on a copy without the user's profile, and the signature
-//! on the original text.
+//! `phone_number`. This module therefore has it check the claims on a copy of the token without the
+//! user's profile, and checks the signature on the original text.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -22,7 +22,7 @@ const MAX_SUBJECT_BYTES: usize = 255;
 /// The claims that decide whether a token is valid (OpenID Connect Core, section 3.1.3.7).
 const CHECKED_CLAIMS: [&str; 7] = ["iss", "sub", "aud", "azp", "exp", "iat", "nonce"];
 
-/// Who has signed in. Only `subject` selects an account.
+/// Who has signed in at the provider. Accounts are matched by `subject` only, never by `email`.
 #[derive(Debug)]
 pub struct Identity {
     pub subject: String,
@@ -88,7 +88,7 @@ pub fn verify(
     );
     token.verify_signature(provider, &verifier)?;
 
-    // The signature was checked above. The copy has none.
+    // The signature was checked above on the original text. The copy is unsigned.
     let verifier = verifier
         .insecure_disable_signature_check()
         .set_other_audience_verifier_fn(|_| true)
@@ -109,7 +109,7 @@ struct UnverifiedToken {
     /// The header and the claims as the provider sent them.
     signed_text: String,
     signature: Vec<u8>,
-    /// The header and the [`CHECKED_CLAIMS`].
+    /// An unsigned copy of the token, with only the header and the [`CHECKED_CLAIMS`].
     copy: CoreIdToken,
     identity: Identity,
 }

@@ -1,5 +1,5 @@
-//! Single sign-on with OpenID Connect (ADR 38). An account belongs to an issuer and a subject,
-//! never to an address.
+//! Single sign-on with OpenID Connect (ADR 38). An account is identified by the issuer and the
+//! subject of its ID token, never by an email address.
 
 mod failure;
 pub mod flow;

@@ -1,5 +1,5 @@
-//! Copies `required` and `recheck_after` to the database, where they also bind ingest and
-//! subscribe.
+//! Copies the settings `required` and `recheck_after` of `inspector.oidc` to the database, so that
+//! they also apply to the tokens that ingest and subscribe accept.
 
 use crate::accounts::store;
 use crate::config::LiveConfig;
@@ -7,7 +7,8 @@ use hooks_core::db::{Pool, StoreError};
 use std::time::Duration;
 use tokio::sync::Mutex;
 
-/// How long the settings of an inspector that has stopped can stay in force.
+/// How often the policy is stored again. This limits how long outdated settings stay in force after
+/// the inspector that wrote them has stopped.
 const RESTORE_EVERY: Duration = Duration::from_secs(10);
 
 #[derive(Debug, PartialEq)]

@@ -25,10 +25,12 @@ use uuid::Uuid;
 
 /// How long the provider's endpoints and keys are cached.
 const DISCOVERY_LIFETIME: Duration = Duration::from_secs(3600);
-/// The minimum time between two fetches that invalid signatures cause.
+/// An invalid signature makes the inspector fetch the provider's keys again, but at most this
+/// often.
 const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The cookie of one sign-in. All secrets of the flow are derived from it.
+/// The random value in the cookie of one sign-in. The `state`, the nonce and the PKCE verifier are
+/// all derived from it.
 #[derive(derive_more::Debug, Clone, Copy)]
 pub struct Seed<'a>(#[debug(skip)] pub &'a str);
 
@@ -87,7 +89,7 @@ impl Provider {
     }
 
     /// Exchanges a code and checks the ID token. With `needs_email`, asks the userinfo endpoint if
-    /// the token has none.
+    /// the token contains no email address.
     pub async fn identify(
         &self,
         settings: &OidcSettings,
@@ -99,8 +101,8 @@ impl Provider {
         let tokens = self.exchange(&provider, settings, seed, code).await?;
 
         let verification = match provider.verify(settings, seed, &tokens) {
-            // The provider may have rotated its keys. A new key can have the id of the old one, or
-            // none, so any bad signature counts.
+            // The provider may have rotated its keys. A new key can reuse the old key's id or have
+            // no id, so any bad signature is a reason to fetch the keys again.
             Err(InvalidToken::Signature(_) | InvalidToken::UnlistedAlgorithm(_))
                 if self.take_key_refresh() =>
             {
@@ -126,7 +128,7 @@ impl Provider {
 
     /// Runs discovery now, and tests the client's credentials with an invented code.
     ///
-    /// A provider that checks the code first reveals a wrong secret only in a real sign-in.
+    /// If the provider checks the code before the credentials, this misses a wrong client secret.
     pub async fn check(&self, settings: &OidcSettings) -> Result<(), Failure> {
         let provider = self.discover(settings).await?;
 
@@ -235,8 +237,8 @@ async fn fetch_metadata(
     Ok(metadata)
 }
 
-/// Fetches the public keys. A provider that signs with a shared secret may have none: Glewlwyd then
-/// responds with 403.
+/// Fetches the public keys. A provider that signs with a shared secret may have none. The provider
+/// Glewlwyd, for example, then responds with 403.
 async fn fetch_keys(http: &ProviderClient, url: &Url) -> Result<CoreJsonWebKeySet, Failure> {
     let response = http.fetch(http.get(url)).await?;
     let status = response.status();

@@ -1,5 +1,5 @@
-//! Exchanges a code for tokens. It reads only the members that it needs, so the others may have any
-//! type.
+//! Exchanges an authorisation code for tokens. Only the members of the response that are needed are
+//! read, so the others may have any type.
 
 use super::failure::{Failure, Rejection, unusable};
 use super::transport::ProviderClient;
@@ -33,7 +33,8 @@ pub struct Exchange<'a> {
 }
 
 impl Exchange<'_> {
-    /// Requests the tokens. If the provider rejects Basic credentials, tries their other form once.
+    /// Requests the tokens. Providers disagree on whether Basic credentials are form-encoded, so if
+    /// the provider rejects the credentials, this tries once more in the other form.
     ///
     /// `skips_encoding` remembers the form that the provider accepts.
     pub async fn run(&self, skips_encoding: &AtomicBool) -> Result<Tokens, Failure> {
@@ -49,8 +50,8 @@ impl Exchange<'_> {
         let second = self.request(!encodes).await?;
         match second {
             Err(second) if !second.is_about_code() => Err(classify(combine(first, second))),
-            // The provider accepts this form. If the first request has used up the code, the next
-            // sign-in works.
+            // The provider accepts the second form, so remember it. This sign-in can still fail if
+            // the first request has used up the code, but the next sign-in will work.
             result => {
                 skips_encoding.store(encodes, Ordering::Relaxed);
                 result.map_err(Failure::CodeRejected)
@@ -148,7 +149,7 @@ fn classify(rejection: Rejection) -> Failure {
     if is_about_client(&rejection) {
         Failure::ClientRejected(rejection)
     } else if rejection.code.is_none() && rejection.status > 400 {
-        // This is no OAuth error. It comes from a wrong path or a firewall, for example.
+        // This is not an OAuth error. It comes from a wrong path or a firewall, for example.
         unusable(format!(
             "its token endpoint responds with status {}",
             rejection.status
@@ -158,7 +159,8 @@ fn classify(rejection: Rejection) -> Failure {
     }
 }
 
-/// The rejection after both forms have failed. It blames the client only if both responses do.
+/// Merges the rejections of both forms of Basic credentials. The result blames the client's
+/// credentials only if both responses do.
 fn combine(first: Rejection, second: Rejection) -> Rejection {
     let description =
         oauth2::join_descriptions(first.description.as_deref(), second.description.as_deref());

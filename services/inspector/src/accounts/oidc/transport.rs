@@ -11,7 +11,7 @@ use url::Url;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
-/// Sends bounded requests over verified TLS, and follows no redirect.
+/// Sends requests over verified TLS, with limits on time and response size. Follows no redirects.
 #[derive(Debug)]
 pub struct ProviderClient {
     client: reqwest::Client,

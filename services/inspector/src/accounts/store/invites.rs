@@ -28,8 +28,8 @@ hooks_core::statements! {
         "update hooks_relay.invites set consumed_at = now()
          where bootstrap and consumed_at is null";
 
-    /// Ends the unused invites of the user `$user`, so that they stay ended if the user gets the
-    /// rights back.
+    /// Ends the unused invites that the user `$user` created, so that the invites don't become
+    /// valid again if the user regains their rights.
     END_BY_CREATOR = "update hooks_relay.invites set expires_at = now()
          where created_by = $user and consumed_at is null and expires_at > now()";
 
@@ -46,7 +46,8 @@ hooks_core::statements! {
              $connects_user)
          returning created_at, expires_at";
 
-    /// A page of invites, newest first. If `$consumed` is null, it has both used and unused ones.
+    /// A page of invites, newest first. If `$consumed` is null, it includes used and unused
+    /// invites.
     LIST =
         "select id, role, scopes, bootstrap, created_by, created_at, expires_at, consumed_at,
              consumed_by
@@ -67,7 +68,7 @@ pub struct InviteState {
     pub scopes: Vec<String>,
     pub consumed: bool,
     pub expired: bool,
-    /// The existing user whom it connects to single sign-on.
+    /// For a connect link, the existing user whom it connects to single sign-on.
     pub connects_user: Option<Uuid>,
 }
 
@@ -117,9 +118,9 @@ pub struct InviteRecord<'a> {
     pub scopes: &'a [String],
     pub created_by: Option<Uuid>,
     pub lifetime_seconds: f64,
-    /// The token that creates it, if that has no owner.
+    /// The token that creates the invite, if that token has no owner.
     pub created_by_token: Option<Uuid>,
-    /// When the token that creates it expires.
+    /// The expiry of the token that creates the invite. The invite expires no later.
     pub not_after: Option<OffsetDateTime>,
     pub connects_user: Option<Uuid>,
 }

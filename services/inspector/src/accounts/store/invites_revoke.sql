@@ -1,4 +1,4 @@
--- Ends the invite with this id or this code, unless it was used. Returns whether it was.
+-- Ends the invite with this id or this code, unless it was used. Returns whether it was used.
 with locked_invite as (
     select id, consumed_at is not null as consumed
     from hooks_relay.invites

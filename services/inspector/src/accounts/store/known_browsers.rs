@@ -18,7 +18,7 @@ hooks_core::statements! {
          values ($user_id, $secret_hash)
          on conflict (user_id, secret_hash) do update set signed_in_at = now()";
 
-    /// Forgets the browsers of a user, except those that signed in last.
+    /// Forgets the browsers of a user, except the `$limit` that signed in most recently.
     KEEP_NEWEST =
         "delete from hooks_relay.known_browsers
          where user_id = $user_id and secret_hash in (

@@ -49,8 +49,8 @@ pub(crate) async fn take(
     Ok(Some(wait.unwrap_or(seconds)))
 }
 
-/// Whether the bucket has one left. Only reads, so it is safe for requests that anyone can repeat
-/// at will.
+/// Whether the bucket has an attempt left. This only reads, so it is safe for requests that anyone
+/// can repeat at will.
 pub(crate) async fn has_one(
     db: &Connection,
     key: &str,

@@ -1,4 +1,4 @@
-//! Single sign-on: open requests, the identities of users, and the policy.
+//! The SQL of single sign-on: pending sign-ins, the identities of users, and the policy.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
@@ -30,7 +30,7 @@ hooks_core::statements! {
         "select id from hooks_relay.users
          where oidc_issuer = $issuer and oidc_subject = $subject for no key update";
 
-    /// Records that a user has signed in at the provider, and for how long that counts.
+    /// Records that a user has signed in at the provider, and when they must do so again.
     VERIFY =
         "update hooks_relay.users
          set oidc_issuer = $issuer, oidc_subject = $subject, verified_at = now(),
@@ -52,11 +52,12 @@ hooks_core::statements! {
                  select from hooks_relay.users
                  where verified_until > verified_at + make_interval(secs => $recheck_seconds))";
 
-    /// Sets the required issuer, and shortens past sign-ins unless `$recheck_seconds` is null.
+    /// Sets the required issuer. Unless `$recheck_seconds` is null, also limits how long past
+    /// sign-ins stay valid to that time.
     ///
     /// Dropping the requirement would revive the sessions and invites of users whose access had
-    /// lapsed, so it ends them. Within this statement, `unverified_users` still follows the old
-    /// policy.
+    /// lapsed, so the statement ends those sessions and invites. Within this statement,
+    /// `unverified_users` still follows the old policy.
     SET_POLICY =
         "with new_policy as (
              update hooks_relay.oidc_policy set required_issuer = $required_issuer::text
@@ -73,14 +74,15 @@ hooks_core::statements! {
          set verified_until = verified_at + make_interval(secs => $recheck_seconds)
          where verified_until > verified_at + make_interval(secs => $recheck_seconds)";
 
-    /// The active users who are not connected to the issuer `$issuer`. If that is null, those who
-    /// are connected to any.
+    /// The active users who are not connected to the issuer `$issuer`. If `$issuer` is null, the
+    /// active users who are still connected to some issuer.
     UNCONNECTED =
         "select email from hooks_relay.users
          where oidc_issuer is distinct from $issuer and deactivated_at is null
          order by lower(email) limit 500";
 
-    /// Personal tokens that were used in the last day, and stop within two.
+    /// Personal tokens that were used in the last day, and that stop working within two days unless
+    /// their owner signs in at the provider.
     STOPPING =
         "select tokens.name, users.email as owner, users.verified_until as stops_at
          from hooks_relay.users join hooks_relay.tokens on tokens.owner_id = users.id

@@ -1,4 +1,4 @@
-//! Pairings of command lines with accounts.
+//! Device pairings, by which `hooksctl login` gets a token for a user's account.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;

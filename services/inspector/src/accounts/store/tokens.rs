@@ -79,7 +79,7 @@ pub struct TokenRecord<'a> {
     /// None if it lasts until it is revoked.
     pub lifetime_seconds: Option<f64>,
     pub created_by: Option<Uuid>,
-    /// When the token that creates this one expires.
+    /// The expiry of the token that creates this token. The new token expires no later.
     pub not_after: Option<OffsetDateTime>,
 }
 
@@ -91,11 +91,12 @@ pub struct Rights {
     pub is_operator: bool,
     /// The sources that it may read. None means all.
     pub reads: Option<Vec<String>>,
-    /// Whose quotas it uses: its own id, or its owner's.
+    /// The id under which its requests count against quotas: its own, or its owner's.
     pub client_id: Uuid,
 }
 
-/// What a token may do now. None if it has ended, or if its owner is deactivated.
+/// What a token may do now. None if it is revoked or expired, or if its owner is deactivated or
+/// must sign in at the provider.
 pub(crate) async fn rights(db: &Connection, id: Uuid) -> Result<Option<Rights>, StoreError> {
     Ok(db.find(query!(RIGHTS { id })).await?)
 }
@@ -149,14 +150,14 @@ pub(crate) async fn create(db: &Connection, new: &TokenRecord<'_>) -> Result<Tok
     Ok(db.one(query).await?)
 }
 
-/// Selects tokens, newest first.
+/// Which tokens to list. They are listed newest first.
 #[derive(Debug)]
 pub struct TokenFilter {
     /// The owner of the tokens. None means any.
     pub owner: Option<TokenOwner>,
     pub kind: Option<TokenKind>,
     pub include_ended: bool,
-    /// Only tokens older than this one.
+    /// Only tokens that sort before this creation time and id.
     pub before: Option<(OffsetDateTime, Uuid)>,
     pub limit: i64,
 }

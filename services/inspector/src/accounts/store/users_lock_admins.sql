@@ -1,5 +1,5 @@
--- Locks the active administrators in the order of their ids. Whoever removes one counts them under
--- this lock.
+-- Locks the active administrators in the order of their ids. Code that demotes or deactivates a
+-- user counts the administrators under this lock, so that at least one remains.
 select id from hooks_relay.users
 where role = 'admin' and deactivated_at is null
 order by id

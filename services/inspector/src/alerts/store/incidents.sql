@@ -1,12 +1,13 @@
--- The incidents of these $kinds that have not ended. In case that no rule finds one, it says why and
--- when its problem has ended. Takes no locks.
+-- The incidents of these $kinds that have not ended. `reason` and `ended_at` say why and when each
+-- problem ended, and are only used if the rules no longer find that problem. A null `reason` means
+-- that the problem may still exist. Takes no locks.
 select kind, subject, subject_kind, severity, since, opened_at, absent_since, delivery_id,
     announced_at, size, grown_since, shrunk_since, cause, other_cause_since,
     coalesce(subscription.name, incident.subject) as name,
     case incident.subject_kind when 'source' then incident.subject
         else subscription.source end as source,
     case
-        -- The provider may just have given up.
+        -- No event was accepted after the rejections, so the provider may just have given up.
         when incident.kind = 'rejecting' and (
             select provider_received_at < greatest(incident.since, provider_last_at)
             from hooks_relay.provider_heads
@@ -18,7 +19,7 @@ select kind, subject, subject_kind, severity, since, opened_at, absent_since, de
             from hooks_relay.provider_heads
             where source = incident.subject) is not false
             then 'setting_changed'
-        -- A process was forgotten or dismissed, and none has taken its place.
+        -- The stopped process was forgotten or dismissed, but no other process has replaced it.
         when incident.kind = 'service_down' and not exists (
             select from hooks_relay.service_instances
             where service = incident.subject and seen_at > now() - interval '30 seconds'
@@ -28,7 +29,7 @@ select kind, subject, subject_kind, severity, since, opened_at, absent_since, de
         when subscription.is_deleted is not false then 'deleted'
         when (incident.kind, subscription.state) in (('disabled', 'paused'), ('paused', 'disabled'))
             then null
-        -- Cancelling a chat's alerts does not show that it works.
+        -- Only a delivered alert proves a repair. Cancelling the failed alerts does not.
         when incident.kind = 'alerts_undelivered' and incident.opened_at is not null then (
             select 'repaired'
             from (
@@ -51,18 +52,20 @@ select kind, subject, subject_kind, severity, since, opened_at, absent_since, de
             and delivery.state in ('pending', 'processing') then null
         when incident.kind = 'failing' and delivery.state is distinct from 'delivered'
             then 'cancelled'
-        -- These concern many deliveries, and the one that is remembered may be the only success.
+        -- These problems affect many deliveries, but the incident remembers only one, which may be
+        -- the only success. So if any delivery was cancelled meanwhile, this is no repair.
         when subscription.cancelled_at > incident.since and incident.kind in (
             'failed_deliveries', 'retrying', 'lagging', 'paused', 'backing_off')
             then 'cancelled'
         else 'repaired'
     end as reason,
     case
-        -- An ordinary failure after an outage starts the absence again, but the outage ended when
-        -- its oldest delivery did. Failures that were announced after that have prolonged it.
+        -- An outage ends when its oldest delivery completes. `absent_since` can be later, because
+        -- any ordinary failure resets it. If an alert followed that delivery, the outage went on.
         when incident.kind = 'failing' and delivery.completed_at > incident.announced_at
             then delivery.completed_at
-        -- That delivery may be a bad event from before the outage, which is still being retried.
+        -- Otherwise use the subscription's own record, because the oldest delivery may be a bad
+        -- event from before the outage, which is still being retried.
         when incident.kind = 'failing' and subscription.outage_ended_at > incident.announced_at
             then subscription.outage_ended_at
         when incident.kind = 'rejecting' then (

@@ -19,8 +19,9 @@ hooks_core::statements! {
         "select hooks_relay.is_due(next_at, '30 seconds') as is_due, evaluated_at, counts
          from hooks_relay.alert_evaluation";
 
-    /// Schedules the next evaluation, and returns a row if the caller is to run this one. A turn
-    /// that is long overdue is skipped: after an outage, the services must first report again.
+    /// Schedules the next evaluation, and returns a row if the caller is to run the one that is
+    /// due. An evaluation that is long overdue is skipped, because after an outage, the services
+    /// would look stopped until they have reported again.
     TAKE_EVALUATION =
         "with taken as (
              update hooks_relay.alert_evaluation set next_at = now() + interval '30 seconds'
@@ -35,7 +36,8 @@ hooks_core::statements! {
              as reported";
 }
 
-/// Numbers of problems by kind and severity. The keys are text, as a newer replica may know more.
+/// Numbers of problems by kind and severity. The keys are text instead of enums, because a replica
+/// with a newer version may know more kinds.
 pub type Counts = BTreeMap<String, BTreeMap<String, i64>>;
 
 #[derive(Debug, FromRow)]
@@ -52,9 +54,9 @@ pub(crate) async fn status(db: &Connection) -> Result<Status, StoreError> {
 /// The right to run one evaluation.
 #[derive(Debug, FromRow)]
 pub struct Turn {
-    /// The result is discarded if the incidents no longer have this version.
+    /// The version of the incidents. If another evaluation has changed it, this one is discarded.
     version: i64,
-    /// By the database's clock.
+    /// When the evaluation began, by the database's clock.
     pub started_at: OffsetDateTime,
     pub reminded_at: Option<OffsetDateTime>,
 }
@@ -98,7 +100,7 @@ pub struct SignsOfLife {
     /// Whether an ingest process runs that reports no problem with storing.
     pub can_store: bool,
     pub has_worker: bool,
-    /// The subscriptions to alerts.
+    /// The subscriptions to `hooks.system`, through which alerts are sent.
     pub chats: Vec<SubscriptionId>,
 }
 

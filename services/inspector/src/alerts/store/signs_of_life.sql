@@ -1,5 +1,5 @@
--- What must work besides the inspector for a heartbeat, after the evaluation that began at
--- $started_at. Takes no locks.
+-- The conditions for sending a heartbeat after the evaluation that began at $started_at: its result
+-- is stored, ingest can store events, and alerts can be delivered. Takes no locks.
 with running as (
     select service from hooks_relay.service_instances
     where seen_at > now() - interval '30 seconds' and not has_wrong_keys

@@ -18,8 +18,8 @@ use hooks_inspector_api::store::audit::{AuditEntry, record};
 use maud::{Markup, html};
 use uuid::Uuid;
 
-/// Parts of a `User-Agent` header, and the browsers that they stand for. The order matters: most
-/// browsers also name the ones they descend from.
+/// Substrings of a `User-Agent` header, and the browser that each one identifies. The first match
+/// wins, so the order matters: Edge's header also contains `Chrome/` and `Safari/`.
 const BROWSERS: &[(&str, &str)] = &[
     ("Edg/", "Edge"),
     ("OPR/", "Opera"),
@@ -49,8 +49,8 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     view(&context, None, None).await
 }
 
-/// Renders the account page. The errors are those of the forms that change the password, and that
-/// connect single sign-on.
+/// Renders the account page. `password_error` comes from the form that changes the password, and
+/// `connect_error` from the form that connects single sign-on.
 pub(super) async fn view(
     context: &RequestContext,
     password_error: Option<&Error>,

@@ -13,13 +13,14 @@ use crate::ui::wording::time_ago;
 use hooks_inspector_api::shell::quoted;
 use maud::{Markup, html};
 
-/// The page after a sign-in. Only paths of the inspector are accepted.
+/// The path to redirect to after signing in. Anything but a path within the inspector becomes `/`,
+/// so that a crafted link can't send the user to another site.
 pub(super) fn safe_next(next: Option<&str>) -> &str {
     let Some(path) = next else { return "/" };
 
     let is_local = path.starts_with('/') && !path.starts_with("//");
     let has_unsafe_character = path.contains('\\') || path.chars().any(char::is_control);
-    // `..` would leave the path of `public_url`.
+    // `..` could lead out of the path prefix in `public_url`.
     let decoded_path = path.to_ascii_lowercase().replace("%2e", ".");
     let has_parent_segment = decoded_path.split(['/', '?', '#']).any(|part| part == "..");
 
@@ -29,8 +30,8 @@ pub(super) fn safe_next(next: Option<&str>) -> &str {
     path
 }
 
-/// The button for single sign-on, if that is configured. Its cookie belongs to the host of
-/// `redirect_url`, so on other hosts the button leads to `page` there.
+/// The button for single sign-on, if that is configured. The sign-in needs a cookie on the host of
+/// `redirect_url`, so on any other host the button is a link to `page` on that host.
 fn provider_form(context: &RequestContext, page: &str, fields: Markup) -> Markup {
     let Some(oidc) = &context.state.config.inspector.oidc else {
         return html! {};
@@ -51,7 +52,8 @@ fn login_form(context: &RequestContext, next: &str, email: &str, error: Option<&
     let here = format!("/login?next={}", encode(next));
 
     html! {
-        // The error is not attached to a field, because nobody may learn which one was wrong.
+        // The error is not attached to a field, so that it doesn't reveal whether the email address
+        // or the password was wrong.
         @if let Some(error) = error { (error_note(error)) }
         (provider_form(context, &here, html! { input type="hidden" name="next" value=(next); }))
         @if !context.state.config.inspector.requires_oidc() {
@@ -79,13 +81,14 @@ fn login_form(context: &RequestContext, next: &str, email: &str, error: Option<&
     }
 }
 
+/// Shows the sign-in form, which posts to [`sign_in`].
 pub(crate) async fn login(context: RequestContext) -> Result<Response, Error> {
     let next = safe_next(context.query.get("next"));
     if context.caller.browser.is_some() {
         return Ok(Response::see_other(next));
     }
 
-    // If the database is unavailable, the form is shown, and signing in reports it.
+    // If the database is unavailable, show the form anyway. Submitting it then reports the outage.
     let has_accounts = match context.connection().await {
         Ok(db) => store::users::any(&db).await.unwrap_or(true),
         Err(_) => true,
@@ -195,9 +198,9 @@ fn link_hint(context: &RequestContext) -> Markup {
     }
 }
 
-/// Shows the button that uses a link of `hooksctl dev`.
+/// The page behind a single-use sign-in link of `hooksctl dev`. It only shows a "Sign in" button.
 ///
-/// Opening the link does not use it, because browsers and chat programs open links in advance.
+/// Opening the page doesn't use up the link, because browsers and chat programs prefetch links.
 pub(crate) async fn enter(context: RequestContext) -> Result<Response, Error> {
     let code = context.query.get("code").unwrap_or_default();
 
@@ -301,6 +304,7 @@ fn signup_form(
     errors.above(forms)
 }
 
+/// Shows the form that creates an account from an invite, which posts to [`sign_up`].
 pub(crate) async fn signup(context: RequestContext) -> Result<Response, Error> {
     let code = context.query.get("code").unwrap_or_default();
     if context.query.has("connect") {
@@ -325,8 +329,8 @@ pub(crate) async fn sign_up(context: RequestContext) -> Result<Response, Error> 
 
     match create_user(&context.state, &context.incoming, &signup).await {
         Ok(user) => {
-            // Begin the session directly. Signing in with the password could fail, because an
-            // unauthenticated client may have used up the attempts of this address.
+            // Begin the session directly. Signing in with the password could be rate limited,
+            // because somebody else may have used up the attempts for this email or IP address.
             let db = context.connection().await?;
             let signed_in =
                 session::begin(&context.state, &db, &context.incoming, None, user).await?;
@@ -352,7 +356,8 @@ pub(crate) async fn sign_up(context: RequestContext) -> Result<Response, Error> 
 
 const DEVICE_TITLE: &str = "Sign in to the command line";
 
-/// Asks for the code, then shows which computer asks for which access.
+/// The browser's side of `hooksctl login`. It asks for the code that the command has printed, and
+/// then shows the *pairing* with that code: which computer requests which access.
 pub(crate) async fn device(context: RequestContext) -> Result<Response, Error> {
     let code = device::normalize_code(context.query.get("user_code").unwrap_or_default());
 
@@ -407,7 +412,7 @@ fn code_form(code: &str, error: Option<&Error>) -> Markup {
     errors.above(form)
 }
 
-/// Whether the caller signs in through a provider, and so has no password to confirm.
+/// Whether the caller uses single sign-on, and so has no password to confirm.
 async fn uses_single_sign_on(context: &RequestContext) -> Result<bool, Error> {
     let user = context.user()?;
     let issuer = store::oidc::issuer(&*context.connection().await?, user.id).await?;
@@ -463,7 +468,7 @@ fn pairing_form(
     Ok(errors.above(form))
 }
 
-/// Approves or denies a pairing. After a mistake, shows its form again.
+/// Approves or denies a pairing. If the input is rejected, shows the form again with the error.
 pub(crate) async fn decide_device(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let code = device::normalize_code(form.get("user_code").unwrap_or_default());

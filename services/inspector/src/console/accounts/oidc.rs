@@ -1,4 +1,5 @@
-//! The way to the sign-in provider and back.
+//! Single sign-on with OpenID Connect: sends the browser to the identity provider, and handles its
+//! return. In this file, "provider" means the identity provider.
 
 use super::account;
 use super::login::{continue_to, safe_next, without_referrer};
@@ -35,7 +36,7 @@ pub(crate) async fn start(context: RequestContext) -> Result<Response, Error> {
 
 /// Starts to connect the caller's account to the provider.
 ///
-/// This is a route of its own, because public routes do not check the session's CSRF token.
+/// This can't be part of [`start`], whose route is public and so doesn't check the CSRF token.
 pub(crate) async fn connect(context: RequestContext) -> Result<Response, Error> {
     flow::settings(&context)?;
     let session_id = context.caller.session_id().ok_or(Error::Unauthorized)?;
@@ -54,7 +55,8 @@ pub(crate) async fn connect(context: RequestContext) -> Result<Response, Error> 
 
 /// Responds with a page that forwards the browser to the provider.
 ///
-/// It is no HTTP redirect, because Chromium applies `form-action 'self'` to redirects after a form.
+/// An HTTP redirect wouldn't work, because Chromium applies our content security policy
+/// (`form-action 'self'`) to redirects that follow a form submission.
 async fn to_provider(context: &RequestContext, purpose: Purpose<'_>) -> Result<Response, Error> {
     let ProviderRedirect { url, cookie } = flow::start(context, purpose).await?;
     let name = flow::settings(context)?.provider_name();

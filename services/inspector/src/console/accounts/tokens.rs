@@ -1,4 +1,4 @@
-//! Tokens of everybody, for administrators. The account page uses the same table and form.
+//! The administrators' list of all tokens. The account page reuses its table and form.
 
 use crate::accounts::api::tokens::page as read_page;
 use crate::accounts::store::ANY_OWNER;
@@ -20,7 +20,8 @@ use maud::{Markup, html};
 use std::collections::HashMap;
 use uuid::Uuid;
 
-/// The list shows the addresses of this many owners, and the ids of the others.
+/// How many users are read to show the email addresses of token owners. Any further owners appear
+/// by their id.
 const MAX_USERS: i64 = 500;
 const SECONDS_PER_DAY: i64 = 86_400;
 /// The lifetimes that the form offers, in days, with their labels.
@@ -64,7 +65,7 @@ impl TokenList {
     }
 }
 
-/// The email addresses of owners.
+/// The email addresses of token owners, by user id.
 pub type Owners = HashMap<Uuid, String>;
 
 pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
@@ -101,8 +102,8 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     ))
 }
 
-/// A table with a button to revoke each token under `path`. `owners` is missing on the account
-/// page.
+/// A table of tokens, whose "Revoke" buttons lead to `{path}/{id}/revoke`. `owners` is None on the
+/// account page, which has no owner column.
 pub fn table(tokens: &[Token], owners: Option<&Owners>, path: &str) -> Markup {
     let new_token_path = if owners.is_some() {
         "/tokens?new"
@@ -189,7 +190,7 @@ fn owner(token: &Token, owners: &Owners) -> Markup {
     } }
 }
 
-/// The form for a new token. On the account page it offers only what its owner may see.
+/// The form for a new token. It offers only the sources that the caller may see.
 pub fn form_page(
     context: &RequestContext,
     list: TokenList,
@@ -305,7 +306,6 @@ pub fn source_boxes(names: &[String], selection: &[&str]) -> Markup {
     } } }
 }
 
-/// Reads the form.
 fn parse_form(form: &Pairs) -> Result<NewToken, Error> {
     Ok(NewToken {
         name: form.get("name").unwrap_or_default().to_owned(),
@@ -338,7 +338,7 @@ pub(crate) async fn create_in(
     }
 }
 
-/// Shows a new token. This works only once, because only a hash is stored.
+/// Shows a new token. It can't be shown again later, because only its hash is stored.
 fn new_token_page(context: &RequestContext, list: TokenList, result: &CreatedToken) -> Response {
     let content = html! {
         (unknown_sources_note(context, &result.token.scopes))
@@ -370,7 +370,8 @@ pub fn unknown_sources_note(context: &RequestContext, scopes: &[String]) -> Mark
     }
 }
 
-/// Warns that readers of these sources get their credentials.
+/// Warns that these sources have a credential in the body of their events, which anybody who reads
+/// the events can see.
 pub fn credential_in_body(sources: &[String]) -> Markup {
     html! {
         @if let Some(warning) = credential_in_body_warning(sources) { p.note.wait { (warning) } }

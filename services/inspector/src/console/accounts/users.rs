@@ -92,7 +92,7 @@ fn sources_label(role: Role, scopes: &[String]) -> String {
     }
 }
 
-/// The fields that a user and an invite have in common.
+/// The fields for the role and the sources, which the forms for users and invites share.
 fn access_fields(
     context: &RequestContext,
     role: Role,
@@ -134,8 +134,8 @@ fn access_fields(
     }
 }
 
-/// The forms that edit one user. If one of them was rejected, it shows the values in
-/// `rejected_form` again.
+/// The forms that edit one user. After a failed submission, the fields show the values in
+/// `rejected_form` instead of the stored ones.
 fn card(
     context: &RequestContext,
     user: &User,
@@ -246,7 +246,7 @@ fn no_access_note(invite: &CreatedInvite) -> Markup {
     } }
 }
 
-/// Shows the link of a new invite. This works only once, because only a hash is stored.
+/// Shows the link of a new invite. It can't be shown again later, because only a hash is stored.
 fn link_page(
     context: &RequestContext,
     title: &str,
@@ -386,7 +386,8 @@ async fn card_with_error(
     Ok(detail(context, LIST, &user.name, content).with_status(error.status()))
 }
 
-/// Returns to the list, which then shows the tokens that the user has left behind.
+/// Redirects to the list of users. If this user has created tokens without an owner, the list shows
+/// them, because such tokens keep their rights when the user's rights change.
 fn after_change(done: &str, user: uuid::Uuid, unowned: &[Token]) -> Response {
     let tokens = if unowned.is_empty() {
         String::new()
@@ -396,7 +397,7 @@ fn after_change(done: &str, user: uuid::Uuid, unowned: &[Token]) -> Response {
     Response::see_other(format!("/users?done={done}{tokens}"))
 }
 
-/// The tokens without an owner that the user in `tokens_of` created.
+/// Lists the tokens without an owner that were created by the user in the parameter `tokens_of`.
 fn unowned_tokens(tokens: &[Token]) -> Markup {
     html! { @if !tokens.is_empty() {
         h2 { "Tokens that this user created" }

@@ -50,11 +50,13 @@ fn selected_ids(form: &Pairs) -> Result<Vec<DeliveryId>, Error> {
     Ok(ids)
 }
 
-/// Reads which deliveries an action is for. A tab of the list selects exactly its deliveries.
+/// Parses which deliveries an action is for. The parameters are those of the list, so that the
+/// action affects the deliveries that the tab lists.
 fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
     let address = ListAddress::of(query);
 
-    // Ignoring them would affect more deliveries than the list has shown.
+    // Bulk actions can't apply these filters, and ignoring them would affect more deliveries than
+    // the list has shown.
     let unsupported = [Param::Search, Param::Type];
     if let Some(param) = unsupported.into_iter().find(|param| address.has(*param)) {
         let name = param.name();
@@ -68,7 +70,7 @@ fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
     let has_keys = cause
         .as_ref()
         .is_some_and(|group| group.keys != ErrorKeys::All);
-    // The preview could not say which error is meant.
+    // Without a subscription, the preview has no example with which to describe the error.
     if has_keys && subscription.is_none() {
         return Err(Error::invalid(
             "cause: a group of errors requires a subscription",
@@ -113,8 +115,8 @@ fn list_address(query: &Pairs) -> ListAddress {
     address.with_optional(Param::Tab, tab.value())
 }
 
-/// Leads back to where the action began: to the list, whose filters are in the address of the form,
-/// or to the subscription.
+/// The page on which the action began: the list, whose filters are in the form's URL, or the
+/// subscription. `word` and `total` make up the notice, such as `done=cancelled&n=5`.
 fn path_back(context: &RequestContext, form: &Pairs, word: &str, total: i64) -> String {
     let notice = format!("done={word}&n={total}");
     let began_in_list = ListAddress::of(&context.query).has(Param::Tab);
@@ -161,8 +163,8 @@ pub(crate) async fn plan_retry(context: RequestContext) -> Result<Response, Erro
     Ok(preview.page(&context, &filter, name))
 }
 
-/// Asks again for the last response that was entered. With GET, the form would put its CSRF token
-/// into the address.
+/// Redirects to the retry's confirmation page, narrowed to the HTTP status that the user entered.
+/// The form uses POST, because GET would put its CSRF token into the URL.
 pub(crate) async fn preview_retry(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     Ok(Response::see_other(path_with_status(
@@ -171,7 +173,8 @@ pub(crate) async fn preview_retry(context: RequestContext) -> Result<Response, E
     )))
 }
 
-/// The address of this retry's confirmation for another last response, or for any.
+/// The address of this retry's confirmation page, limited to deliveries whose last response had
+/// `status`, or without that limit.
 fn path_with_status(context: &RequestContext, status: Option<&str>) -> String {
     with_query(
         BulkAction::Retry.path(),
@@ -202,7 +205,8 @@ async fn named_cause(
         return Ok(None);
     };
 
-    // Only a subscription that the caller may see has a name.
+    // `subscription_name` also checks access, because it only finds subscriptions that the caller
+    // may see.
     let shows_examples =
         group.keys != ErrorKeys::All && subscription_name(context, filter).await?.is_some();
 
@@ -214,7 +218,7 @@ async fn named_cause(
     Ok(Some(NamedGroup::read(context, &db, group, &rows).await?))
 }
 
-/// The names of the chosen subscriptions that have deliveries, but send nothing now.
+/// The names of the affected subscriptions that have undelivered events, but are not active.
 async fn inactive_subscriptions(
     context: &RequestContext,
     filter: &BulkFilter,
@@ -233,7 +237,7 @@ async fn inactive_subscriptions(
     Ok(all.into_iter().map(|one| one.settings.name).collect())
 }
 
-/// Retries the deliveries that the confirmation has counted, and leads to the outcome.
+/// Retries the confirmed deliveries, and redirects to the list that shows the outcome.
 pub(crate) async fn retry(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     if !form.flag("all") && !form.has("id") {
@@ -241,7 +245,8 @@ pub(crate) async fn retry(context: RequestContext) -> Result<Response, Error> {
     }
     let summary = retry_matching(&context, &parse_retry(&form)?, BulkMode::Apply).await?;
 
-    // A delivery can fail again for another cause, which the list must not hide.
+    // Drop the cause from the list's filters, or it would hide a delivery that fails again for
+    // another cause.
     let mut list = ListAddress::filters_of(&context.query).without(&[Param::Cause]);
     if let Some(id) = form.get(Param::Subscription.name()) {
         list = list.with(Param::Subscription, id);
@@ -267,7 +272,8 @@ async fn affected_subscriptions(
         ));
     }
 
-    // A replay can go to a subscription of another source, so the statements compare the source.
+    // Start with the subscriptions of all sources, because an event can be replayed to a
+    // subscription of another source. The SQL statements filter by the event's source.
     let mut all = visible(context, None).await?;
     if let Some(id) = &filter.subscription {
         all.retain(|subscription| subscription.id == *id);
@@ -387,7 +393,7 @@ pub(crate) async fn cancel(context: RequestContext) -> Result<Response, Error> {
     report_cancelled(&context, &form, cancelled)
 }
 
-/// Leads back with the number of cancelled deliveries. It is an error if there were none.
+/// Redirects back with the number of cancelled deliveries. Fails if none were cancelled.
 fn report_cancelled(
     context: &RequestContext,
     form: &Pairs,
@@ -406,10 +412,10 @@ fn report_cancelled(
     )))
 }
 
-/// Cancels all that the subscriptions of a source have not delivered, or only counts it.
+/// Cancels everything that a source's subscriptions have not delivered, or only counts it.
 ///
-/// After a leak of the secret, failed deliveries may be forged too, and so may events that have no
-/// delivery yet.
+/// This is for use after the source's secret has leaked. Any event may then be forged, so it also
+/// covers failed deliveries, and events that have no delivery yet.
 async fn cancel_undelivered(
     context: &RequestContext,
     filter: &BulkFilter,
@@ -446,12 +452,12 @@ async fn cancel_selected(db: &Connection, actor: &Actor, ids: &[DeliveryId]) -> 
     let mut selected = store::deliveries::by_ids(db, ids).await?;
     selected.sort_by_key(|delivery| delivery.sequence);
 
-    // Newest first, because cancelling the head of a queue lets the next delivery be sent.
+    // Newest first, because cancelling the head of a key lets the next delivery be sent.
     let mut cancelled = 0;
     for delivery in selected.iter().rev() {
         match deliveries::cancel(db, actor, &delivery.id).await {
             Ok(()) => cancelled += 1,
-            // It changed after the page was loaded, or the caller may not see it.
+            // The delivery changed after the page was loaded, or the caller may not see it.
             Err(
                 OperatorError::NotCancellable { .. }
                 | OperatorError::NoDelivery(_)
@@ -506,17 +512,17 @@ impl BulkAction {
 /// What a bulk action would do.
 struct BulkPreview {
     action: BulkAction,
-    /// Rows that only this action has.
+    /// Extra rows for the confirmation's list of facts.
     facts: Vec<(&'static str, Markup)>,
     count: i64,
-    /// How many of them are given up, if that was counted.
+    /// How many of the deliveries are given up, if that was counted.
     given_up: Option<i64>,
     oldest: Option<OffsetDateTime>,
     newest: Option<OffsetDateTime>,
 }
 
 impl BulkPreview {
-    /// `name` is that of the chosen subscription.
+    /// Renders the confirmation page. `name` is the name of the chosen subscription.
     fn page(
         &self,
         context: &RequestContext,
@@ -647,8 +653,8 @@ impl BulkPreview {
     }
 }
 
-/// Renders the filter as hidden inputs. A period before now becomes a fixed time, so that the
-/// action affects what was shown.
+/// Renders the filter as hidden inputs. A relative period such as "last hour" becomes a fixed time,
+/// so that the action affects the period that was previewed.
 fn hidden_fields(filter: &BulkFilter) -> Markup {
     let text = |at: Option<OffsetDateTime>| at.map(|at| Timestamp(at).to_string());
     let all = [
@@ -675,7 +681,8 @@ fn hidden_fields(filter: &BulkFilter) -> Markup {
     } }
 }
 
-/// Narrows a retry. Its button is the form's first, so Enter in the field only previews.
+/// A folded field that limits a retry to one HTTP status. Its button is the first in the form, so
+/// pressing Enter in the field shows a preview instead of retrying.
 fn status_fold(context: &RequestContext) -> Markup {
     html! { details.more {
         summary { "Only with this last response" }

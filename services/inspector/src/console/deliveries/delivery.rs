@@ -28,7 +28,7 @@ pub(crate) async fn titles(
     Titles::read(db, &context.state.schemes, &events).await
 }
 
-/// Whether the page of its event shows a delivery. It does not if the event is gone, or if it was
+/// Whether a delivery appears on the page of its event. It doesn't if the event is gone, or was
 /// replayed to a subscription of another source.
 pub fn is_shown_by_event(delivery: &Delivery, titles: &Titles) -> bool {
     !delivery.from_other_source && titles.get(&delivery.source, delivery.sequence).is_some()
@@ -74,7 +74,8 @@ pub fn test_delivery_path(subscription: &SubscriptionId, delivery: &DeliveryId) 
     )
 }
 
-/// Where an action leads: to the event or the test if it was started there, else to the delivery.
+/// The page to return to after an action. That is the event or the test delivery if the action was
+/// started there, and otherwise the delivery. `done` names the notice to show.
 fn path_back(context: &RequestContext, delivery: &Delivery, done: Option<&str>) -> String {
     let list = ListAddress::of(&context.query);
     let query = list.query().with("done", done);

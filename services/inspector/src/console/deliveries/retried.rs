@@ -1,4 +1,5 @@
-//! The outcome of a retry. The address of the list names the deliveries, so nothing is stored.
+//! Shows the outcome of a retry above the list. The retried deliveries are encoded in the list's
+//! URL, so the server stores nothing.
 
 use crate::console::parts::results::{OutcomeCard, QueuedEvents, Results, Tally};
 use crate::http::error::Error;
@@ -14,19 +15,19 @@ use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The parameter of the list that describes a retry.
+/// The list's query parameter that describes a retry.
 pub const RETRIED: &str = "retried";
 /// By default, nginx refuses a redirect whose headers don't fit into 4 KiB.
 const MAX_ADDRESS_BYTES: usize = 2_000;
 
-/// A retry, as the address holds it.
+/// The content of the parameter [`RETRIED`].
 #[derive(Serialize, Deserialize)]
 struct Retried {
-    /// How many deliveries it has queued.
+    /// How many deliveries the retry has queued.
     count: i64,
-    /// How many it has not queued, because newer events have replaced them.
+    /// How many deliveries were not queued, because newer events have replaced them.
     replaced: i64,
-    /// The first of the queued ones, with their source.
+    /// As many of the queued events as fit into the URL, with their source.
     first: Vec<(String, QueuedEvents)>,
 }
 
@@ -90,8 +91,8 @@ pub struct RetryOutcome {
 }
 
 impl RetryOutcome {
-    /// Returns none unless the address names a retry that the caller may see. Takes its own
-    /// connection.
+    /// Reads the results on a database connection of its own. Returns None unless the URL describes
+    /// a retry that the caller may see.
     pub async fn read(context: &RequestContext) -> Result<Option<Self>, Error> {
         let Some(text) = context.query.get(RETRIED) else {
             return Ok(None);
@@ -111,7 +112,7 @@ impl RetryOutcome {
         Ok(Some(Self { retried, results }))
     }
 
-    /// The numbers of the deliveries that the address names.
+    /// Counts the deliveries in the URL by their result.
     pub fn tally(&self) -> Tally {
         self.results.tally(ResultCounts::default())
     }
@@ -170,7 +171,7 @@ impl RetryOutcome {
     }
 }
 
-/// The link with which a browser without scripts gets newer results.
+/// A "Refresh" link for browsers without JavaScript, which don't get new results by themselves.
 pub fn refresh_link(context: &RequestContext, list: &ListAddress) -> Markup {
     let path = path_with_outcome(list, context.query.get(RETRIED));
     html! { noscript { " " a.link href=(path) { "Refresh" } } }

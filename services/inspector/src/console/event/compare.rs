@@ -52,7 +52,7 @@ struct Comparison {
 #[derive(Default)]
 struct Payload {
     fields: Vec<NamedValue>,
-    /// Whether some were left out, because of their number or the length of their path.
+    /// Whether fields were left out, because there were too many or their path was too long.
     is_partial: bool,
 }
 
@@ -82,8 +82,8 @@ fn compare(old: Vec<NamedValue>, new: Vec<NamedValue>) -> Comparison {
     comparison
 }
 
-/// Compares two bodies. A field that a partial one seems to lack may only have been left out, so it
-/// counts as neither added nor removed.
+/// Compares two bodies. If a body was only partly read, a field that it seems to lack may just have
+/// been left out, so that field counts as neither added nor removed.
 fn compare_payloads(old: Payload, new: Payload) -> Comparison {
     let mut comparison = compare(
         number_repeated_names(old.fields.into_iter()),
@@ -121,7 +121,7 @@ fn flatten(path: &str, value: Node<'_>, out: &mut Payload) {
     }
 }
 
-/// The fields of a JSON body or a form. Of any other body, its size and its hash.
+/// The fields of a JSON body or a form. Any other body is represented by its size and its hash.
 async fn payload(
     context: &RequestContext,
     event: &Event,
@@ -341,7 +341,7 @@ fn table(comparison: &Comparison) -> Markup {
 /// Redirects from two events that were selected in the list to their comparison.
 pub(crate) async fn pick(context: RequestContext) -> Result<Response, Error> {
     let mut ids = chosen_events(&context.query)?;
-    // Of one source, the older event comes first.
+    // If both events have the same source, this puts the older one first.
     ids.sort();
     let [(old_source, old), (source, sequence)] = ids.as_slice() else {
         return Err(Error::invalid("select two events to compare"));

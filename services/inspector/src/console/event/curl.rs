@@ -1,4 +1,4 @@
-//! A stored request as a command for a shell.
+//! Shows an event's original request as a `curl` command.
 
 use super::detail_data::EventData;
 use crate::http::RequestContext;
@@ -8,7 +8,7 @@ use hooks_inspector_api::shell::{can_quote, quoted, quoted_last};
 use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 
-/// A longer body goes into the command as a file.
+/// A body of this size or more is not put into the command, which reads it from a file instead.
 const MAX_INLINE_BODY_BYTES: usize = 100_000;
 /// Headers that curl sets itself.
 const AUTOMATIC_HEADERS: [&str; 5] = [
@@ -19,7 +19,7 @@ const AUTOMATIC_HEADERS: [&str; 5] = [
     "accept-encoding",
 ];
 
-/// Shows the command. A body that cannot be part of it has to be downloaded.
+/// Renders the command. If the body can't be part of it, asks the user to download the body.
 pub fn show(context: &RequestContext, data: &EventData, is_masked: bool) -> Markup {
     let body = inline_body(data, is_masked);
     let (headers, omitted_headers): (Vec<_>, Vec<_>) = header_lines(context, &data.event)
@@ -41,8 +41,8 @@ pub fn show(context: &RequestContext, data: &EventData, is_masked: bool) -> Mark
     }
 }
 
-/// The option with the body, if that is short and plain enough to be part of the command. Empty for
-/// an empty body.
+/// The `--data-raw` option with the body, or an empty string if the body is empty. None if the body
+/// is too long, is masked, or can't be quoted safely.
 fn inline_body(data: &EventData, is_masked: bool) -> Option<String> {
     // Large bodies were not loaded, and a masked one is not what was received.
     if data.event.body.len() as i64 != data.body_bytes || is_masked {

@@ -5,7 +5,8 @@ use crate::event_log::encoded::{decode_base64, decode_claims};
 use crate::ui::body::{MAX_JSON_DEPTH, quoted, read_json};
 use hooks_filter::{Json, Node};
 
-/// How many encodings may lie within each other. Apple has two, and a queue on the way adds one.
+/// How many nested encodings are decoded. Apple's notifications have two, and a message queue in
+/// between adds a third.
 ///
 /// Decoding shortens a value, so each layer costs at most one more pass over the body.
 pub const MAX_LAYERS: usize = 3;
@@ -28,7 +29,7 @@ struct Decoder {
 }
 
 impl Decoder {
-    /// Writes a value that lies within `depth` lists or objects, and within `layers` encodings.
+    /// Writes a value that is nested in `depth` lists or objects, and in `layers` encodings.
     fn write(&mut self, value: Node<'_>, depth: usize, layers: usize) {
         if layers < MAX_LAYERS
             && let Some(inner) = json_inside(value)
@@ -61,7 +62,7 @@ impl Decoder {
     }
 }
 
-/// The list or object that a string holds.
+/// The list or object that a string contains as plain JSON, as a signed token or as Base64.
 fn json_inside(value: Node<'_>) -> Option<Json> {
     if !value.is_string() {
         return None;
@@ -71,7 +72,7 @@ fn json_inside(value: Node<'_>) -> Option<Json> {
     let json = if text.trim_start().starts_with(['{', '[']) {
         read_json(text.as_bytes())?
     } else if text.contains(' ') {
-        // A sentence may include a token, and its other words must not disappear.
+        // A sentence may contain a token, but decoding it would drop the other words.
         return None;
     } else {
         let unpadded = text.trim_end().trim_end_matches('=');
@@ -79,7 +80,7 @@ fn json_inside(value: Node<'_>) -> Option<Json> {
         read_json(&bytes)?
     };
 
-    // Short words decode by chance, such as `MQ` to the number 1.
+    // Short words can be valid Base64 by chance: `MQ` decodes to the number 1.
     if json.root().is_leaf() {
         return None;
     }

@@ -39,7 +39,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let here = event_path(&event.source, event.sequence, "");
     let tab = Tab::chosen(&context);
 
-    // The payload never changes, so a refresh leaves it out.
+    // The payload never changes, so a background refresh doesn't read it again.
     let mut payload = None;
     if tab == Tab::Payload && !context.incoming.is_background() {
         payload = Some(Payload::read(&context, &data).await?);

@@ -25,11 +25,11 @@ use time::{Duration, OffsetDateTime};
 pub const MAX_BODY_BYTES: i64 = 1 << 20;
 /// Within this time, a forwarder has usually made all its attempts for a new event.
 const FORWARD_TIME: Duration = Duration::seconds(15);
-/// How often the page refreshes the event's status while the user waits for their laptop.
+/// How often the page refreshes the event's status while the user waits for a forward result.
 const WAITING_REFRESH_SECONDS: i32 = 1;
-/// How often it does so while a delivery is unfinished.
+/// How often the page refreshes the status while a delivery is unfinished.
 const BUSY_REFRESH_SECONDS: i32 = 2;
-/// How often it does so afterwards.
+/// How often the page refreshes the status otherwise.
 const IDLE_REFRESH_SECONDS: i32 = 15;
 
 /// An event and everything that happened to it.
@@ -37,15 +37,15 @@ const IDLE_REFRESH_SECONDS: i32 = 15;
 pub struct EventData {
     pub event: Event,
     pub body_bytes: i64,
-    /// Whether the body of `event` has the mask in place of a credential.
+    /// Whether a credential in the body of `event` has been masked.
     pub is_body_masked: bool,
     pub deliveries: Vec<DeliveryDetail>,
     /// Subscriptions that have not reached the event yet, each with its status.
     pub pending_subscriptions: Vec<(Subscription, Status)>,
-    /// Subscriptions without a delivery that had the event in a cancelled backlog.
+    /// Subscriptions that skipped the event, because it was in a backlog that was cancelled.
     pub skipping_subscriptions: Vec<Subscription>,
-    /// Subscriptions without a delivery whose filter excludes the event now, each with the
-    /// condition that does.
+    /// Subscriptions that have no delivery and whose current filter excludes the event, each with
+    /// the condition that excludes it.
     pub exclusions: Vec<(Subscription, Exclusion)>,
     pub subscriptions: Vec<Subscription>,
     /// All subscriptions whose filter excludes the event now, with or without a delivery.
@@ -55,7 +55,7 @@ pub struct EventData {
     pub had_listener: bool,
     pub forward_results: ForwardResults,
     pub duplicates: Duplicates,
-    /// What operators did with it. Only for administrators.
+    /// The audit log's entries about the event. Empty unless the caller is an administrator.
     pub actions: Vec<AuditRow>,
 }
 
@@ -133,8 +133,8 @@ impl EventData {
         })
     }
 
-    /// The listeners of which only their position says whether they got the event. A forwarder
-    /// reports that itself once it has reached the event.
+    /// The listeners for which only the cursor shows whether they got the event. This leaves out
+    /// forwarders that have reached the event, because they report their own results.
     pub fn silent_listeners(&self) -> impl Iterator<Item = &Listener> {
         self.listeners.iter().filter(|listener| {
             let is_behind = listener.cursor < self.event.sequence
@@ -151,7 +151,8 @@ impl EventData {
             .iter()
             .any(|listener| listener.forward_target.is_some());
         let is_new = OffsetDateTime::now_utc() - self.event.received_at < FORWARD_TIME;
-        // The caller can send the event again from the terminal at any time.
+        // A forward result can also arrive for an old event, because the caller can send it again
+        // from the terminal at any time.
         let may_get_result = has_forward && (is_new || self.forward_results.has_own());
 
         if self.forward_results.is_awaited() {
@@ -181,7 +182,7 @@ async fn operator_actions(
     Ok(audit::store::entries::by_subjects(db, &subjects).await?)
 }
 
-/// Adds their statuses to subscriptions of one source.
+/// Pairs each subscription with its status. All subscriptions must belong to the same source.
 async fn with_statuses(
     context: &RequestContext,
     subscriptions: Vec<Subscription>,

@@ -5,7 +5,7 @@ use crate::http::RequestContext;
 use crate::ui::links::event_path;
 use crate::ui::list_address::ListAddress;
 
-/// The parts of an event. The parameter `tab` chooses one.
+/// A tab of the event's page. The query parameter `tab` chooses it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tab {
     Payload,
@@ -22,7 +22,7 @@ impl Tab {
         }
     }
 
-    /// The address of this tab of an event, with the list that is beside it now.
+    /// The URL of this tab. It keeps the parameters of the list beside the event.
     pub fn path(self, context: &RequestContext, data: &EventData) -> String {
         let name = match self {
             Self::Payload => None,

@@ -8,10 +8,12 @@ use hooks_core::db::Connection;
 use hooks_core::event::Event;
 use hooks_inspector_api::sources::Listener;
 
-/// For how many seconds a result is awaited. `forward` waits 30 for a response.
+/// How long after a replay the page keeps polling quickly for its result. The forwarder itself
+/// waits 30 seconds for the handler's response.
 const WATCH_SECONDS: f64 = 60.0;
 
-/// A result, as far as the caller may see it.
+/// A forward result as the caller may see it. Only its owner and administrators get the text of the
+/// response.
 #[derive(Debug)]
 pub struct VisibleResult {
     pub reported: ReportedResult,
@@ -25,7 +27,7 @@ pub struct VisibleResult {
 pub struct ForwardResults {
     /// Oldest first.
     pub results: Vec<VisibleResult>,
-    /// The caller's last request, if it has no result.
+    /// The caller's last "Replay to my laptop", if no result has been reported for it.
     pub unanswered: Option<ForwardRequest>,
 }
 
@@ -85,7 +87,7 @@ impl ForwardResults {
         self.unanswered.is_some() || self.results.iter().any(|result| result.is_own)
     }
 
-    /// Whether the listener has said what became of the event.
+    /// Whether this listener has reported a result for the event.
     pub fn has_result_of(&self, listener: &Listener) -> bool {
         self.results.iter().any(|VisibleResult { reported, .. }| {
             reported.token_id == listener.token_id

@@ -1,6 +1,7 @@
 //! "Replay to my laptop", and what `hooksctl forward` has reported for an event.
 //!
-//! A report is a claim of a client. It is shown with its sender, and changes nothing else.
+//! The relay can't verify what a forwarder reports, so a result is shown together with its sender,
+//! and affects no delivery or alert.
 
 use super::detail_data::EventData;
 use super::event_tab::Tab;
@@ -27,14 +28,15 @@ use uuid::Uuid;
 /// After this many seconds without a result, the page says why there may be none.
 const PATIENCE_SECONDS: f64 = 5.0;
 
-/// Finds the `forward` of the caller that the form of [`button`] names.
+/// Finds the caller's forwarder that was chosen in the form of [`button`].
 pub(super) async fn chosen(context: &RequestContext, form: &Pairs) -> Result<Listener, Error> {
     let source = context.param("source");
     if !context.caller.visible_sources().covers(source) {
         return Err(Error::NotFound("event"));
     }
 
-    // A forwarder that has reconnected is another listener, so the form also names its target.
+    // A forwarder gets a new listener id when it reconnects, so the form also names its target URL
+    // as a fallback.
     let listeners = visible_listeners(context, Some(source)).await?;
     let mut own = listeners
         .iter()
@@ -49,7 +51,8 @@ pub(super) async fn chosen(context: &RequestContext, form: &Pairs) -> Result<Lis
     ))
 }
 
-/// The button, while a forwarder of the caller is connected. With several, it opens a menu.
+/// Renders "Replay to my laptop" if one of the caller's forwarders is connected. If several are,
+/// the button opens a menu of them. `here` is the path of the event's page.
 pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Markup {
     let own: Vec<&Listener> = data
         .listeners
@@ -74,7 +77,7 @@ pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Markup 
     };
     let target = |listener: &Listener| listener.forward_target.clone().unwrap_or_default();
     let label = html! { (icon("laptop")) span.laptop-label { "Replay to my laptop" } };
-    // Otherwise, the main button is that of a retry.
+    // If the event has subscriptions or deliveries, "Retry now" is the main button instead.
     let is_main = data.subscriptions.is_empty() && data.deliveries.is_empty();
 
     html! { @match own[..] {
@@ -108,7 +111,7 @@ pub fn results(context: &RequestContext, data: &EventData) -> Markup {
     }
 }
 
-/// A chip for each handler of the caller that has accepted the event.
+/// A chip (a small label) for each of the caller's handlers that accepted the event.
 fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
     let has_several = data.forward_results.newest_own().len() > 1;
     let chip = |result: &ReportedResult| {
@@ -133,7 +136,7 @@ fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
         .collect()
 }
 
-/// A card for each result of the caller that is a failure or is missing.
+/// A card for each failure on the caller's laptop, and for a replay that has no result yet.
 fn cards(context: &RequestContext, data: &EventData) -> Vec<Card> {
     let mut cards = Vec::new();
     if let Some(request) = &data.forward_results.unanswered {
@@ -148,7 +151,8 @@ fn cards(context: &RequestContext, data: &EventData) -> Vec<Card> {
     cards
 }
 
-/// The newest result of each forwarder of the caller, except of the one that is asked again.
+/// The newest result of each of the caller's forwarders. If a replay is still unanswered, that
+/// forwarder's previous result is left out, because it would look like the answer.
 fn current_results(data: &EventData) -> Vec<&ReportedResult> {
     let mut results = data.forward_results.newest_own();
     if let Some(request) = &data.forward_results.unanswered {
@@ -172,12 +176,12 @@ fn failure_card(context: &RequestContext, event: &Event, result: &ReportedResult
 }
 
 fn unanswered_card(data: &EventData, request: &ForwardRequest) -> Card {
-    let place = without_scheme(&request.target);
+    let target = without_scheme(&request.target);
     if request.age_seconds < PATIENCE_SECONDS {
         return Card::new(
             Tone::Busy,
             html! { "Sending to your laptop…" },
-            html! { "Waiting for " (place) "." },
+            html! { "Waiting for " (target) "." },
         );
     }
 
@@ -187,20 +191,20 @@ fn unanswered_card(data: &EventData, request: &ForwardRequest) -> Card {
     });
     if is_receiver_down {
         let text = html! {
-            "Nothing was listening on " (place) ". Start your receiver, and " code { "forward" }
+            "Nothing was listening on " (target) ". Start your receiver, and " code { "forward" }
             " sends the event."
         };
         return Card::new(Tone::Warning, html! { "Waiting for your receiver" }, text);
     }
 
     let text = html! {
-        code { "forward" } " hasn’t reported a response of " (place) ". It may still be waiting for "
+        code { "forward" } " hasn’t reported a response of " (target) ". It may still be waiting for "
         "your receiver, or its " code { "--where" } " may exclude this event. Look at its terminal."
     };
     Card::new(Tone::Warning, html! { "No result from your laptop" }, text)
 }
 
-/// What to call a listener: a forwarder by its target, and another by its token.
+/// A listener's display name: the target URL of a forwarder, or else the name of its token.
 pub fn listener_name(listener: &Listener) -> Option<&str> {
     let target = listener.forward_target.as_deref().map(without_scheme);
     target.or(listener.token_name.as_deref())
@@ -210,20 +214,20 @@ fn error_of(result: &ReportedResult) -> Option<ForwardError> {
     result.error.as_ref()?.parse().ok()
 }
 
-/// What has happened, as a sentence.
+/// Describes a forward result in one sentence.
 pub fn outcome(result: &ReportedResult) -> String {
-    let place = without_scheme(&result.target);
+    let target = without_scheme(&result.target);
     if let Some(status) = result.status {
-        return format!("{place} responded with {}.", status_text(status));
+        return format!("{target} responded with {}.", status_text(status));
     }
 
     match error_of(result) {
-        Some(ForwardError::NotListening) => format!("Nothing is listening on {place}."),
-        Some(ForwardError::Unreachable) => format!("{place} can’t be reached."),
-        Some(ForwardError::Tls) => format!("The TLS connection to {place} failed."),
-        Some(ForwardError::Closed) => format!("{place} closed the connection without a response."),
-        Some(ForwardError::Timeout) => format!("{place} didn’t respond in time."),
-        Some(ForwardError::NotHttp) => format!("{place} didn’t respond with HTTP/1.1."),
+        Some(ForwardError::NotListening) => format!("Nothing is listening on {target}."),
+        Some(ForwardError::Unreachable) => format!("{target} can’t be reached."),
+        Some(ForwardError::Tls) => format!("The TLS connection to {target} failed."),
+        Some(ForwardError::Closed) => format!("{target} closed the connection without a response."),
+        Some(ForwardError::Timeout) => format!("{target} didn’t respond in time."),
+        Some(ForwardError::NotHttp) => format!("{target} didn’t respond with HTTP/1.1."),
         Some(ForwardError::Cancelled) => "The script of forward cancelled it.".to_owned(),
         Some(ForwardError::NotSent) | None => {
             "It wasn’t sent. The terminal of forward says why.".to_owned()
@@ -231,7 +235,7 @@ pub fn outcome(result: &ReportedResult) -> String {
     }
 }
 
-/// Says how to get a fresh signature, if the handler has rejected an event whose own was too old.
+/// Says how to get a fresh signature, if the handler rejected an event with a stale signature.
 fn old_signature_advice(
     context: &RequestContext,
     event: &Event,

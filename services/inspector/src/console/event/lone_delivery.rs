@@ -1,4 +1,5 @@
-//! The page of a delivery that its event cannot show. Other deliveries lead to their event.
+//! The page of a delivery whose event is no longer stored, or was replayed to a subscription of
+//! another source. Any other delivery redirects to the page of its event.
 
 use super::pane::{Pane, Surroundings};
 use super::timeline::Timeline;

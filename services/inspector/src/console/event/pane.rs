@@ -1,5 +1,5 @@
-//! The frame of whatever is open beside the list. `workspace.js` replaces it without loading the
-//! page again.
+//! The *pane*, which shows an event or a delivery beside the list. `workspace.js` replaces the pane
+//! without reloading the page.
 
 use crate::console::list::filter::parse_filter;
 use crate::console::list::workspace::{OpenEvent, Workspace};
@@ -14,7 +14,7 @@ use crate::ui::links::event_path;
 use crate::ui::list_address::{ListAddress, Param};
 use maud::{Markup, html};
 
-/// What a page shows around an event: the list, and the way to its neighbours there.
+/// The list beside an open event, and the event's neighbours in that list.
 pub struct Surroundings<'a> {
     event: ListPosition,
     neighbours: Neighbours,
@@ -22,7 +22,7 @@ pub struct Surroundings<'a> {
 }
 
 impl<'a> Surroundings<'a> {
-    /// Takes its own connections.
+    /// Reads the list and the neighbours, on database connections of its own.
     pub async fn read(context: &'a RequestContext, event: ListPosition) -> Result<Self, Error> {
         Ok(Self {
             neighbours: Neighbours::read(context, &event).await?,
@@ -32,13 +32,13 @@ impl<'a> Surroundings<'a> {
     }
 }
 
-/// An event, what remains of one, or a delivery without its event.
+/// The contents of the pane: an event, an erased event, or a delivery without its event.
 #[derive(Debug)]
 pub struct Pane {
     pub title: String,
     /// The buttons beside the title.
     pub buttons: Markup,
-    /// The links in the menu beside them.
+    /// The links in the "More actions" menu.
     pub menu: Markup,
     /// The items of the list below the title.
     pub facts: Markup,
@@ -89,7 +89,8 @@ impl Pane {
     }
 }
 
-/// The events before and after one in the list that led to it, if its rows are events.
+/// The events above and below the open event in the list. Both are None if the list shows
+/// deliveries.
 #[derive(Default)]
 struct Neighbours {
     newer: Option<EventRow>,

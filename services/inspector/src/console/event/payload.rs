@@ -1,4 +1,4 @@
-//! The payload of an event in several views, its headers, and the request as a command.
+//! Renders an event's payload (as JSON, text, hex, a `curl` command and so on) and its headers.
 
 use super::detail_data::{EventData, MAX_BODY_BYTES};
 use super::{curl, decoded};
@@ -18,14 +18,14 @@ use hooks_filter::BodyFormat;
 use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 
-/// The body of an event in the view that the address asks for.
+/// The body of an event, in the view that the query parameter `view` asks for.
 pub struct Payload<'a> {
     context: &'a RequestContext,
     data: &'a EventData,
     body: Body,
-    /// The views that suit the body, the best first. An empty or a large body has none.
+    /// The views that suit the body, best first. Empty if the body is empty or too large to show.
     views: Vec<View>,
-    /// The view that the address names, or else the best one.
+    /// The requested view, or else the best one.
     view: Option<View>,
     shows_curl: bool,
 }
@@ -64,7 +64,7 @@ impl<'a> Payload<'a> {
         event_path(&self.data.event.source, self.data.event.sequence, "")
     }
 
-    /// The address of a view, with the list that is beside the event now.
+    /// The URL of a view. It keeps the parameters of the list beside the event.
     fn view_path(&self, view: View) -> String {
         let list = ListAddress::of(&self.context.query);
         with_query(&self.path(), list.query().with("view", Some(view.name())))
@@ -88,14 +88,14 @@ impl<'a> Payload<'a> {
         }
     }
 
-    /// Whether the clipboard gets the stored bytes. It can hold only text, and must not get a
-    /// credential that the page masks.
+    /// Whether the copy button copies the exact stored bytes instead of the text on the page. The
+    /// clipboard can only hold text, and must not get a credential that the page masks.
     fn can_copy_bytes(&self) -> bool {
         let is_readable = matches!(self.view, Some(View::Json | View::Form | View::Text));
         is_readable && self.body.is_stored_as_text() && !self.is_masked()
     }
 
-    /// The controls beside the tabs. They all need scripts.
+    /// The controls beside the tabs, which all need JavaScript.
     pub fn controls(&self) -> Markup {
         let has_text = self.view.is_some_and(|view| view != View::Image);
 
@@ -247,7 +247,7 @@ fn title(view: View) -> &'static str {
     }
 }
 
-/// Renders the headers. Their text content is what the request had, so that it can be copied.
+/// Renders the headers. Hidden separators make them copy as lines of `Name: value`.
 pub fn headers(context: &RequestContext, event: &Event) -> Markup {
     let headers = context
         .state

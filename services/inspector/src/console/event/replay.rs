@@ -1,4 +1,4 @@
-//! Replays the event of a page: to subscriptions, to all listeners, or to the caller's laptop.
+//! Replays the open event to subscriptions, to all listeners, or to the caller's forwarder.
 
 use super::detail_data::EventData;
 use super::forwarder;
@@ -15,7 +15,7 @@ use hooks_inspector_api::bulk_replay::{BulkReplay, SubscriptionBatch};
 use hooks_inspector_api::push::Subscription;
 use maud::{Markup, html};
 
-/// The link from the event's page, whose path is `here`. `keys.js` finds it by its id.
+/// The "Replay…" link of the event's page at the path `here`. `keys.js` finds the link by its id.
 pub(super) fn link(context: &RequestContext, here: &str) -> Markup {
     let path = ListAddress::of(&context.query).at(&format!("{here}/replay"));
 
@@ -44,7 +44,7 @@ pub(crate) async fn confirm(context: RequestContext) -> Result<Response, Error> 
 pub(crate) async fn replay(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let done = match form.get("to") {
-        // The page shows the laptop's result, which needs no notice.
+        // No notice is needed, because the page shows the forwarder's result.
         Some("laptop") => {
             let listener = forwarder::chosen(&context, &form).await?;
             listeners::replay(&context, Some(&listener)).await?;
@@ -64,7 +64,7 @@ pub(crate) async fn replay(context: RequestContext) -> Result<Response, Error> {
     Ok(Response::see_other(path))
 }
 
-/// Returns the name of the notice that the event's page then shows.
+/// Replays the event to the form's subscriptions. Returns the name of the notice to show next.
 async fn replay_to_subscriptions(
     context: &RequestContext,
     form: &Pairs,

@@ -30,9 +30,11 @@ const MAX_CHIPS: usize = 5;
 /// How many subscriptions whose filter excludes the event are named. The others are counted.
 const MAX_FILTERED: usize = 20;
 
-/// Renders a card for everything that needs words, and a chip for each success.
+/// Renders a card for each result that needs an explanation, and a chip (a small label) for each
+/// plain success.
 pub fn show(context: &RequestContext, data: &EventData) -> Markup {
-    // A handler may have dropped an event whose signature had expired, so that needs words too.
+    // A success with an expired signature gets a card too, because the handler may have dropped the
+    // event.
     let (delivered, undelivered): (Vec<_>, Vec<_>) = data.deliveries.iter().partition(|detail| {
         detail.delivery.is_delivered() && detail.stale_signature_seconds.is_none()
     });
@@ -63,7 +65,7 @@ fn chips(
 ) -> Markup {
     let path = Tab::Deliveries.path(context, data);
     let (named, others) = delivered.split_at(delivered.len().min(MAX_CHIPS));
-    // Without recipients, each exclusion has a card.
+    // Without recipients, each exclusion gets its own card, so no chip has to count them.
     let excluded = if has_recipients {
         data.exclusions.len()
     } else {
@@ -89,7 +91,8 @@ fn chips(
     } } }
 }
 
-/// What it took to deliver an event: the time of the request, or the attempts if it took several.
+/// The note in a success's chip: the request's duration, or the number of attempts if there were
+/// several.
 fn effort(detail: &DeliveryDetail) -> String {
     let delivery = &detail.delivery;
     if delivery.delivered_before_cancel {
@@ -103,8 +106,8 @@ fn effort(detail: &DeliveryDetail) -> String {
         .unwrap_or_default()
 }
 
-/// One card for each subscription that lacks the event. That of the open row comes first, and then
-/// the most urgent.
+/// One card for each subscription that lacks the event. The subscription that is chosen in the list
+/// comes first, and the others follow by urgency.
 fn subscription_cards(
     context: &RequestContext,
     data: &EventData,
@@ -191,7 +194,8 @@ fn subscription_link(subscription: &Subscription) -> Markup {
 
 /// The cards of an event that no subscription gets: its listeners, and why nothing is pushed.
 fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<Card> {
-    // Other listeners would bury the caller's own result, and the timeline has them too.
+    // If the caller has a forward result, cards for other listeners would only distract from it.
+    // The timeline still shows those listeners.
     let mut cards = Vec::new();
     if !data.forward_results.has_own() {
         let listeners = data.silent_listeners();
@@ -205,7 +209,7 @@ fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<C
         cards.push(Card::new(Tone::Idle, title, text));
     }
 
-    // A developer needs no subscription.
+    // Don't suggest a subscription to a developer who only forwards events to their laptop.
     let is_only_forwarded = data.subscriptions.is_empty() && data.forward_results.has_own();
     if data.exclusions.is_empty() && !is_only_forwarded {
         cards.push(no_receivers(context, data));
@@ -233,7 +237,8 @@ fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId)
         return html! {};
     }
 
-    // The plan warns that this can send older state last.
+    // With `debounce`, a replay can deliver older state after newer state, so the button leads to
+    // the confirmation page, which warns about that.
     if subscription.settings.debounce.is_some() {
         let event = format!("{}/{}", encode(&data.event.source), data.event.sequence);
         let plan = format!("/events/replay?id={event}&{}={id}", Param::Recipient.name());
@@ -250,8 +255,8 @@ fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId)
     } }
 }
 
-/// Whether a connected listener has received the event. Whether its application accepted the event
-/// is not known.
+/// Says whether a connected listener has received the event. The relay doesn't know whether the
+/// listener's application accepted it.
 fn listener_card(listener: &Listener, event: &Event) -> Card {
     let name = forwarder::listener_name(listener).unwrap_or("A listener");
 
@@ -274,7 +279,8 @@ fn listener_card(listener: &Listener, event: &Event) -> Card {
     }
 }
 
-/// Renders the subscriptions whose filter excludes the event, unless the result shows them.
+/// Renders the subscriptions whose filter excludes the event, for the tab Deliveries. Empty if the
+/// event has no recipients, because [`show`] then renders these cards itself.
 pub fn exclusions(data: &EventData) -> Markup {
     let has_recipients = !data.deliveries.is_empty()
         || !data.pending_subscriptions.is_empty()

@@ -1,7 +1,7 @@
 //! The timeline on an event's page: its arrival, its attempts and replays, and what is planned.
 //!
-//! Most items come from the *history* of a delivery, whose entries are attempts and unsent failures.
-//! Successive entries with the same result are grouped into one item.
+//! Most items come from the *history* of a delivery, whose entries are attempts and unsent
+//! failures. Successive entries with the same result are grouped into one item.
 
 use super::detail_data::EventData;
 use super::forward_results::VisibleResult;
@@ -95,7 +95,7 @@ pub struct Timeline {
     arrival: TimelineItem,
     /// Oldest first.
     past: Vec<TimelineItem>,
-    /// Planned attempts, and where the listeners are.
+    /// Planned attempts, and how far each listener has got.
     upcoming: Vec<TimelineItem>,
 }
 
@@ -203,7 +203,7 @@ fn listener_item(listener: &Listener, sequence: i64) -> TimelineItem {
     TimelineItem::new(None, "clock", name.unwrap_or("A listener"), note)
 }
 
-/// What a forwarder says about one of its requests.
+/// The item for a result that a forwarder has reported.
 fn forward_result_item(result: &VisibleResult) -> TimelineItem {
     let reported = &result.reported;
     let is_success = reported.is_success();
@@ -309,7 +309,7 @@ fn delivery_items(detail: &DeliveryDetail, actions: &[AuditRow]) -> Vec<Timeline
 #[derive(PartialEq)]
 enum ResendReason {
     Replay,
-    /// If earlier attempts had failed, the stored data can't tell a replay from an operator's retry.
+    /// If earlier attempts had failed, the stored data can't tell a replay from a manual retry.
     ReplayOrRetry,
 }
 

@@ -8,7 +8,7 @@ use url::Url;
 const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/documents.rs"));
 /// The path of the first page of the documentation.
 pub const INDEX: &str = "/help";
-/// A longer document fills about ten screens, so its sections are folded.
+/// A document with more lines than this (about ten screens) has its sections collapsed.
 const MAX_UNFOLDED_LINES: usize = 400;
 
 /// All Markdown documents, parsed on first use.
@@ -25,7 +25,7 @@ pub struct Document {
     pub title: String,
     /// The sections in order. The first one is the introduction below the title.
     pub sections: Vec<Section>,
-    /// The level of the sections that are closed at first.
+    /// The heading level whose sections start collapsed. None for a short document.
     pub folded_level: Option<HeadingLevel>,
 }
 
@@ -63,7 +63,7 @@ impl Document {
             .unwrap_or_default();
 
         let folded_level = if markdown.lines().count() > MAX_UNFOLDED_LINES {
-            // Fold the deepest level, down to the third.
+            // Collapse the deepest heading level in the document, but no level deeper than H3.
             sections
                 .iter()
                 .map(|section| section.level.min(HeadingLevel::H3))
@@ -172,7 +172,8 @@ fn anchor(heading: &str) -> String {
         .replace(|c: char| !c.is_alphanumeric() && c != '-' && c != '_', "")
 }
 
-/// Where a link in the document `from` leads. None for files of the repository that are not served.
+/// Converts a link in the document `from` into a path of the inspector. External links stay as they
+/// are. None if the link points to a file of the repository that is not served.
 fn address(from: &str, link: &str) -> Option<String> {
     let base = Url::parse(&format!("file:///shared/docs/{from}")).ok()?;
     let target = base.join(link).ok()?;

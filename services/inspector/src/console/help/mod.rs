@@ -14,8 +14,8 @@ use maud::{Markup, PreEscaped, html};
 use pulldown_cmark::HeadingLevel;
 
 const BACK: (&str, &str) = ("Documentation", INDEX);
-/// The content security policy of a diagram, which has its colours for both themes in a `style`
-/// element.
+/// The content security policy for SVG diagrams. It allows inline styles, because a diagram defines
+/// its light and dark colours in a `style` element.
 const DIAGRAM_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
 
@@ -80,8 +80,8 @@ fn content(document: &Document) -> Markup {
         article.document {
             @for (first, nested) in parts.filter_map(<[Section]>::split_first) {
                 @if document.folded_level == Some(first.level) {
-                    // Browsers open a fold for a link to its content, but not for a link to its
-                    // summary.
+                    // The id is on the content, because browsers expand `details` for a link to its
+                    // content, but not for a link to its summary.
                     details {
                         summary { (heading(first, None)) }
                         div id=(first.id) {
@@ -126,8 +126,8 @@ fn table_of_contents(document: &Document) -> Markup {
     } }
 }
 
-/// The documents, grouped and ordered as in the index. A folder's README stands for the other pages
-/// in that folder.
+/// Links to the documents, grouped and ordered as on the index page. For a page that the sidebar
+/// doesn't list, the README of its folder is highlighted instead.
 fn sidebar(here: &str) -> Markup {
     let current = |path: &str| aria_current(path, here);
     let groups = Document::at(INDEX)

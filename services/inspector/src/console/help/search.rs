@@ -6,16 +6,16 @@ use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
-/// The most words in a query. Each costs one pass over all documents.
+/// The most words that a query may have, because each word costs a pass over all documents.
 const MAX_WORDS: usize = 12;
 /// The most results that are shown: about three screens.
 const MAX_RESULTS: usize = 25;
 /// The length of an excerpt: about two lines.
 const EXCERPT_WORDS: usize = 30;
-/// A word keeps its ending if less than this would remain.
+/// [`stem`] removes an ending only if at least this many bytes remain.
 const MIN_STEM_BYTES: usize = 4;
 
-/// The points for a word in a section's heading: more than any repetition in its text.
+/// The points for a word in a section's heading. They outweigh any number of matches in its text.
 const HEADING_POINTS: usize = 6;
 /// The points for a word in the document's title.
 const TITLE_POINTS: usize = 3;

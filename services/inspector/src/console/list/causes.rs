@@ -1,4 +1,4 @@
-//! Why the deliveries of the chosen subscription fail.
+//! Groups the chosen subscription's failures by their *cause*, such as `500` or `timeout`.
 
 use super::count::{Count, Undelivered};
 use super::filter::chosen_cause;
@@ -20,7 +20,7 @@ use std::collections::HashMap;
 /// How many subscriptions get a link to their causes. The menu of subscriptions has the others.
 const MAX_SUBSCRIPTIONS: usize = 3;
 
-/// The causes of the newest failures. Only the tab Failures of one subscription has any.
+/// The causes of the newest failures. Empty except in the tab Failures with a subscription chosen.
 #[derive(Debug, Default)]
 pub(super) struct Causes {
     by_delivery: HashMap<DeliveryId, FailureRow>,
@@ -81,8 +81,8 @@ impl Causes {
         entries
     }
 
-    /// Renders one line for each group, the most frequent first. A search has no lines, because it
-    /// reads only as many events as its page needs.
+    /// Renders one line for each group, the most frequent first. A search gets no such lines,
+    /// because it reads only enough events for one page, and so can't count the groups.
     pub fn card(&self, view: &View<'_>, undelivered: &Undelivered) -> Markup {
         if view.tab == Tab::Failed && view.chosen.is_none() && !view.has_search() {
             return failing_subscriptions(view, undelivered);
@@ -93,7 +93,7 @@ impl Causes {
         };
 
         if view.has_search() {
-            // The link of a finding leads here.
+            // A finding links to a search, so leave a slot in which `findings.js` can show it.
             return html! {
                 @if let Some(chosen) = &self.chosen {
                     div.why.card data-finding-of=(chosen.group.to_string()) {}
@@ -114,8 +114,8 @@ impl Causes {
     }
 }
 
-/// Leads to the causes of the subscriptions with the most failures, because only the list of one
-/// subscription has causes and findings.
+/// Links to the subscriptions with the most failures, because causes and findings are only shown
+/// once a subscription is chosen.
 fn failing_subscriptions(view: &View<'_>, undelivered: &Undelivered) -> Markup {
     let mut counts = HashMap::new();
     for entry in &undelivered.failed.items {

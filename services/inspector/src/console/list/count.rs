@@ -1,4 +1,4 @@
-//! Bounded counts, and the deliveries from which those of Failures and Waiting are made.
+//! Counts that may be inexact, and the deliveries that the tabs Failures and Waiting count.
 
 use super::view::View;
 use crate::events::undelivered::{Entries, Part};
@@ -7,13 +7,13 @@ use crate::ui::wording::grouped;
 use hooks_core::db::Connection;
 use maud::{Markup, Render, html};
 
-/// A number that says when it is not exact.
+/// A count that knows whether it is exact, or only a lower or an upper bound.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Count {
     pub number: i64,
-    /// The counting has stopped at a limit.
+    /// Whether counting stopped at a limit.
     pub may_be_more: bool,
-    /// It includes events that a subscription's filter has yet to see.
+    /// Whether the count includes events that a subscription's filter may still exclude.
     pub may_be_fewer: bool,
 }
 
@@ -63,11 +63,12 @@ impl Render for Count {
     }
 }
 
-/// The newest deliveries of both tabs, before any search. All tabs need them for their counts.
+/// The newest deliveries of the tabs Failures and Waiting, before any search is applied. They are
+/// read for every tab, because the counts of those two tabs are always shown.
 #[derive(Debug)]
 pub(super) struct Undelivered {
     pub failed: Entries,
-    /// The part of the failures that follows `failed`.
+    /// Where to continue reading if there are more failures than those in `failed`.
     pub next_part: Option<Part>,
     pub untried: Entries,
 }
@@ -75,7 +76,8 @@ pub(super) struct Undelivered {
 impl Undelivered {
     pub async fn read(view: &View<'_>, db: &Connection) -> Result<Self, Error> {
         let scope = view.scope(&view.filter);
-        // In this order, a delivery that fails meanwhile is in both tabs instead of in neither.
+        // Read the untried deliveries first, so that a delivery that fails between the two reads
+        // appears in both tabs instead of in neither.
         let untried = scope.untried(db).await?;
         let (failed, next_part) = scope.failed(db, &Part::default()).await?;
         Ok(Self {
@@ -85,7 +87,7 @@ impl Undelivered {
         })
     }
 
-    /// Counts some of its failed entries.
+    /// Counts `entries`, a subset of `failed`. The count is a lower bound if more failures exist.
     pub fn count_failed(&self, entries: &Entries) -> Count {
         Count::of(entries).or_more_if(self.next_part.is_some())
     }

@@ -57,8 +57,8 @@ pub(super) fn message(view: &View<'_>, next: Option<&str>) -> Markup {
     } }
 }
 
-/// The same for the tab Failures, which is also empty while retried deliveries are on their way.
-/// That must not look like a success.
+/// Like [`message`], for the tab Failures. That tab is also empty while retried deliveries are
+/// still being sent, which must not look as if they had succeeded.
 pub(super) fn failures_message(view: &View<'_>, summary: &Summary, next: Option<&str>) -> Markup {
     let count = summary.without_result();
     if count.is_zero() || next.is_some() {
@@ -118,7 +118,8 @@ fn empty_tab(view: &View<'_>) -> Markup {
     } }
 }
 
-/// The tab Failures lists deliveries, and `forward` creates none.
+/// Says where to find failed forward results. They aren't deliveries, so the tab Failures doesn't
+/// list them.
 fn forwarder_note(view: &View<'_>) -> Markup {
     html! { p {
         "Failures on your laptop aren’t listed here. To see one, open its event in "
@@ -126,12 +127,12 @@ fn forwarder_note(view: &View<'_>) -> Markup {
     } }
 }
 
-/// Says how far a search went that stopped before the page was full.
+/// Says how far back a search got, if it stopped before the page was full.
 pub(super) fn searched_back_to(end: Option<&ListPosition>) -> Markup {
     html! { @if let Some(end) = end { p.hint.advice { "Searched back to " (time_ago(end.at)) "." } } }
 }
 
-/// Reads why a search has found nothing, if its page `is_empty`.
+/// Reads hints on why a search found nothing. There are none unless the page `is_empty`.
 pub(super) async fn hints(
     view: &View<'_>,
     db: &Connection,
@@ -143,7 +144,7 @@ pub(super) async fn hints(
     }
 
     let mut hints = view.filter.hints(db, &view.visible).await?;
-    // The workspace has tried the phrase already.
+    // Don't suggest the words as a phrase, because `phrase.rs` has already tried that search.
     hints.retain(|hint| hint.search.is_none() || hint.search != search.as_phrase());
     Ok(hints)
 }
@@ -181,7 +182,7 @@ fn general_advice(view: &View<'_>) -> Markup {
     let encoded = heads
         .iter()
         .find_map(|head| encoding_advice(schemes, &head.source));
-    // The hints of a single source include this advice.
+    // With a single source, the search hints already include the advice about encoded values.
     let has_several_sources = view.chosen.is_none() && heads.len() > 1;
 
     html! { p.hint.advice {

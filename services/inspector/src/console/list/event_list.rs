@@ -28,8 +28,8 @@ pub(super) struct EventList {
     events: EventPage,
 }
 
-/// Reads the requested page. Beside an event that is older than the newest page, that is the page
-/// which begins with the event.
+/// Reads the requested page. If the `open` event is older than all rows of that page, reads the
+/// page that begins with the open event instead, so that its row is visible.
 pub(super) async fn read(
     view: &View<'_>,
     db: &Connection,
@@ -94,7 +94,8 @@ pub(super) fn render(view: &View<'_>, list: &EventList, open: Option<&ListPositi
         open,
     };
 
-    // With `autocomplete`, Back would restore the ticks by position, although the rows have moved.
+    // `autocomplete` is off, because after Back a browser would restore the ticks by their
+    // position, although the rows may have moved.
     html! { form.listing autocomplete="off" method="get" action="/events/replay" {
         @if let Some(chosen) = &view.chosen {
             input type="hidden" name=(Param::Recipient.name()) value=(chosen.id);
@@ -123,12 +124,12 @@ async fn read_below(
     events::list(db, &view.visible, &filter).await
 }
 
-/// The line above the rows: the day of the first one, or the buttons for those that are ticked.
+/// The line above the rows. It shows the first row's day, or buttons while any rows are ticked.
 fn head(view: &View<'_>, first_at: Option<OffsetDateTime>) -> Markup {
     let now = OffsetDateTime::now_utc();
     let at = first_at.unwrap_or(now);
     let date = at.format(format_description!("[day padding:none] [month repr:long]"));
-    // Members replay only to listeners, which get single events.
+    // Members can only replay to listeners, and such a replay takes one event at a time.
     let replay_limit = (!view.context.caller.is_operator()).then_some(1);
 
     html! { div.rows-head {
@@ -154,7 +155,8 @@ pub(super) fn select_all(class: &str) -> Markup {
     }
 }
 
-/// The row of the open event, without its title.
+/// The row of the event that is open beside the list. It has no title, because the browser only
+/// uses it to update the result in a list that it already shows.
 pub(super) struct OwnRow {
     event: EventRow,
     deliveries: DeliverySummary,
@@ -162,7 +164,7 @@ pub(super) struct OwnRow {
 }
 
 impl OwnRow {
-    /// Takes its own connection.
+    /// Reads the row on a database connection of its own.
     pub async fn read(
         context: &RequestContext,
         filter: &EventFilter,

@@ -33,7 +33,8 @@ type ResponsePart = Box<dyn Iterator<Item = Bytes> + Send>;
 pub(crate) async fn download(context: RequestContext) -> Result<Response, Error> {
     let address = ListAddress::of(&context.query);
     let filter = parse_filter(&context, &address, PAGE_EVENTS)?;
-    // Once the download has begun, an unknown subscription could only break it off.
+    // Check now that the subscription exists. Once the download has begun, an error can only abort
+    // it.
     let visible = context.caller.visible_sources();
     filter
         .find_subscription(&*context.reader().await?, &visible)
@@ -72,13 +73,14 @@ pub(crate) async fn download(context: RequestContext) -> Result<Response, Error>
         .with_header("X-Accel-Buffering", "no"))
 }
 
-/// Writes the audit row. It comes before the first byte, so that an interrupted download has one
-/// too.
+/// Writes the audit row. This happens before the first byte is sent, so that an interrupted
+/// download is audited too.
 async fn record(context: &RequestContext, filter: &EventFilter) -> Result<(), Error> {
-    // The name comes from the URL, and need not exist.
+    // Truncate the name, because it comes from the URL and need not be that of a real source.
     let source = filter.source.as_ref().map(|name| format!("{name:.100}"));
 
-    // The text of a search may be personal data, which no erasure would remove from the audit log.
+    // The text of a search is left out. It may be personal data, and an erasure doesn't remove
+    // anything from the audit log.
     let details = json!({
         "source": source,
         "from": filter.from.map(Timestamp),
@@ -104,7 +106,8 @@ struct Export {
 }
 
 impl Export {
-    /// Reads the next part, which can be empty. Also returns the export, unless it is complete.
+    /// Reads the next part of the response, which can be empty. Returns `self` too, unless the
+    /// download is complete.
     async fn step(mut self) -> Result<(ResponsePart, Option<Self>), Error> {
         if self.page_rest.is_empty() && !self.has_more {
             let ending = Bytes::from(self.endings.finish());
@@ -119,7 +122,8 @@ impl Export {
         Ok((Box::new(lines.into_iter().flatten()), Some(self)))
     }
 
-    /// Fails if the caller's permissions have changed. A download can take hours.
+    /// Fails if the caller's permissions have changed. This is checked for every part, because a
+    /// download can take hours.
     async fn check_access(&self) -> Result<(), Error> {
         if !accounts::has_same_read_access(&self.context.state, &self.context.caller).await? {
             return Err(Error::Unauthorized);
@@ -147,7 +151,8 @@ impl Export {
         }
         let rows: Vec<EventRow> = self.page_rest.drain(..count).collect();
 
-        // Each wait for memory times out. Queueing again lets smaller downloads pass.
+        // `reserve` times out if other downloads hold the memory. We then join the back of the
+        // queue, which lets smaller downloads go first.
         let client = self.context.caller.client_id();
         let memory = loop {
             let budget = &self.context.state.download_memory;

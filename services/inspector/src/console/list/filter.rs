@@ -27,7 +27,7 @@ pub fn parse_filter(
     })
 }
 
-/// The cause that the list is limited to.
+/// The cause of failure that the list is limited to, if any.
 pub(super) fn chosen_cause(address: &ListAddress) -> Result<Option<FailureGroup>, Error> {
     let cause = address.value(Param::Cause)?;
     let is_possible = address.has(Param::Subscription) && address.tab() == Some(Tab::Failed);

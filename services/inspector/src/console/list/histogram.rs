@@ -1,4 +1,4 @@
-//! The bars above the list. A click on one chooses its period.
+//! The histogram above the list. Clicking a bar limits the list to that bar's period.
 
 use super::page::ListPage;
 use super::view::View;
@@ -34,8 +34,8 @@ pub(super) struct Histogram {
 }
 
 impl Histogram {
-    /// Empty bars for the shortest of an hour, a day and a week that holds the chosen period, or
-    /// else the time `oldest`.
+    /// Creates empty bars for the last hour, day or week. It picks the shortest span that reaches
+    /// back to the start of the chosen period, or to `oldest` if no start is chosen.
     fn new(view: &View<'_>, counted: Counted, oldest: Option<OffsetDateTime>) -> Self {
         let now = OffsetDateTime::now_utc();
         let start = view
@@ -57,7 +57,8 @@ impl Histogram {
         }
     }
 
-    /// Reads the received events for the tab All. Other tabs and a subscription show attempts.
+    /// Reads the bars. They count received events in the tab All, and attempts in the other tabs or
+    /// when a subscription is chosen.
     pub async fn read(view: &View<'_>, db: &Connection, page: &ListPage) -> Result<Self, Error> {
         let oldest_shown = page.times.last().copied();
         if view.tab != Tab::All || view.chosen.is_some() {
@@ -77,7 +78,8 @@ impl Histogram {
             return Ok(histogram);
         }
 
-        // The samples can miss the first events of a new source, which a short list makes obvious.
+        // The whole list fits on this page, so count its rows. The sampled counters can miss the
+        // first events of a new source, and beside a short list the difference would be obvious.
         for at in &page.times {
             histogram.bars.add(*at, 1);
         }
@@ -140,7 +142,7 @@ impl Histogram {
             .filter(|bar| bar.is_in_period(&view.filter))
     }
 
-    /// Holds the room for the bars of a search until they are loaded.
+    /// Reserves the space for a search's histogram until it is loaded.
     pub fn placeholder(counts_path: &str) -> Markup {
         html! { div.histogram.deferred { a.link href=(counts_path) { "Count the matches" } } }
     }
@@ -164,7 +166,8 @@ impl Histogram {
         let failed = self.chosen_bars(view).map(|bar| bar.failed).sum();
         let span = self.bars.span_name();
 
-        // A list can reach further back than the bars, whose count must not pass for that of the list.
+        // The chosen period can begin before the bars do. The legend must then say so, or the bars'
+        // count would be mistaken for the list's.
         let is_partial = view.has_period() && !self.covers_period(view);
         let has_end = view.filter.until.is_some();
 

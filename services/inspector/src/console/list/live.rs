@@ -1,4 +1,5 @@
-//! Keeps an open list current: the stream of new rows for `live.js`, and the results for `forward-results.js`.
+//! Keeps an open list current. `live.js` gets new rows from a stream, and `forward-results.js` asks
+//! for forward results.
 
 use super::filter::parse_filter;
 use super::view::View;
@@ -16,16 +17,16 @@ use crate::ui::list_address::{ListAddress, Param};
 use hooks_inspector_api::events::DeliverySummary;
 use maud::html;
 
-/// For how many events a page may ask for the laptop's results. That fills a tall screen, and with
-/// the longest names of sources, the address still passes a proxy.
+/// For how many events a page may request forward results at once. This many rows fill a tall
+/// screen, and even with the longest source names, the URL stays short enough for a proxy.
 const MAX_RESULT_EVENTS: usize = 64;
 
-/// Where a page finds its new events. The stream has the same filter, except for the state of their
-/// deliveries, which new events do not have yet.
+/// The stream from which a page gets new events. It has the list's filters except for the tab,
+/// because a new event's deliveries have no state yet.
 #[derive(Debug)]
 pub(super) struct Stream {
     pub path: String,
-    /// The end of the log when the page was made.
+    /// The end of the event log when the page was rendered.
     pub after: Position,
     /// Whether new events belong on this page. Otherwise, they are only counted.
     pub inserts: bool,
@@ -46,7 +47,8 @@ impl Stream {
     }
 }
 
-/// Streams new rows, or with `count`, empty messages. Those need no look at the event's body.
+/// Streams a row for each new event. With the parameter `count`, the messages are empty, so the
+/// events' bodies don't have to be read.
 pub(crate) async fn stream(context: RequestContext) -> Result<Response, Error> {
     let address = ListAddress::of(&context.query);
     let mut filter = parse_filter(&context, &address, 0)?;
@@ -87,7 +89,7 @@ fn message(
     serde_json::json!({"row": prefixed_row}).to_string()
 }
 
-/// The results of the caller's own `forward` for the events that the parameters `id` name.
+/// Serves the caller's own forward results for the events that the `id` parameters name.
 pub(crate) async fn forward_results(context: RequestContext) -> Result<Response, Error> {
     let mut events = Vec::new();
     for id in context.query.all("id") {

@@ -1,6 +1,7 @@
-//! The workspace: the only list of events, with room for one event beside it.
+//! The *workspace*: the console's list of events, with room for one open event beside it.
 //!
-//! Failures and Waiting list one row for each event and subscription, and the other tabs list events.
+//! The tabs Failures and Waiting have one row for each event and subscription. The other tabs have
+//! one row for each event.
 
 mod causes;
 mod count;
@@ -38,7 +39,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(workspace.page(None))
 }
 
-/// The page of the event that the search names.
+/// If the search names an existing event, such as `stripe/42`, returns that event's path.
 async fn named_event(context: &RequestContext) -> Result<Option<String>, Error> {
     let address = ListAddress::of(&context.query);
     let text = address.get(Param::Search).unwrap_or_default();

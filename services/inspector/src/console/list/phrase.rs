@@ -1,7 +1,8 @@
 //! Searches for a phrase, such as a name, when its separate words find nothing.
 //!
-//! The browser is sent to the search in quotes, so that exports, replays and the live list mean the
-//! same events. The parameter `words` keeps what was typed, and prevents a second try.
+//! If `Ada Lovelace` finds nothing but `"Ada Lovelace"` does, the browser is redirected to the
+//! quoted search, so that exports, replays and the live list all select the same events. The
+//! parameter `words` keeps what was typed, and prevents a second redirect.
 
 use super::filter::parse_filter;
 use super::view::View;
@@ -13,7 +14,7 @@ use crate::ui::list_address::{ListAddress, Param};
 use hooks_filter::EventSearch;
 use maud::{Markup, html};
 
-/// The address of the search for the phrase, if only that one finds an event.
+/// The address of the quoted search, if it finds an event and the separate words don't.
 pub(super) async fn better_search(context: &RequestContext) -> Result<Option<String>, Error> {
     let address = ListAddress::of(&context.query);
     if context.query.has("words") || address.has(Param::Cursor) || context.incoming.is_background()
@@ -43,7 +44,8 @@ fn as_phrase(words: &str) -> Option<String> {
     EventSearch::parse(words).ok()?.as_phrase()
 }
 
-/// Whether the first page has an event, in any tab. The list itself reports an invalid filter.
+/// Whether the search's first page has an event, whatever the tab. An invalid filter counts as no
+/// match, because the list reports that error itself.
 async fn finds_event(context: &RequestContext, address: &ListAddress) -> Result<bool, Error> {
     let Ok(filter) = parse_filter(context, &address.without(&[Param::Tab, Param::Cause]), 1) else {
         return Ok(false);
@@ -54,7 +56,7 @@ async fn finds_event(context: &RequestContext, address: &ListAddress) -> Result<
     Ok(!page.rows.is_empty())
 }
 
-/// Says that the list is not the result of what was typed.
+/// Tells the user that the list shows the results for the phrase instead of the separate words.
 pub(super) fn notice(view: &View<'_>) -> Markup {
     let words = view.context.query.get("words").unwrap_or_default();
     let Some(phrase) =

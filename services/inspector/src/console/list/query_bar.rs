@@ -1,4 +1,5 @@
-//! The bar above the list: the search, the filters as chips, and what acts on all that they match.
+//! The bar above the list: the search box, the filters, and the buttons that act on all matching
+//! events. Each filter is a *chip*, a small button that opens a menu.
 
 use super::count::Undelivered;
 use super::page::ListPage;
@@ -20,12 +21,12 @@ use maud::{Markup, Render, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
-/// How many subscriptions their menu offers. Choosing a source narrows them.
+/// How many subscriptions the Subscription menu offers. Choosing a source narrows the menu.
 const MAX_SUBSCRIPTIONS: usize = 200;
-/// How many event types their menu offers. Others can be typed.
+/// How many event types the Type menu offers. Users can type in any other.
 const MAX_TYPES: usize = 12;
 
-/// Periods before now: the value of `last`, and its name.
+/// The choices of the Period menu: the value of the parameter `last`, and its label.
 const PERIODS: [(&str, &str); 4] = [
     ("15m", "Last 15 minutes"),
     ("1h", "Last hour"),
@@ -35,7 +36,7 @@ const PERIODS: [(&str, &str); 4] = [
 
 /// What the menus of the filters offer.
 pub(super) struct Menus {
-    /// The sources' numbers of events in the chosen period, where they are known.
+    /// How many events each source received in the chosen period, where that is known.
     received: HashMap<String, i64>,
     types: Vec<String>,
 }
@@ -54,7 +55,8 @@ impl Menus {
     }
 }
 
-/// The bar above events or deliveries. `cause` is the one that the list is limited to.
+/// Renders the bar above events or deliveries. `cause` is the group of failures that the list is
+/// limited to.
 pub(super) fn show(
     view: &View<'_>,
     menus: &Menus,
@@ -75,7 +77,8 @@ pub(super) fn show(
         (period_chip(view))
     };
 
-    // Failures and Waiting have no stream, and a search costs too much to be repeated.
+    // The tabs Failures and Waiting have no live stream. They stay current by polling, which would
+    // cost too much during a search.
     let stays_current = view.tab.lists_events() || !view.has_search();
     let buttons = html! {
         @if stays_current {
@@ -88,7 +91,7 @@ pub(super) fn show(
     bar(&view.address, chips, buttons)
 }
 
-/// The bar above the rejected requests, which have only a source.
+/// The bar above the rejected requests, which can only be filtered by source.
 pub(super) fn for_rejected(view: &View<'_>) -> Markup {
     bar(
         &view.address,
@@ -97,13 +100,13 @@ pub(super) fn for_rejected(view: &View<'_>) -> Markup {
     )
 }
 
-/// A bar that keeps what was typed, so that it can be corrected.
+/// The bar for an invalid filter. It keeps what the user typed, so that they can correct it.
 pub(super) fn for_invalid_filter(context: &RequestContext) -> Markup {
     let clear = html! { a.button.large href=(ListAddress::PATH) { "Clear filters" } };
     bar(&ListAddress::filters_of(&context.query), html! {}, clear)
 }
 
-/// `search.js` adds completions to the search box.
+/// Renders the search box, the chips and the buttons. `search.js` adds completions to the box.
 fn bar(address: &ListAddress, chips: Markup, buttons: Markup) -> Markup {
     html! { div.query id="query" {
         div.search {
@@ -121,13 +124,14 @@ fn bar(address: &ListAddress, chips: Markup, buttons: Markup) -> Markup {
     } }
 }
 
-/// The links that export or replay the listed events. They select events, so they cannot express a
-/// tab whose rows are deliveries.
+/// The links that export or replay the listed events. Both actions select events, so they aren't
+/// offered in the tabs whose rows are deliveries.
 pub(super) fn actions(view: &View<'_>, page: &ListPage, class: &str) -> Markup {
     let is_filtered = view.address.is_filtered();
     let is_empty = page.times.is_empty() && page.is_whole_list();
 
-    // Cancelled also lists what was skipped on purpose, which a replay of all would leave out.
+    // The tab Cancelled also lists events that `debounce` or a script skipped on purpose. "Replay
+    // all" would leave those out, so it isn't offered if the list may have any.
     let skips_events = |subscription: &Subscription| {
         subscription.settings.debounce.is_some() || subscription.settings.transform.is_some()
     };
@@ -164,7 +168,7 @@ pub(super) fn subscribe_link(view: &View<'_>) -> Markup {
     } }
 }
 
-/// Fields with which a form keeps the other filters.
+/// The filters of `address` as hidden fields, so that submitting a form keeps them.
 fn hidden_fields(address: &ListAddress) -> Markup {
     html! { @for param in Param::FILTERS {
         @if let Some(value) = address.get(param) {
@@ -173,7 +177,8 @@ fn hidden_fields(address: &ListAddress) -> Markup {
     } }
 }
 
-/// A filter with its menu. If it has a value, it shows that, and `cleared` is the list without it.
+/// Renders a filter with its menu. If the filter is set, the chip shows its `value` and a link to
+/// `cleared`, the address of the list without this filter.
 fn chip(label: &str, value: Option<impl Render>, cleared: &str, menu: Markup) -> Markup {
     html! { @match value {
         Some(value) => div.chip.set {
@@ -259,7 +264,7 @@ fn type_chip(view: &View<'_>, types: &[String]) -> Markup {
     chip("Type", chosen, &view.path_with(Param::Type, None), menu)
 }
 
-/// The choice among the subscriptions of the listed sources. It is left out if they have none.
+/// The chip that chooses among the listed sources' subscriptions. Empty if there are none.
 fn subscription_chip(view: &View<'_>, undelivered: &Undelivered) -> Markup {
     let chosen_source = view.filter.source.as_ref();
     let offered: Vec<_> = view

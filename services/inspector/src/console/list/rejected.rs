@@ -18,7 +18,7 @@ use maud::html;
 /// The rows of one page.
 enum Rows<'a> {
     Causes(Vec<Cause>),
-    /// A verdict, and the requests that have it.
+    /// One cause of rejection (its *verdict*), and the requests that were rejected for it.
     Requests(&'a str, Vec<RejectedRequest>),
 }
 
@@ -47,7 +47,7 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     drop(db);
 
     let is_full_page = ids.len() as i64 == MAX_STORED;
-    // One source has no more than a page.
+    // At most `MAX_STORED` requests are kept for each source, so a single source has no next page.
     let next = match ids.last() {
         Some(last) if is_full_page && source.is_none() => Some(paging::link(&context, last)),
         _ => None,

@@ -17,16 +17,18 @@ use hooks_core::db::Connection;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 
-/// How many entries of the backlogs are counted one by one, if a period or a search selects them.
+/// The limit for counting backlogs during a search or within a period, when their events have to be
+/// read one by one.
 const MAX_COUNTED_BACKLOG: usize = 200;
-/// How many matches of a search are counted, for each of three tabs. Together they cost about as
-/// much as the largest page of the API.
+/// How many matches of a search are counted for each of the tabs All, Failures and Waiting. The
+/// three counts together cost about as much as the API's largest page.
 const MAX_COUNTED_MATCHES: usize = 300;
-/// The parameter that asks for the counts of a search. They take a search of their own, so the
-/// page's script loads them after the list.
+/// The query parameter that asks for the counts of a search's matches. Counting runs the search
+/// again, so the page's script loads the counts after the list.
 const COUNTS: &str = "counts";
 
-/// The tabs that are shown even while another one is chosen, if the list can have deliveries.
+/// The tabs that are always shown if the list can have deliveries. Any other tab appears only while
+/// it is chosen.
 const USUAL_TABS: [Tab; 5] = [
     Tab::All,
     Tab::Failed,
@@ -35,7 +37,7 @@ const USUAL_TABS: [Tab; 5] = [
     Tab::Cancelled,
 ];
 
-/// The counts that are cheap to read.
+/// The counts beside the tabs' names. A count is None if it can't be read cheaply.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     all: Option<Count>,
@@ -56,7 +58,8 @@ impl Counts {
         }
     }
 
-    /// Reads all counts of a view without a search, except that of Delivered.
+    /// Reads the counts for a list without a search. The count of Delivered is left out, because it
+    /// comes from the histogram.
     pub async fn read(
         view: &View<'_>,
         db: &Connection,
@@ -72,7 +75,7 @@ impl Counts {
     }
 }
 
-/// The tabs, and the histogram or the outcome of a retry.
+/// The area above the rows: the tabs, and below them the histogram or the outcome of a retry.
 pub(super) struct Summary {
     counts: Counts,
     /// Whether the matches of a search have yet to be counted.
@@ -135,8 +138,9 @@ impl Summary {
         })
     }
 
-    /// How many deliveries have no result yet. The retry's own were read earlier than the tab
-    /// Waiting, and its filters may hide some of them.
+    /// How many deliveries have no result yet. This is the count of the tab Waiting, unless the
+    /// retry's own count is higher. That can happen because the retry's count was read earlier, and
+    /// because the list's filters may hide some of the retried deliveries.
     pub fn without_result(&self) -> Count {
         let waiting = self.counts.pending.unwrap_or_default();
         let retried = self
@@ -179,7 +183,7 @@ pub(super) fn without_counts(view: &View<'_>) -> Markup {
     tabs(view, Some(view.tab), &Counts::default(), None)
 }
 
-/// Renders the tabs. Without a `current` one, that of the rejected requests is.
+/// Renders the tabs. If `current` is None, the tab Rejected is the current one.
 fn tabs(
     view: &View<'_>,
     current: Option<Tab>,
@@ -217,8 +221,8 @@ fn badge(count: Option<Count>, is_bad: bool) -> Markup {
     } }
 }
 
-/// Whether a listed source has a subscription, or an event that was replayed to the subscription of
-/// another source has not arrived there.
+/// Whether to show the tabs for deliveries. A source without subscriptions can need them too, if
+/// one of its events was replayed to a subscription of another source and hasn't arrived.
 fn shows_deliveries(view: &View<'_>, counts: &Counts) -> bool {
     let has_subscription = view
         .subscriptions
@@ -232,7 +236,8 @@ fn shows_deliveries(view: &View<'_>, counts: &Counts) -> bool {
     view.chosen.is_some() || has_subscription || has_undelivered
 }
 
-/// A rejected request can contain anything, and belongs to no subscription.
+/// Whether to show the tab Rejected. It is only for administrators, because a rejected request can
+/// contain anything, and is hidden while a subscription is chosen.
 fn shows_rejected(view: &View<'_>) -> bool {
     view.context.caller.is_admin() && view.chosen.is_none()
 }
@@ -246,7 +251,8 @@ async fn count_rejected(view: &View<'_>, db: &Connection) -> Result<Option<Count
     Ok(Some(Count::exactly(count)))
 }
 
-/// Counts the events of a period from the samples, which cover a week and know no subscription.
+/// Counts the events of the chosen period from the sampled event counters. Those go back one week
+/// and are kept per source, so there is no count for an earlier start or for a subscription.
 async fn count_all(view: &View<'_>, db: &Connection) -> Result<Option<Count>, Error> {
     let oldest_sampled = OffsetDateTime::now_utc() - Duration::WEEK - Duration::MINUTE;
     let Some(from) = view.filter.from.filter(|from| *from >= oldest_sampled) else {
@@ -269,7 +275,7 @@ async fn count_all(view: &View<'_>, db: &Connection) -> Result<Option<Count>, Er
     ))
 }
 
-/// Adds the backlogs to the untried deliveries.
+/// Counts the tab Waiting: untried deliveries, plus the events that subscriptions haven't reached.
 async fn count_pending(
     view: &View<'_>,
     db: &Connection,

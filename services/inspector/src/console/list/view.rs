@@ -18,12 +18,12 @@ use hooks_inspector_api::push::Subscription;
 #[derive(Debug)]
 pub(super) struct View<'a> {
     pub context: &'a RequestContext,
-    /// The whole address of the request, with its page and its open row.
+    /// The full address of the request, including the paging cursor and the open row.
     pub requested: ListAddress,
-    /// The address of the newest page, which has only the filters.
+    /// The address with only the filters, which leads to the list's newest page.
     pub address: ListAddress,
     pub tab: Tab,
-    /// The filters without the page.
+    /// The parsed filters, without the paging cursor.
     pub filter: EventFilter,
     pub visible: VisibleSources,
     /// The heads of the visible sources. They are read before the rows, so that the live stream may
@@ -65,7 +65,7 @@ impl<'a> View<'a> {
         })
     }
 
-    /// The deliveries that this filter lists in Failures and Waiting.
+    /// Selects the deliveries that the tabs Failures and Waiting list with this filter.
     pub fn scope<'b>(&'b self, filter: &'b EventFilter) -> Scope<'b> {
         let subscriptions = match &self.chosen {
             Some(chosen) => std::slice::from_ref(chosen),
@@ -124,7 +124,8 @@ impl<'a> View<'a> {
     }
 }
 
-/// The subscriptions of the visible sources, and those to which their events were replayed.
+/// The subscriptions of the visible sources. A subscription of another source is included too if
+/// visible events were replayed to it, and it has open or given-up deliveries.
 async fn visible_subscriptions(
     db: &Connection,
     visible: &VisibleSources,

@@ -1,4 +1,4 @@
-//! Reads all parts of the list, and puts them together.
+//! Assembles the workspace: the search bar, the tabs, the rows, and the open event beside them.
 
 use super::causes::Causes;
 use super::count::{Count, Undelivered};
@@ -39,9 +39,9 @@ pub struct Workspace<'a> {
 
 enum Content<'a> {
     List(Box<List<'a>>),
-    /// The view without any filter, and what is wrong with the requested ones.
+    /// The requested filters are invalid. Holds a view without filters, and the error to show.
     InvalidFilter(Box<View<'a>>, Error),
-    /// Only the open row, from which a browser that has the list updates that row's result.
+    /// Only the open row. The browser already shows the list, and just updates that row's result.
     OwnRow(Option<OwnRow>),
 }
 
@@ -51,7 +51,7 @@ enum OwnRow {
 }
 
 impl<'a> Workspace<'a> {
-    /// Reads the list, alone or beside the event at `open`. Takes its own connection.
+    /// Reads the list, alone or beside the event at `open`, on a database connection of its own.
     pub async fn read(
         context: &'a RequestContext,
         open: Option<&ListPosition>,
@@ -87,7 +87,8 @@ impl<'a> Workspace<'a> {
     }
 }
 
-/// Whether the browser shows the list already. `workspace.js` then sends the header.
+/// Whether the browser already shows the list. That is so for a background refresh, and when
+/// `workspace.js` opens an event and sends `X-Hooks-Without-List`.
 fn browser_has_list(context: &RequestContext) -> bool {
     context.incoming.is_background() || context.incoming.header("x-hooks-without-list").is_some()
 }
@@ -115,11 +116,13 @@ async fn read_list<'a>(
     context: &'a RequestContext,
     open: Option<&ListPosition>,
 ) -> Result<Content<'a>, Error> {
-    // It is read before the rows, so that they include every failure that it counts.
+    // Read the retry's outcome before the rows, so that the rows include every failure that the
+    // outcome counts.
     let outcome = RetryOutcome::read(context).await?;
 
     let address = ListAddress::filters_of(&context.query);
-    // People act on these tabs, so they must not show an older state.
+    // People retry and cancel deliveries from these tabs, so read them from the primary instead of
+    // a standby.
     let db = if address.lists_deliveries() {
         context.connection().await?
     } else {

@@ -1,4 +1,5 @@
-//! The steps that take an administrator's first webhook all the way to their app.
+//! Onboarding for a new relay. Until the "first visit" has ended, administrators see three steps on
+//! the home page: see an event arrive, get it to their handler, and connect a provider.
 
 use crate::console::parts::guide::{
     forward_command, ingest_address, providers, receiver_end, test_command,
@@ -37,7 +38,7 @@ const MAX_ROWS: usize = 5;
 /// How often the page looks for progress, in seconds.
 const REFRESH_SECONDS: u8 = 2;
 
-/// How far the first steps have got.
+/// The progress of the onboarding steps.
 pub struct FirstVisit<'a> {
     context: &'a RequestContext,
     /// All sources except the relay's own.
@@ -52,8 +53,11 @@ pub(crate) async fn hide(context: RequestContext) -> Result<Response, Error> {
 }
 
 impl<'a> FirstVisit<'a> {
-    /// Reads the progress, unless the caller gets no steps. Ends the first visit if all are done, so
-    /// that the steps don't return when their evidence expires.
+    /// Reads the progress. None if the caller is not an administrator, or the first visit has
+    /// ended.
+    ///
+    /// Once all steps are done, this records the end in the database. Otherwise the steps would
+    /// return when the data that shows them as done expires.
     pub async fn read(
         context: &'a RequestContext,
         sources: &'a [Source],
@@ -84,7 +88,8 @@ impl<'a> FirstVisit<'a> {
         Ok(Some(visit))
     }
 
-    /// A source that has accepted an event other than a sample, and is not an example.
+    /// A source that is connected to a real provider: it has accepted an event other than a sample,
+    /// and it is not the demo source.
     pub fn provider(&self) -> Option<&'a Source> {
         self.sources
             .iter()
@@ -92,7 +97,8 @@ impl<'a> FirstVisit<'a> {
             .find(|source| source.last_provider_received_at.is_some() && source.name != DEMO_SOURCE)
     }
 
-    /// The source for the commands: that of the newest event, or else one that accepts a test.
+    /// The source to use in example commands: the active source with the newest event. If no source
+    /// has an event yet, the demo source is preferred.
     fn example_source(&self) -> Option<&'a str> {
         let active = self
             .sources
@@ -103,7 +109,7 @@ impl<'a> FirstVisit<'a> {
         best.map(|source| source.name.as_str())
     }
 
-    /// The only step that is left once a provider is connected, for the top of the overview.
+    /// The card at the top of the overview when a provider is connected, but no receiver yet.
     pub fn last_step(&self, provider: &Source) -> Markup {
         let step = self.receive_step(Some(&provider.name));
 
@@ -119,7 +125,7 @@ impl<'a> FirstVisit<'a> {
         } }
     }
 
-    /// The page that stands in for the overview until a provider is connected.
+    /// The page that replaces the overview until a provider is connected.
     pub async fn page(&self, problems: &Problems) -> Result<Response, Error> {
         let context = self.context;
         let rows = self.newest_events().await?;
@@ -210,7 +216,7 @@ impl<'a> FirstVisit<'a> {
         if let Some(sequence) = source.and_then(|name| self.newest_sequence(name))
             && !self.has_receiver
         {
-            // By itself, `forward` would leave out the event of step 1.
+            // Without `--after`, `hooksctl forward` would skip the event that arrived in step 1.
             forward += &format!(" --after {}", sequence - 1);
         }
         let subscribe_path = source.map_or("/subscriptions/new".to_owned(), new_subscription_path);
@@ -262,7 +268,7 @@ impl<'a> FirstVisit<'a> {
         }
     }
 
-    /// The picture of what is connected so far, with the newest events.
+    /// A diagram of what is connected so far, above the newest events.
     fn live_view(&self, problems: &Problems, rows: &[PreviewRow]) -> Markup {
         let state = &self.context.state;
         let count = grouped(self.event_count());

@@ -1,4 +1,4 @@
-//! The first page: whether everything is fine, and where to look if not.
+//! The home page, which shows whether everything is fine, and where to look if not.
 
 pub mod first_visit;
 
@@ -41,7 +41,7 @@ struct RelayStatus {
     sources: Vec<Source>,
     /// Events per source in the period.
     received: HashMap<String, i64>,
-    /// Whether more events may have arrived before the first sample.
+    /// Whether `received` may be too low, because the sampled counts don't cover the whole period.
     is_partial: bool,
     problems: Problems,
     attempts: AttemptChart,
@@ -136,7 +136,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         attempts,
     };
 
-    // A week has seven times the samples of a day, and changes slowly.
+    // Refresh the week less often, because it has far more samples to read and changes slowly.
     let refresh_seconds = if period == Period::Week { 60 } else { 15 };
     let content = html! {
         section id="status" data-fresh=(refresh_seconds) {
@@ -155,8 +155,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(page_with(&context, "Overview", periods, content))
 }
 
-/// The sources to show: first those with a problem, then those with the newest
-/// events.
+/// The sources to show. Sources with a problem come first, then those with the newest events.
 fn listed_sources<'a>(sources: &'a [Source], problems: &Problems) -> Vec<&'a Source> {
     let mut listed = Vec::from_iter(sources);
     listed.retain(|source| {
@@ -169,7 +168,8 @@ fn listed_sources<'a>(sources: &'a [Source], problems: &Problems) -> Vec<&'a Sou
     listed
 }
 
-/// Renders the first of `total` wirings.
+/// Renders each source in `shown` with its subscriptions and listeners. `total` also counts the
+/// sources that didn't fit on the page.
 fn subscription_section(
     context: &RequestContext,
     problems: &Problems,
@@ -210,8 +210,9 @@ impl RelayStatus {
             .sum()
     }
 
-    /// Says only what is known. An empty queue doesn't mean that all events were delivered, because
-    /// they may have been filtered out or cancelled, or be older than their subscription.
+    /// The status line for when no problem needs attention. It never claims that all events were
+    /// delivered, because the queue is also empty if events were filtered out or cancelled, or are
+    /// older than their subscription.
     fn no_problems(&self) -> Markup {
         let lag = self.lag();
         let has_events = self.sources.iter().any(|source| source.last_sequence > 0);

@@ -21,7 +21,7 @@ pub struct AttemptChart {
 }
 
 impl AttemptChart {
-    /// Reads the attempts of all sources that the caller may see. Takes its own connection.
+    /// Reads the attempts of all visible sources, on a database connection of its own.
     pub async fn of_caller(
         context: &RequestContext,
         period: Period,
@@ -32,7 +32,7 @@ impl AttemptChart {
         Self::read(context, subject, period, axis, &ListAddress::default()).await
     }
 
-    /// Reads the attempts of a subscription. Takes its own connection.
+    /// Reads the attempts of a subscription, on a database connection of its own.
     pub async fn of_subscription(
         context: &RequestContext,
         id: &SubscriptionId,
@@ -59,8 +59,8 @@ impl AttemptChart {
         Ok(Self { period, axis, bars })
     }
 
-    /// Plots the attempts below their success rate, with a link to `path`. A request that could not
-    /// be sent lowers the rate too.
+    /// Plots the attempts, with their success rate as a headline that links to `path`. Unsent
+    /// failures lower the rate too.
     pub fn attempts(&self, path: &str) -> Plot {
         let total = self.total();
         let rate = percent(total.succeeded, total.count());
@@ -74,7 +74,7 @@ impl AttemptChart {
         plot.with_legend(&format!("{failed} of {} failed", grouped(total.count())))
     }
 
-    /// Plots the response times below their mean, with a link to `path`.
+    /// Plots the response times, with their mean as a headline that links to `path`.
     pub fn response_times(&self, path: &str) -> Plot {
         let mean = self.total().mean_seconds();
         plot::response_times(&self.bars, self.axis)
@@ -90,7 +90,7 @@ impl AttemptChart {
         Attempts::total(&self.bars)
     }
 
-    /// The number of successful deliveries, with a link to their part of `list`.
+    /// The number of successful deliveries, as a link to them in `list`.
     pub fn delivered_tile(&self, list: &ListAddress) -> Markup {
         let (last, words) = match self.period {
             Period::Hour => ("1h", "hour"),
@@ -107,7 +107,7 @@ impl AttemptChart {
     }
 }
 
-/// The attempts for the events of these sources.
+/// Selects the attempts for all events of the visible sources.
 pub fn visible_attempts(visible: &VisibleSources) -> Subject<'_> {
     match visible {
         VisibleSources::All => Subject::Relay,
@@ -115,13 +115,13 @@ pub fn visible_attempts(visible: &VisibleSources) -> Subject<'_> {
     }
 }
 
-/// When the events of a total's attempts arrived, which can be days before the attempts. Lists
-/// filter by that time.
+/// The period in which the events of these attempts arrived, which can be days before the attempts.
+/// Links to the list need this period, because the list filters by arrival time.
 pub fn event_period(total: &Total) -> Range<OffsetDateTime> {
     total.first_received_at..total.last_received_at + Duration::MILLISECOND
 }
 
-/// Turns a total into a bar that leads to its events in `list`.
+/// Turns the attempts of one interval into a bar that links to their events in `list`.
 fn bar(total: &Total, list: &ListAddress) -> Bar {
     Bar {
         starts_at: total.starts_at,

@@ -1,9 +1,10 @@
-//! How pages show the facts of an event's title, such as `cus_123` and `25.99 EUR`.
+//! Formats the *facts* of an event's title, which say what the event is about, such as `cus_123`
+//! and `25.99 EUR`.
 
 use crate::ui::wording::grouped;
 use maud::{Markup, html};
 
-/// A fact of a title as pages show it, with the digits of an amount in groups.
+/// Formats a fact for a page. An amount of money gets thousands separators.
 pub fn readable_fact(fact: &str) -> String {
     match Amount::parse(fact) {
         Some(Amount { number, currency }) => format!("{number} {currency}"),
@@ -11,7 +12,7 @@ pub fn readable_fact(fact: &str) -> String {
     }
 }
 
-/// The facts of a title in a row.
+/// A title's facts, split into the two columns of a list's row.
 #[derive(Debug)]
 pub struct Columns {
     /// All facts except the amount.

@@ -1,4 +1,8 @@
-//! The failures of a subscription by cause, as its page and the workspace show them.
+//! The failures of a subscription, grouped by cause, as its page and the workspace show them.
+//!
+//! A *cause* is a status or an error such as `timeout`, and may be split into several *groups* by
+//! the text of the response. A *finding* says what the failing events have in common. The card only
+//! has empty *slots* for findings, which `findings.js` fills later.
 
 use crate::http::RequestContext;
 use crate::push::cause::{ErrorKeys, FailureGroup};
@@ -13,7 +17,7 @@ use maud::{Markup, Render, html};
 /// How many groups a subscription's page shows. The others are folded.
 pub const MAX_OPEN: usize = 3;
 
-/// Where a [`CauseCard`] stands.
+/// The page on which a [`CauseCard`] is shown.
 #[derive(Debug, Clone, Copy)]
 pub enum Place<'a> {
     /// The subscription's page, which shows every finding.
@@ -22,7 +26,7 @@ pub enum Place<'a> {
     Workspace { chosen: Option<&'a FailureGroup> },
 }
 
-/// One line for each group, above the slot for its findings.
+/// A card with one line for each group of failures, followed by the slots for its findings.
 pub struct CauseCard<'a> {
     pub context: &'a RequestContext,
     pub subscription: &'a Subscription,
@@ -62,8 +66,9 @@ impl CauseCard<'_> {
         html! { ol { @for counted in groups { (self.line(counted)) (self.slots(&counted.group)) } } }
     }
 
-    /// Renders the slots for findings that follow a group's line. A hidden slot keeps its finding
-    /// from moving to the slot of the whole cause.
+    /// Renders the slots for findings that follow a group's line. An unwanted slot is hidden
+    /// instead of left out, because `findings.js` would otherwise show the group's finding in the
+    /// slot of the whole cause.
     fn slots(&self, group: &FailureGroup) -> Markup {
         let cause = group.cause;
         let focus = match self.place {
@@ -73,7 +78,8 @@ impl CauseCard<'_> {
         let hides_group = focus.is_some_and(|focus| !includes(focus, group));
         let hides_cause = focus.is_some_and(|focus| focus.cause != cause);
 
-        // Without a label, a finding about the whole cause would seem to explain the error above it.
+        // Without a label, a finding about the whole cause would seem to explain only the error on
+        // the line above.
         let is_split = group.keys != ErrorKeys::All;
         let label = is_split.then(|| format!("Among all failures with {}", cause.label()));
 
@@ -131,12 +137,12 @@ impl CauseCard<'_> {
     }
 }
 
-/// Whether `selection` is this group, or its whole cause.
+/// Whether `selection` is either this group, or the whole cause to which the group belongs.
 fn includes(selection: &FailureGroup, group: &FailureGroup) -> bool {
     selection == group || *selection == FailureGroup::from(group.cause)
 }
 
-/// The link to the findings. `findings.js` follows it by itself, and fills the elements that have
+/// A hidden link to the findings. `findings.js` loads it, and fills the elements that have
 /// `data-finding-of`.
 pub fn findings_link(subscription: &SubscriptionId) -> Markup {
     let path = format!("/subscriptions/{subscription}/findings");

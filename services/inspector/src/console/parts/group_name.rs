@@ -1,4 +1,5 @@
-//! Says in words which group of failures an address means, because its keys tell a person nothing.
+//! Describes a group of failures in words. A URL identifies the group by error keys, which are
+//! hashes and tell a person nothing, so the description quotes an example of each error.
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
@@ -9,7 +10,7 @@ use crate::push::store::deliveries::FailureRow;
 use hooks_core::db::Connection;
 use maud::{Markup, html};
 
-/// Stands for an error without an example, as after its deliveries were retried.
+/// Shown for an error without an example, such as after its deliveries were retried.
 const NO_EXAMPLE: &str = "An error that no recent failure has";
 
 /// A group with examples of the errors that it selects or leaves out.

@@ -1,4 +1,5 @@
-//! The parts of a provider's guide that several pages show.
+//! Setup instructions that several pages show: the choice of providers, notes about a provider, the
+//! address of ingest, and example commands.
 
 use crate::http::RequestContext;
 use crate::ui::fields::{Field, copyable};
@@ -24,21 +25,21 @@ pub fn providers() -> Vec<Preset> {
     providers
 }
 
-/// The place of a provider among the common ones. All others share the last place.
+/// A provider's position in [`COMMON_PROVIDERS`]. All other providers share the last position.
 fn rank(provider: &str) -> usize {
-    let place = COMMON_PROVIDERS.iter().position(|name| *name == provider);
-    place.unwrap_or(COMMON_PROVIDERS.len())
+    let position = COMMON_PROVIDERS.iter().position(|name| *name == provider);
+    position.unwrap_or(COMMON_PROVIDERS.len())
 }
 
-/// A choice of providers, with a box that searches them. `fields` names the fields of the form that
-/// each one needs.
+/// Renders the list of providers with a search box. `fields` returns the names of the form fields
+/// that a provider needs, so that CSS can hide the others.
 pub fn provider_search(
     chosen: Option<&str>,
     fields: impl Fn(Preset) -> String,
     errors: &FormErrors,
 ) -> Markup {
     let mut providers = providers();
-    // The list scrolls, and the choice must be in view.
+    // Move the chosen provider to the top, so that it is visible without scrolling.
     if let Some(index) = providers
         .iter()
         .position(|preset| chosen == Some(preset.name))
@@ -61,7 +62,8 @@ pub fn provider_search(
     html! { div.providers { (Field::new("verifier", "Provider").group(errors, choices)) } }
 }
 
-/// What to know about a provider's webhooks. Empty if its preset has neither a page nor a note.
+/// Renders notes about a provider's webhooks. Empty if its preset has neither setup instructions
+/// nor notes.
 pub fn notes(preset: Preset) -> Markup {
     let notes = preset.notes();
     if preset.setup.is_none() && notes.is_empty() {
@@ -131,7 +133,8 @@ pub fn ingest_address(context: &RequestContext) -> Option<&str> {
     configured.or_else(|| local_ingest(context))
 }
 
-/// The provider's own program for development, if the source has no public address yet.
+/// The provider's own CLI for local development, if the relay runs under `hooksctl dev` and the
+/// source has no public address.
 pub fn provider_cli(
     context: &RequestContext,
     source: &Source,
@@ -149,7 +152,8 @@ pub fn forward_command(source: &str) -> String {
     format!("hooksctl forward {source} --to :3000/webhooks")
 }
 
-/// The user's receiver in a picture of the flow, with what the sources have right now.
+/// The receiver in the setup diagram. It counts as connected if any of the sources has a listener
+/// or a subscription.
 pub fn receiver_end(sources: &[&Source]) -> FlowEnd<'static> {
     let has_listener = sources.iter().any(|source| source.listeners > 0);
     let has_subscription = sources.iter().any(|source| source.subscriptions > 0);

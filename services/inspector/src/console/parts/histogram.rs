@@ -1,4 +1,4 @@
-//! The bars above a list of events. A click on one lists the events of its period.
+//! The histogram above a list of events. Clicking a bar lists the events of that bar's period.
 
 use crate::events::EventFilter;
 use crate::http::error::Error;
@@ -19,24 +19,25 @@ use time::OffsetDateTime;
 
 /// The height of the tallest bar, in pixels.
 const HEIGHT: f64 = 40.0;
-/// The least height of a bar's part, so that one failure among thousands is visible.
+/// The minimum height of a bar's segment, so that one failure among thousands is visible.
 const MIN_PART_HEIGHT: f64 = 2.0;
-/// The share of its slot that stays free on each side of a bar.
+/// The margin on each side of a bar, as a fraction of its slot's width.
 const MARGIN: f64 = 0.11;
 
-/// What has happened in one slot of the axis.
+/// The counts for one *slot*, which is one interval of the time axis.
 #[derive(Debug)]
 pub struct Bar {
     slot: Range<OffsetDateTime>,
     /// Events, or successful attempts.
     pub count: i64,
     pub failed: i64,
-    /// When its events arrived. For attempts, that can be days before the slot (ADR 41).
+    /// When the counted events arrived. If the bar counts attempts, their events may have arrived
+    /// days before the slot (ADR 41).
     pub events: Range<OffsetDateTime>,
 }
 
 impl Bar {
-    /// Whether the filter's period has some of the bar's events.
+    /// Whether the filter's period overlaps the time in which the bar's events arrived.
     pub fn is_in_period(&self, filter: &EventFilter) -> bool {
         filter.from.is_none_or(|from| self.events.end > from)
             && filter.until.is_none_or(|until| self.events.start < until)
@@ -88,7 +89,8 @@ impl Bars {
         }
     }
 
-    /// Fills the bars with the growth of the sources' counters.
+    /// Fills the bars with the events that the sources received. Each source's event counter is
+    /// sampled regularly, so a bar is the difference between two samples.
     pub async fn read_events(
         &mut self,
         db: &Connection,
@@ -134,7 +136,7 @@ impl Bars {
                 self.add(now, current - newest.value as i64);
             }
 
-            // A new relay has received events before its first sample.
+            // A new relay can receive events before its first sample is taken, so add those too.
             let total: i64 = if is_whole_relay {
                 received.values().sum()
             } else {
@@ -160,7 +162,7 @@ impl Bars {
         }
     }
 
-    /// Renders bars that lead to `list`, and marks the period of its `filter`.
+    /// Renders the bars as links to `list`, and highlights the period of `filter`.
     pub fn render(&self, legend: Markup, list: &ListAddress, filter: &EventFilter) -> Markup {
         let peak = self
             .iter()
@@ -171,7 +173,8 @@ impl Bars {
 
         html! { figure.histogram {
             figcaption.legend { (legend) }
-            // The menu of periods does the same for those who use the keyboard.
+            // The plot is hidden from keyboards and screen readers, whose users have the Period
+            // menu instead.
             svg.plot height="58" aria-hidden="true" {
                 @if has_period && !list.has(Param::Last) { (self.chosen_period(filter)) }
                 line.grid x2="100%" y1=(HEIGHT) y2=(HEIGHT) {}
@@ -183,7 +186,7 @@ impl Bars {
         } }
     }
 
-    /// A position on the axis, for an attribute.
+    /// Formats a fraction of the axis as a percentage for an SVG attribute.
     fn percent(share: f64) -> String {
         format!("{:.2}%", share * 100.0)
     }
@@ -202,7 +205,7 @@ impl Bars {
         let x = Self::percent(left + slot_width * MARGIN);
         let width = Self::percent(slot_width * (1.0 - 2.0 * MARGIN));
 
-        // A pixel stays free between the two parts.
+        // A gap of one pixel separates the failed segment from the successful segment above it.
         let height_of = |count: i64| {
             (count as f64 / peak as f64 * HEIGHT)
                 .max(MIN_PART_HEIGHT)

@@ -1,4 +1,4 @@
-//! The rows, wirings, cards and charts that several pages show.
+//! The rows, cards, charts and diagrams that several pages show.
 
 pub mod chart;
 pub mod facts;

@@ -39,7 +39,8 @@ impl NewestEvents {
         let db = context.connection().await?;
         let visible = context.caller.visible_sources();
 
-        // The rest of the page must appear while a partition is locked, because it explains that.
+        // Don't wait for a locked partition. The rest of the page explains that problem, so it must
+        // still appear.
         let read = with_short_lock_timeout(&db, events::list(&db, &visible, &filter)).await;
         let is_unavailable = matches!(read, Err(Error::Unavailable));
         let events = if is_unavailable {
@@ -65,7 +66,7 @@ impl NewestEvents {
         })
     }
 
-    /// Renders a heading and a card. `histogram` stands above the rows, and may be empty.
+    /// Renders a heading and a card. `histogram` goes above the rows, and may be empty.
     pub fn render(&self, context: &RequestContext, histogram: Markup) -> Markup {
         let query = self.list.query().to_string();
         let rows = EventRows {

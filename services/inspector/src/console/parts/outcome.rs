@@ -32,7 +32,7 @@ pub fn tone(state: DeliveryState) -> Tone {
     }
 }
 
-/// The tone of a delivery. That of a cancelled replay is good if the event has arrived before.
+/// The tone of a delivery. A cancelled replay counts as good if the event was delivered earlier.
 pub fn delivery_tone(delivery: &Delivery) -> Tone {
     if delivery.is_delivered() {
         return Tone::Good;
@@ -40,7 +40,8 @@ pub fn delivery_tone(delivery: &Delivery) -> Tone {
     tone(delivery.state)
 }
 
-/// What a receiver did, after its name or "It": `responded with 503`, `refused the connection`.
+/// What a receiver did, worded to follow its name or "It": `responded with 503`,
+/// `refused the connection`.
 pub fn response(
     status: Option<i32>,
     outcome: Option<LastOutcome>,
@@ -64,7 +65,7 @@ pub fn response(
         LastOutcome::NotAllowed | LastOutcome::Unsendable | LastOutcome::NotSent => {
             "was not sent a request"
         }
-        // These have a status.
+        // These outcomes always have a status, which was handled above.
         LastOutcome::Succeeded | LastOutcome::Gone | LastOutcome::HttpError => return None,
     };
     Some(description.to_owned())
@@ -75,7 +76,7 @@ pub fn replaced_by(source: &str, sequence: i64) -> Markup {
     html! { "Replaced by " a href=(event_path(source, sequence, "")) { (source) "/" (sequence) } }
 }
 
-/// The result of a try in a word or two, such as `503` or `timeout`.
+/// The result of a history entry in a word or two, such as `503` or `timeout`.
 pub fn short_response(
     status: Option<i32>,
     outcome: Option<LastOutcome>,
@@ -88,7 +89,8 @@ pub fn short_response(
     Some(cause.label())
 }
 
-/// A result of an event that needs more than a word: what is so, and what to do about it.
+/// A box on an event's page that explains one result, such as a failed delivery, and offers buttons
+/// to deal with it.
 #[derive(Debug)]
 pub struct Card {
     pub tone: Tone,
@@ -134,7 +136,7 @@ pub fn card(detail: &DeliveryDetail) -> Card {
             (delivery.subscription_name)
         }
     };
-    // Without a valid lease, the status message says what happens next.
+    // If a delivery in progress has no valid lease, its status message says what happens next.
     let is_abandoned = delivery
         .claim_expires_at
         .is_none_or(|until| until.0 <= OffsetDateTime::now_utc());
@@ -208,7 +210,7 @@ fn undelivered_card(detail: &DeliveryDetail, name: &Markup) -> Card {
     }
 }
 
-/// Says in a sentence how the last try of a delivery ended.
+/// Says in a sentence how the delivery's last attempt or unsent failure ended.
 fn last_failure(detail: &DeliveryDetail) -> Option<String> {
     let delivery = &detail.delivery;
 
@@ -233,8 +235,8 @@ fn last_failure(detail: &DeliveryDetail) -> Option<String> {
     Some(format!("It {description}."))
 }
 
-/// The headline of an error. If the error begins with it, the next lines follow, because they
-/// often say where the error happened.
+/// Shortens an error response to its one-line headline. If the response begins with that headline,
+/// the next lines are included, because they often say where the error happened.
 pub fn preview(response: &str) -> String {
     let headline = headline(response);
     let text = without_markup(response);
@@ -287,7 +289,7 @@ pub fn error_block(text: Option<&str>) -> Markup {
     } }
 }
 
-/// Offers administrators to record the text of responses, unless it is recorded.
+/// Offers administrators to turn on the recording of responses, unless it is already on.
 pub fn offer_to_record(context: &RequestContext, subscription: &Subscription) -> Markup {
     let is_recorded = subscription.settings.recorded_response_bytes > 0
         || context.state.config.push.record_error_responses;
@@ -314,7 +316,7 @@ pub fn resume_hint(context: &RequestContext) -> Markup {
 }
 
 /// Renders the buttons that retry and cancel a delivery. With `is_first`, the retry is the page's
-/// main button. The next page keeps the list.
+/// main button. Their URLs carry the list's parameters, so that the user returns to the same list.
 pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool) -> Markup {
     let delivery = &detail.delivery;
     let from_event = context.incoming.path.starts_with("/events/");

@@ -13,12 +13,12 @@ use hooks_inspector_api::events::DeliverySummary;
 use maud::{Markup, html};
 use std::collections::BTreeSet;
 
-/// The caller's laptop, as far as it concerns events whose source has no subscription.
+/// The caller's own forward results for the listed events whose source has no subscription.
 #[derive(Debug, Default)]
 pub struct OwnForwardResults {
     /// An event without a result is only included while the caller forwards its source.
     pub results: Vec<OwnResult>,
-    /// Where the caller forwards these sources right now.
+    /// The URLs to which the caller is forwarding these events' sources right now.
     targets: BTreeSet<String>,
 }
 
@@ -70,7 +70,7 @@ impl OwnForwardResults {
         Ok(Self { results, targets })
     }
 
-    /// What the row of this event says about the laptop, if anything.
+    /// The forward result to show in this event's row, if any.
     pub fn result_of(&self, event: &EventRow) -> Option<&OwnResult> {
         let mut results = self.results.iter();
         results.find(|result| result.source == event.source && result.sequence == event.sequence)

@@ -1,4 +1,4 @@
-//! A few events beside a form or a list of steps.
+//! A compact row for an event, used in the previews beside a form or a list of setup steps.
 
 use super::facts::Columns;
 use super::source_tile::source_tile;

@@ -1,4 +1,5 @@
-//! Renders problems: as single lines of a list, and with their advice on the page of their subject.
+//! Renders problems, either as single lines of a list, or with their advice on the page of their
+//! *subject*, such as the affected source or subscription.
 
 use crate::http::{RequestContext, encode};
 use crate::ui::confirm;
@@ -14,9 +15,10 @@ use maud::{Markup, html};
 
 /// How many problems a list shows at once.
 const MAX_LINES: usize = 5;
-/// How many errors stand below a problem's line.
+/// How many errors are shown below a problem's line.
 const MAX_ERRORS: usize = 3;
-/// How many it shows after unfolding the rest. The lists of sources and subscriptions have them all.
+/// How many problems a list shows once it is unfolded. The lists of sources and subscriptions show
+/// the rest.
 const MAX_UNFOLDED: usize = 30;
 
 /// Whether requests fail, but not yet for long enough to need attention.
@@ -50,8 +52,8 @@ pub fn attention_list<'a>(
     } }
 }
 
-/// Like [`attention_list`], but also with the failures that need no attention yet. `all_clear` is
-/// the only line if there are none of either.
+/// Like [`attention_list`], but also lists failures that need no attention yet. If there is nothing
+/// to list, shows `all_clear` instead.
 pub fn overview_list(context: &RequestContext, problems: &[Problem], all_clear: Markup) -> Markup {
     let mut listed = Vec::from_iter(problems);
     listed.retain(|problem| problem.needs_attention() || is_brief_failure(problem));
@@ -78,7 +80,8 @@ fn hidden_heading(total: usize) -> Markup {
 /// A line for each of the first few problems, and one that unfolds the others.
 fn folded_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Markup {
     let total = listed.len();
-    // Each sort has its own limit, so that brief failures displace nothing that needs attention.
+    // Urgent problems and brief failures each have their own limit, so that brief failures never
+    // displace a problem that needs attention.
     let (mut urgent, mut brief) = (0, 0);
     listed.retain(|problem| {
         let count = if problem.needs_attention() {
@@ -101,8 +104,8 @@ fn folded_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Markup {
     }
 }
 
-/// One line of a `ul.problems`. A click leads to the details and the advice, which are on the page
-/// of the subject. The parts of the relay have no page, so their lines unfold instead.
+/// One line of a `ul.problems`. It links to the page of the problem's subject, which has the
+/// details and the advice. The relay's own components have no page, so their lines unfold instead.
 fn short_line(context: &RequestContext, problem: &Problem) -> Markup {
     let tone = tone(problem);
     let details = problem.details();
@@ -145,7 +148,7 @@ fn errors(problem: &Problem) -> Markup {
     } } }
 }
 
-/// What the time `since` of a problem means.
+/// The label in front of a problem's `since` time.
 fn since_label(problem: &Problem) -> &'static str {
     if problem.kind == ProblemKind::ServiceDown {
         "Last seen "
@@ -154,7 +157,7 @@ fn since_label(problem: &Problem) -> &'static str {
     }
 }
 
-/// Says what a click on a problem's line shows.
+/// The text of the link at the end of a problem's line.
 fn invitation(problem: &Problem) -> &'static str {
     match problem.kind {
         _ if problem.is_about_failures() => "Review failures",
@@ -164,7 +167,8 @@ fn invitation(problem: &Problem) -> &'static str {
     }
 }
 
-/// A problem with its advice, as a line of a `ul.findings`. One of the relay begins with its subject.
+/// A problem with its advice, as a line of a `ul.findings`. A problem of the relay itself begins
+/// with the name of the affected component.
 pub fn line(context: &RequestContext, problem: &Problem) -> Markup {
     let subject = &problem.subject;
     let words = html! { span data-problem=(problem.kind) data-subject=(subject.name) {
@@ -213,7 +217,8 @@ fn link(path: &str, label: &str) -> Markup {
     html! { a.button href=(path) { (label) } }
 }
 
-/// The button for the next step, if the caller may take it and the subject's page lacks one.
+/// The button for the problem's next step. None if the caller may not take that step, or if the
+/// subject's page already has such a button.
 fn remedy(context: &RequestContext, problem: &Problem) -> Option<Markup> {
     let step = &problem.next_step;
     if problem.kind == ProblemKind::FailedDeliveries {

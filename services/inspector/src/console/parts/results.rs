@@ -1,4 +1,4 @@
-//! What has become of the deliveries that a retry or a replay has queued, and the card that shows it.
+//! Counts the results of the deliveries that a retry or a replay queued, and shows them in a card.
 
 use crate::events::bulk_replay::results;
 use crate::http::RequestContext;
@@ -14,11 +14,13 @@ use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
-/// Events of one source that were queued for a subscription, in a form that keeps an address short.
+/// Events of one source that were queued for a subscription. They are run-length encoded, because
+/// they are stored in a URL.
 #[derive(Serialize, Deserialize)]
 pub struct QueuedEvents {
     subscription: SubscriptionId,
-    /// Each run of consecutive events: how many numbers it skips, and how many it has.
+    /// For each run of consecutive sequences, the gap before the run and its length. For example,
+    /// the events 5, 6, 7 and 10 are `[(4, 3), (2, 1)]`.
     runs: Vec<(i64, u16)>,
 }
 
@@ -60,14 +62,14 @@ impl QueuedEvents {
 /// The current results of queued events.
 #[derive(Default)]
 pub struct Results {
-    /// One for each subscription and source that the caller may act on.
+    /// The results for each pair of subscription and source that the caller may act on.
     pub batches: Vec<BatchResults>,
     /// How many deliveries were asked for, including those that could not be read.
     requested: i64,
 }
 
 impl Results {
-    /// Reads the results of more events. Takes its own connection.
+    /// Adds the results of more events, which it reads on a database connection of its own.
     pub async fn read_more(
         &mut self,
         context: &RequestContext,
@@ -82,7 +84,7 @@ impl Results {
 
         self.requested += queued.count();
         match results(context, &replayed).await {
-            // The subscription was deleted meanwhile, or the address is somebody else's.
+            // The subscription was deleted meanwhile, or the URL came from another user.
             Err(Error::NotFound(_) | Error::Forbidden(_)) => {}
             result => self.batches.push(result?),
         }
@@ -99,7 +101,7 @@ impl Results {
         self.batches.iter().any(BatchResults::mostly_fails)
     }
 
-    /// These counts and the `earlier` ones together.
+    /// The sum of these results' counts and `earlier`.
     pub fn added_to(&self, mut earlier: ResultCounts) -> ResultCounts {
         for batch in &self.batches {
             earlier.add(&batch.counts);
@@ -107,7 +109,7 @@ impl Results {
         earlier
     }
 
-    /// Sorts these deliveries and the `earlier` ones by what the card says about them.
+    /// Counts these deliveries, together with `earlier`, in the categories that the card shows.
     pub fn tally(&self, earlier: ResultCounts) -> Tally {
         let counts = self.added_to(earlier);
         let total = self.requested.saturating_add(total_of(&earlier));
@@ -136,7 +138,7 @@ impl Results {
     }
 }
 
-/// The counts can come from an address, so their sum may not fit.
+/// Adds up the counts. The sum saturates, because counts that come from a URL could overflow it.
 fn total_of(counts: &ResultCounts) -> i64 {
     let parts = [
         counts.delivered,
@@ -152,9 +154,9 @@ fn total_of(counts: &ResultCounts) -> i64 {
 #[derive(Clone, Copy, Default)]
 pub struct Tally {
     pub total: i64,
-    /// The waiting, the paused and the blocked ones.
+    /// The sum of `waiting`, `paused` and `blocked`.
     pub without_result: i64,
-    /// They will be sent without anybody's help.
+    /// Deliveries that will be sent without anybody having to act.
     pub waiting: i64,
     paused: i64,
     blocked: i64,
@@ -163,7 +165,7 @@ pub struct Tally {
     failed: i64,
     replaced: i64,
     cancelled: i64,
-    /// They are no longer stored, or the caller may not see them.
+    /// Deliveries that are no longer stored, or that the caller may not see.
     unknown: i64,
 }
 
@@ -176,11 +178,11 @@ pub struct OutcomeCard<'a> {
     pub failed_words: &'static str,
     /// Whether the page waits for more results.
     pub is_sending: bool,
-    /// Whether the tally has only the first deliveries.
+    /// Whether the tally covers only the first of the queued deliveries.
     pub is_partial: bool,
     /// The address of the page without the card.
     pub dismiss: Option<String>,
-    /// The end of the legend.
+    /// A link or a note at the end of the legend.
     pub end: Markup,
     /// Paragraphs below the legend.
     pub remarks: Markup,

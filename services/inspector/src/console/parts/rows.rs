@@ -1,4 +1,5 @@
-//! The rows of the list. Each has a fixed height and depends on no other, so inserting one is cheap.
+//! The rows of the list. Each row has a fixed height and depends on no other row, so the browser
+//! can insert new rows cheaply.
 
 use super::facts::Columns;
 use super::outcome::short_response;
@@ -25,13 +26,12 @@ const FAN_OUT_TIME: Duration = Duration::seconds(10);
 /// One row of any tab.
 #[derive(Debug)]
 pub struct Row<'a> {
-    /// The id of the element, by which the browser updates its result.
+    /// The element's id, by which the browser finds the row to update its result.
     pub id: String,
     pub event: &'a ListPosition,
-    /// The value of its checkbox and its name for screen readers, if it can be ticked.
+    /// The checkbox's value and its label for screen readers. None if the row can't be ticked.
     pub tick: Option<(String, String)>,
     pub href: String,
-    /// Shown under the pointer.
     pub tooltip: String,
     pub is_open: bool,
     pub name: String,
@@ -48,7 +48,7 @@ pub struct RowResult {
     pub icon: (&'static str, &'static str),
     /// The state in words, for screen readers. Others see the icon.
     pub state: String,
-    /// The words that everybody gets. A successful delivery has none.
+    /// The visible text beside the icon. None for a successful delivery.
     pub words: Option<Markup>,
     /// The CSS class of these words.
     pub class: &'static str,
@@ -73,7 +73,8 @@ impl RowResult {
         }
     }
 
-    /// The event has no delivery. `forward-results.js` finds such rows by their class.
+    /// The result of an event without deliveries. `forward-results.js` finds such rows by their
+    /// class.
     fn stored(state: &str) -> Self {
         Self {
             class: "sr stored",
@@ -90,7 +91,7 @@ impl RowResult {
             class: "local",
         };
 
-        // Reports can be dropped or expire, so the event may have been sent all the same.
+        // Reports can be dropped or expire, so a missing result doesn't mean "not sent".
         let Some(duration_ms) = result.duration_ms else {
             return local(("inbox", "quiet"), "No result");
         };
@@ -113,7 +114,7 @@ impl RowResult {
         }
     }
 
-    /// The worst state of an event's deliveries, and why.
+    /// The worst state among an event's deliveries, with its cause.
     fn of_event(event: &EventRow, deliveries: &DeliverySummary) -> Self {
         let name = deliveries.subscription_label().unwrap_or_default();
         let response = short_response(
@@ -154,7 +155,7 @@ impl RowResult {
                 Self::in_words(Tone::Idle, "Not sent", "skipped by a script".to_owned())
             }
             _ if is_new => Self::stored("Received"),
-            // No subscription has it. A listener may have, but the relay does not record that.
+            // No subscription got the event. Whether a listener did is not recorded.
             _ => Self::stored("Stored"),
         }
     }
@@ -250,7 +251,7 @@ impl EventRows<'_> {
     }
 }
 
-/// Renders only those parts of a row from which the browser updates the laptop's result.
+/// Renders only the parts of a row that the browser needs to update its forward result.
 pub fn forward_result_update(own: &OwnResult) -> Markup {
     let result = RowResult::of_forwarder(own);
     let (icon, icon_class) = result.icon;

@@ -1,4 +1,4 @@
-//! The icon and the provider that stand for a source.
+//! The icon and the provider's name that pages show for a source. A *tile* is an icon in a box.
 
 use crate::event_log::schemes::Schemes;
 use crate::ui::icons::icon;
@@ -50,7 +50,7 @@ const KINDS: [(&str, &[&str]); 3] = [
     ("shop", &["bigcommerce", "shopify", "woocommerce"]),
 ];
 
-/// Shows the kind of a source's provider, or a bolt.
+/// Renders the icon for the source's kind of provider, or a lightning bolt for any other source.
 pub fn source_tile(schemes: &Schemes, source: &str) -> Markup {
     tile(source_icon(schemes, source))
 }

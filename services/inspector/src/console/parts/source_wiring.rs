@@ -1,5 +1,6 @@
-//! A source with a wire to each of its subscriptions and listeners. The overview, both lists and a
-//! source's page consist of these.
+//! A *wiring* is a diagram of one source, with a line (a *wire*) to each of its subscriptions and
+//! listeners (its *targets*). Wirings make up the overview, the lists of sources and of
+//! subscriptions, and a source's page.
 
 use super::chart::AttemptChart;
 use super::problem_view;
@@ -31,11 +32,12 @@ use std::ops::Range;
 pub const PAGE_ROWS: i64 = 50;
 /// Keeps the offset of a page from overflowing.
 const MAX_PAGE: i64 = 1_000_000;
-/// How many values the small plot of a source has.
+/// How many points a source's sparkline has.
 const SPARK_POINTS: i64 = 30;
-/// The height of a destination's row in pixels, as in `overview.css`. The wires end at their middle.
+/// The height of a target's row in pixels, as in `overview.css`. A wire ends at the row's middle.
 const ROW_HEIGHT: usize = 44;
-/// With more targets, the source stands beside the first one, because the middle may be off screen.
+/// With more targets than this, the source is drawn beside the first target instead of being
+/// centred, because the centre may be off screen.
 const MAX_FANNED_OUT: usize = 9;
 
 /// The names of the columns beside the wires, if the targets are subscriptions.
@@ -80,7 +82,7 @@ pub struct Wiring<'a> {
     listeners: Vec<Listener>,
 }
 
-/// Where the events of a source go.
+/// One row on the right of a wiring, usually a subscription or a listener.
 pub struct Target {
     /// The CSS class of the wire that leads to it.
     pub wire: &'static str,
@@ -88,7 +90,7 @@ pub struct Target {
 }
 
 impl<'a> Wiring<'a> {
-    /// Reads a wiring without targets for each source. Takes its own connection.
+    /// Reads a wiring for each source, still without targets, on a database connection of its own.
     pub async fn read_all(
         context: &RequestContext,
         sources: &[&'a Source],
@@ -244,7 +246,7 @@ impl<'a> Wiring<'a> {
     }
 }
 
-/// The card around some wirings and their foot, with the names of the columns beside the wires.
+/// Renders the card around the wirings in `content`, with the headings of the targets' columns.
 pub fn card([target, first_number, second_number, status]: [&str; 4], content: Markup) -> Markup {
     html! { section.wirings.card aria-label="Sources and their subscriptions" {
         div.wiring.wiring-head aria-hidden="true" {
@@ -273,7 +275,7 @@ impl PageNumber {
         self.0 == 1
     }
 
-    /// The positions of its rows in the whole list.
+    /// The positions of this page's rows in the whole list.
     pub fn positions(self) -> Range<i64> {
         (self.0 - 1) * PAGE_ROWS..self.0 * PAGE_ROWS
     }
@@ -299,7 +301,7 @@ impl PageNumber {
     }
 }
 
-/// The last cell of a target's row.
+/// The status in the last cell of a target's row.
 pub struct Health<'a> {
     pub tone: Tone,
     pub icon: &'static str,
@@ -309,7 +311,7 @@ pub struct Health<'a> {
 }
 
 impl Health<'_> {
-    /// Its CSS class. What is merely busy needs nobody, so it gets no colour.
+    /// The cell's CSS class. Only a problem is coloured, because being busy needs no attention.
     fn colour(&self) -> &'static str {
         if self.problem.is_some() {
             self.tone.class()
@@ -318,7 +320,8 @@ impl Health<'_> {
         }
     }
 
-    /// With the name of its `subject`, the cell also identifies and explains the problem.
+    /// Renders the cell. If `subject`, the name of the source or subscription, is given, the cell
+    /// also gets the problem's kind as an attribute and its message as a tooltip.
     pub fn render(&self, subject: Option<&str>) -> Markup {
         let icon_colour = if self.tone == Tone::Good { "good" } else { "" };
         let (kind, tooltip) = match (subject, self.problem) {
@@ -449,7 +452,7 @@ fn listener(context: &RequestContext, listener: &Listener) -> Target {
     }
 }
 
-/// The first cell of a wiring that leads nowhere.
+/// The cell that takes the place of the targets if a source has none.
 pub fn no_subscription(context: &RequestContext, source: &Source) -> Markup {
     html! { span.quiet {
         "No subscription"
@@ -462,7 +465,8 @@ pub fn no_subscription(context: &RequestContext, source: &Source) -> Markup {
     } }
 }
 
-/// Draws a wire from the source to each target. The first is the most urgent, so it lies on top.
+/// Draws a wire from the source to each target. The first target is the most urgent, so its wire is
+/// drawn on top.
 fn wires(targets: &[Target]) -> Markup {
     let height = ROW_HEIGHT * targets.len();
     let is_long = targets.len() > MAX_FANNED_OUT;

@@ -42,7 +42,7 @@ fn most_urgent<'a>(problems: &'a Problems, source: Option<&str>) -> Vec<&'a Subs
     ids
 }
 
-/// Names the parts of what has not been delivered.
+/// Describes a subscription's undelivered events, such as `44 retrying, 5 given up`.
 fn undelivered(facts: &SubscriptionFacts) -> String {
     let mut parts = Vec::new();
 
@@ -54,7 +54,8 @@ fn undelivered(facts: &SubscriptionFacts) -> String {
         parts.push(format!("{} given up", capped_count(facts.failed)));
     }
 
-    // Where the count of retries stops, the rest of the backlog may be retrying too.
+    // If the count of retries has hit its limit, the rest of the backlog may be retrying too, so
+    // don't call it waiting.
     let waiting = facts.untried();
     if waiting.events > 0 && retrying <= MAX_COUNTED {
         parts.push(StateWord::Waiting.with_count(&waiting));
@@ -63,7 +64,8 @@ fn undelivered(facts: &SubscriptionFacts) -> String {
 }
 
 impl StatusRow {
-    /// Reads the rows at these positions. `problems` must cover `source`, or else all sources.
+    /// Reads the rows at these positions. `problems` must cover `source`, or all sources if
+    /// `source` is None.
     pub async fn read_page(
         context: &RequestContext,
         problems: &Problems,

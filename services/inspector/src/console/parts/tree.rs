@@ -1,5 +1,6 @@
-//! JSON as a tree that folds. Each line carries its path and the search for its value, for which
-//! `payload.js` offers tools. The text content of the tree is the JSON.
+//! Renders JSON as a collapsible tree. Each line carries its path and a search for its value, which
+//! `payload.js` uses for "Copy path" and "Find events". The tree's text is exactly the JSON, so
+//! that it can be copied.
 
 use crate::events::search::search_for;
 use crate::ui::body::{leaf_json, long_text, quoted};
@@ -14,8 +15,8 @@ use std::ops::RangeInclusive;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-/// JSON with more values is shown as indented text, of which a browser lays out only what is in
-/// view.
+/// JSON with more values is shown as indented text instead, because a browser then only lays out
+/// the part that is in view.
 const MAX_VALUES: usize = 10_000;
 /// Lists and objects with more members are folded.
 const MAX_MEMBERS: usize = 20;
@@ -24,15 +25,15 @@ const MAX_DEPTH: usize = 4;
 /// Objects down to this depth are never folded. They are what an event is about, such as Stripe's
 /// `data.object`.
 const SUBJECT_DEPTH: usize = 2;
-/// Longer values get no search, which must fit into the search box beside its path.
+/// Longer values get no search, because the value and its path must fit into the search box.
 const MAX_SEARCHED_BYTES: usize = 300;
 /// Longer paths can't be an ordering key, so they aren't worked out.
 const MAX_PATH_BYTES: usize = 256;
 
 /// The Unix times that get a date, in seconds: from 2001 to 2100.
 const PLAUSIBLE_TIMES: RangeInclusive<i64> = 1_000_000_000..=4_102_444_800;
-/// The words in the names of fields that hold a time. Ids have as many digits, so the value alone
-/// doesn't tell.
+/// Words in a field's name which show that it holds a time. The value alone isn't enough, because
+/// an id can have as many digits as a Unix time.
 const TIME_WORDS: &str = "after anchor arrival at attempt before created date datetime deadline \
     end ended exp expiration expires expiry iat modified nbf on sent since start started time \
     timestamp ts until updated";
@@ -42,8 +43,8 @@ pub fn show(root: Node<'_>) -> Option<Markup> {
     show_decoded(root, root)
 }
 
-/// As [`show`], for JSON in which some strings of `sent` are replaced by their content. Filters
-/// can't look into those strings, so the lines within them have no path.
+/// Like [`show`], for decoded JSON. `sent` is the original, and `root` is the same JSON with some
+/// strings decoded. Filters can't look into those strings, so the lines within them have no path.
 pub fn show_decoded<'a>(root: Node<'a>, sent: Node<'a>) -> Option<Markup> {
     if count_values(root) > MAX_VALUES {
         return None;
@@ -60,7 +61,7 @@ pub fn show_decoded<'a>(root: Node<'a>, sent: Node<'a>) -> Option<Markup> {
     Some(Tree::default().lines(&line))
 }
 
-/// A value, and its place in its list or object.
+/// A JSON value, and its position in its list or object.
 struct Line<'a> {
     name: Option<String>,
     value: Node<'a>,
@@ -68,7 +69,8 @@ struct Line<'a> {
     sent: Option<Node<'a>>,
     depth: usize,
     is_last: bool,
-    /// Whether a later member has the same name as this one or a parent. Filters see only that.
+    /// Whether this member, or one that contains it, is followed by a member of the same name.
+    /// Filters only see the last member with a name.
     is_replaced: bool,
 }
 
@@ -98,7 +100,8 @@ impl<'a> Line<'a> {
         values.iter().enumerate().map(child).collect()
     }
 
-    /// The spaces are for copying. The style sheet indents, so that wrapped lines keep their indent.
+    /// Spaces that indent the line when it is copied. On screen, the style sheet does the
+    /// indenting, so that wrapped lines stay indented.
     fn indent(&self) -> Markup {
         html! { @if self.depth > 0 { span.indent { ("  ".repeat(self.depth)) } } }
     }
@@ -121,7 +124,7 @@ struct Tree {
 }
 
 impl Tree {
-    /// Renders a value and all within it.
+    /// Renders a value and everything inside it.
     fn lines(&mut self, line: &Line<'_>) -> Markup {
         let parent_length = self.members.len();
         self.members.extend(line.name.clone());
@@ -142,13 +145,13 @@ impl Tree {
         } else {
             ('[', ']', "item", 0)
         };
-        // Decoded objects are what the reader has asked to see.
+        // Decoded objects are never folded, because they are what the reader has asked to see.
         let is_decoded_object = line.value.is_object() && line.sent.is_none_or(Node::is_string);
         let is_folded = !is_decoded_object
             && line.depth > always_open_depth
             && (children.len() > MAX_MEMBERS || line.depth == MAX_DEPTH);
 
-        // The style sheet shows what stands for the folded members.
+        // While the members are folded, the style sheet shows this count instead of them.
         let count = counted(children.len() as i64, noun);
         html! { details open[!is_folded] {
             summary data-path=[self.path(line)] {
@@ -253,7 +256,7 @@ fn names_time(name: &str) -> bool {
     last_word.is_some_and(|word| TIME_WORDS.split_whitespace().any(|known| known == word))
 }
 
-/// The style sheet shows the text, so that it is not copied.
+/// The date beside a Unix time. The style sheet displays it, so that it isn't copied with the JSON.
 fn date(at: OffsetDateTime) -> Markup {
     let format = format_description!(
         "[day padding:none] [month repr:short] [year], [hour]:[minute]:[second] UTC"

@@ -1,4 +1,5 @@
-//! Replays stored events: a page with the plan, and then one with the progress (ADR 48).
+//! The two pages of a replay (ADR 48). The *plan* counts what each subscription would get and asks
+//! who should receive the events. The second page then shows the progress.
 
 pub(super) mod plan;
 pub mod progress;

@@ -1,4 +1,5 @@
-//! Counts what each subscription would get, and asks who receives the events.
+//! The page before a replay, which counts what each subscription would get and asks who should
+//! receive the events.
 
 use super::PATH;
 use super::selection::{chosen_events, filter_facts, ranges_of, search_request};
@@ -29,7 +30,8 @@ const COUNT_TIME: Duration = Duration::from_secs(10);
 struct Plan {
     subscriptions: Vec<Subscription>,
     forecasts: Forecasts,
-    /// The numbers that the replay covers, so that it sends no event that arrives later.
+    /// The sequences that the replay covers. They are fixed now, so that it leaves out later
+    /// events.
     range: Option<EventRange>,
 }
 
@@ -65,8 +67,8 @@ impl Plan {
         }
     }
 
-    /// The choices of the form. Unless a subscription is `preferred`, the first whose filter leaves
-    /// out nothing is selected.
+    /// The recipients that the form offers. It preselects the `preferred` subscription. Without a
+    /// preference, it preselects the first subscription whose filter matches all the events.
     fn choices(&self, preferred: Option<&str>, listener_count: Option<usize>) -> TargetChoices<'_> {
         let preselected = self.subscriptions.iter().find(|subscription| {
             if let Some(id) = preferred {
@@ -85,7 +87,8 @@ impl Plan {
     }
 }
 
-/// Asks who receives one event, which listeners can get too. The form leads to the event's page.
+/// Asks who should receive a single event. Unlike several events, it can also go to listeners. The
+/// form posts to the event's own replay route.
 pub(crate) async fn for_event(
     context: &RequestContext,
     source: &str,
@@ -114,7 +117,8 @@ pub(crate) async fn for_event(
     Ok(confirmation.respond(context))
 }
 
-/// Asks who receives the ticked events of the list, or else all that match its filters.
+/// Asks who should receive the events that are ticked in the list. If none are ticked, the replay
+/// covers all events that match the list's filters.
 pub(super) async fn for_list(context: &RequestContext) -> Result<Response, Error> {
     let address = ListAddress::of(&context.query);
     let mut ticked = Vec::new();
@@ -133,7 +137,7 @@ pub(super) async fn for_list(context: &RequestContext) -> Result<Response, Error
         ticked.retain(|(source, _)| source == chosen);
     }
 
-    // A list that is filtered by a subscription names it, also for ticked rows.
+    // If the list is filtered by a subscription, preselect it, even when rows are ticked.
     let preferred = address
         .get(Param::Subscription)
         .or(address.get(Param::Recipient));
@@ -166,7 +170,7 @@ fn no_subscription() -> Error {
     Error::invalid("no subscription can get these events, and listeners get single events only")
 }
 
-/// The sources of the list whose events a subscription could get.
+/// The sources that match the list's filters and have a subscription to replay to.
 async fn sources_with_subscriptions(
     context: &RequestContext,
     address: &ListAddress,
@@ -199,7 +203,8 @@ fn choose_source(context: &RequestContext, sources: &[String]) -> Response {
     confirmation.respond(context)
 }
 
-/// Asks who receives the `ticked` events of a source or, without any, all that match the filters.
+/// Asks who should receive the `ticked` events of one source. If `ticked` is empty, the replay
+/// covers all of its events that match the list's filters.
 async fn for_source(
     context: &RequestContext,
     source: &str,

@@ -1,7 +1,7 @@
 //! Queues the batches of a replay, and shows their results.
 //!
-//! The address holds the progress, so a reloaded page can continue. `replay.js` submits the form
-//! for each batch.
+//! The progress is kept in the URL, so the replay can continue after a reload. `replay.js` submits
+//! the page's form once for each batch.
 
 use super::PATH;
 use super::selection::{chosen_events, filter_facts, ranges_of, search_request};
@@ -23,11 +23,11 @@ use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
-/// A replay that has begun, as the parameter `progress` holds it.
+/// The state of a running replay, which is encoded in the query parameter `progress`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Progress {
     range: EventRange,
-    /// The first and the last number of each range that is left.
+    /// The first and the last sequence of each range that has not been queued completely.
     remaining: Vec<(i64, i64)>,
     subscriptions: ReplayTargets,
     ignore_filter: bool,
@@ -37,8 +37,10 @@ pub(super) struct Progress {
     totals: ReplayTotals,
     /// The results of all batches but the latest.
     earlier: ResultCounts,
+    /// The events that the latest batch has queued, for each subscription.
     latest: Vec<QueuedEvents>,
-    /// Whether the replay has stopped because `latest` mostly fails. The user can continue it.
+    /// Whether the replay has stopped because most deliveries of the latest batch failed. The user
+    /// can continue it.
     has_stopped: bool,
 }
 
@@ -51,7 +53,7 @@ pub(super) async fn show(context: &RequestContext, progress: &Progress) -> Resul
     progress_page(context, progress, &latest, None).await
 }
 
-/// Reads the choices in the form of the plan.
+/// The initial state of a replay, from the choices in the form of the plan page.
 fn begin(form: &Pairs) -> Result<Progress, Error> {
     let number = |name| {
         let number = form.number(name, 1, i64::MAX)?;
@@ -98,7 +100,9 @@ async fn read_latest(context: &RequestContext, progress: &Progress) -> Result<Re
     Ok(latest)
 }
 
-/// Queues the next batch if the results of the latest one allow it, and shows the progress.
+/// Queues the next batch, and shows the progress. Nothing is queued while the latest batch waits
+/// for its first attempts. If most of that batch has failed, the replay stops until the user
+/// continues it.
 pub(crate) async fn advance(context: RequestContext) -> Result<Response, Error> {
     let Some(mut progress) = paging::decode::<Progress>(context.query.get("progress"))? else {
         let progress = begin(&context.form()?)?;
@@ -164,7 +168,8 @@ async fn recipients(
     let mut subscriptions = visible(context, Some(&source)).await?;
     if let ReplayTargets::Only(ids) = &progress.subscriptions {
         subscriptions.retain(|subscription| ids.contains(&subscription.id));
-        // Somebody else's link must not hide a recipient.
+        // The ids come from the URL, which somebody else may have written. Fail rather than show a
+        // page that leaves out one of the recipients.
         if subscriptions.len() != ids.len() {
             return Err(Error::NotFound("subscription"));
         }
@@ -173,7 +178,7 @@ async fn recipients(
     Ok(subscriptions)
 }
 
-/// Names the subscriptions that get the events, and says which of them send nothing now.
+/// Names the subscriptions that get the events, and says which of them must be resumed first.
 fn recipient_facts(subscriptions: &[Subscription], progress: &Progress) -> Markup {
     html! { @for subscription in subscriptions {
         dt { "To" }
@@ -195,7 +200,7 @@ async fn progress_page(
 ) -> Result<Response, Error> {
     let recipients = recipients(context, progress).await?;
 
-    // The range in `progress` has replaced the period.
+    // The plan has converted the time period into a range of sequences, so drop the period.
     let address = ListAddress::filters_of(&context.query)
         .without(&Param::PERIOD)
         .without(&[Param::Cause]);

@@ -8,7 +8,7 @@ use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, BulkReplay, EventRange};
 use hooks_inspector_api::events::SearchQuery;
 use maud::{Markup, html};
 
-/// The most events that can be ticked. Their names must fit into a form of 64 KiB.
+/// The most events that can be ticked. Their ids, such as `orders/17`, must fit into a 64 KiB form.
 const MAX_EVENTS: usize = BATCH_EVENTS;
 
 /// Reads the source and the sequence in `orders/17`.
@@ -39,7 +39,7 @@ pub fn chosen_events(pairs: &Pairs) -> Result<Vec<(String, i64)>, Error> {
     }
 }
 
-/// Joins neighbouring numbers, so that the address of the progress stays short.
+/// Joins consecutive sequences into ranges, to keep the URL of the progress page short.
 pub(super) fn ranges_of(mut sequences: Vec<i64>) -> Vec<EventRange> {
     sequences.sort_unstable();
     let runs = sequences.chunk_by(|earlier, later| later - earlier <= 1);
@@ -50,7 +50,8 @@ pub(super) fn ranges_of(mut sequences: Vec<i64>) -> Vec<EventRange> {
     .collect()
 }
 
-/// The request for the filters of the list, without its period. The plan turns that into a range.
+/// A replay request with the list's filters, except for the time period. The plan converts the
+/// period into a range of sequences.
 pub(super) fn search_request(address: &ListAddress) -> Result<BulkReplay, Error> {
     let search: SearchQuery = address.query().deserialize()?;
     Ok(BulkReplay {
@@ -63,7 +64,7 @@ pub(super) fn search_request(address: &ListAddress) -> Result<BulkReplay, Error>
     })
 }
 
-/// The type and the period that selected the events.
+/// The event type and the time period that the list is filtered by, as labelled values for a page.
 pub(super) fn filter_facts(address: &ListAddress) -> Result<Vec<(&'static str, Markup)>, Error> {
     let mut facts = Vec::new();
     if let Some(name) = address.get(Param::Type) {

@@ -1,4 +1,4 @@
-//! The choice of who receives a replay.
+//! The form fields that choose who receives a replay.
 
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};
@@ -12,7 +12,7 @@ use hooks_push_api::Debounce;
 use maud::{Markup, html};
 use std::collections::HashMap;
 
-/// What each subscription would get, according to a dry run. The default forecasts nothing.
+/// What each subscription would get, according to a dry run. Empty if there was no dry run.
 #[derive(Default)]
 pub struct Forecasts {
     pub totals: HashMap<SubscriptionId, ReplayTotals>,
@@ -88,7 +88,8 @@ pub struct TargetChoices<'a> {
     /// The subscription that is selected at first.
     pub preselected: Option<&'a Subscription>,
     pub forecasts: &'a Forecasts,
-    /// None for several events, which listeners cannot get.
+    /// How many listeners are connected. None if several events are replayed, because listeners can
+    /// only get single events.
     pub listener_count: Option<usize>,
 }
 
@@ -139,7 +140,8 @@ fn pick(value: &str, name: &str, remark: &str, is_checked: bool) -> Markup {
     } }
 }
 
-/// Names the subscriptions to which a replay can send older state last, if there are any.
+/// Warns about subscriptions with `debounce`, where a replayed old event can arrive after a newer
+/// event and so overwrite newer state. Empty if there are none.
 fn resend_warning(subscriptions: &[Subscription]) -> Markup {
     let names: Vec<&str> = subscriptions
         .iter()

@@ -1,7 +1,8 @@
-//! The form that creates a managed source.
+//! The form that creates a managed source, which is stored in the database instead of `hooks.yaml`.
 //!
-//! It has the fields of all providers, and the style sheet hides those that the chosen one does not
-//! need. So it needs no script, and a change of the provider loses no input.
+//! The form contains the fields of all providers, and the style sheet hides the fields that the
+//! chosen provider doesn't need. It therefore works without JavaScript, and choosing another
+//! provider loses no input.
 
 use super::form_again;
 use super::secret_form::{self, SecretOptions};
@@ -67,8 +68,9 @@ pub(crate) async fn create(context: RequestContext) -> Result<Response, Error> {
 
     match result {
         Ok(change) => {
-            // A restored source may have events and rejected requests already. An error in reading
-            // them must not hide a generated secret.
+            // A restored source may already have events and rejected requests, which the setup page
+            // must ignore. If they can't be read, carry on, because the response may contain a
+            // generated secret that is shown only once.
             let baseline = Baseline::now(&context, &change.source)
                 .await
                 .unwrap_or_default();
@@ -78,7 +80,8 @@ pub(crate) async fn create(context: RequestContext) -> Result<Response, Error> {
     }
 }
 
-/// Parses only the fields that the chosen provider needs, because browsers also send hidden ones.
+/// Parses only the fields that the chosen provider needs, because browsers also submit the fields
+/// that the style sheet hides.
 fn parse_form(context: &RequestContext, values: &Pairs) -> Result<NewSource, Error> {
     let preset_name = values
         .get("verifier")
@@ -250,7 +253,7 @@ fn source_name(values: &Pairs, preset: Preset) -> String {
 }
 
 fn provider_field(context: &RequestContext, chosen: Option<Preset>, errors: &FormErrors) -> Markup {
-    // The list has no synonyms, so select the preset that one stands for.
+    // The list doesn't offer synonyms, so for a synonym, select the original preset.
     let chosen_name = chosen.map(|preset| match preset.alias_of {
         Some(original) if preset.is_synonym => original,
         _ => preset.name,
@@ -298,7 +301,7 @@ fn extra_field(key: &ExtraKey, values: &Pairs, errors: &FormErrors) -> Markup {
     }
 
     let mut field = Field::new(&key.name, &key.name).hint(&hint);
-    // `verify_token` is a secret.
+    // `verify_token` is a secret, so it is never filled in again.
     if key.name != "verify_token" {
         field = field.value(values.get(&key.name).unwrap_or_default());
     }

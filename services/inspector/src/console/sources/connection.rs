@@ -26,7 +26,7 @@ use time::OffsetDateTime;
 
 const SECONDS_PER_DAY: u64 = 86_400;
 
-/// The facts beside a source's events, as far as the caller may see them.
+/// The "Connection" panel on a source's page. It holds only what the caller may see.
 pub struct Connection<'a> {
     context: &'a RequestContext,
     source: &'a Source,
@@ -38,7 +38,7 @@ pub struct Connection<'a> {
 }
 
 impl<'a> Connection<'a> {
-    /// Takes its own connections to the database.
+    /// Reads the panel's data. This takes database connections from the pool by itself.
     pub async fn read(context: &'a RequestContext, source: &'a Source) -> Result<Self, Error> {
         let name = source.name.as_str();
         let rejections = rejected_today(context).await?;
@@ -136,7 +136,8 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// The provider's challenges, and the secret that it may have sent with one.
+    /// A collapsed list of the handshakes with which the provider has checked the endpoint, and the
+    /// status of the secret if a handshake has delivered it.
     fn handshake_fold(&self) -> Markup {
         let scheme = self.context.state.schemes.get(&self.source.name);
         let expects_handshakes = scheme.is_some_and(|scheme| !scheme.handshakes.is_empty());
@@ -230,7 +231,8 @@ fn management(source: &Source) -> Markup {
     }
 }
 
-/// Whether the provider can still send the first secret.
+/// A status line for a source that gets its secret from the provider's first handshake. It says
+/// until when that handshake is accepted, or that the time has run out.
 pub fn first_handshake(context: &RequestContext, source: &str, until: OffsetDateTime) -> Markup {
     if until > OffsetDateTime::now_utc() {
         let words = html! {

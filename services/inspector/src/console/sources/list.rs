@@ -81,7 +81,8 @@ fn is_of_subscription(problem: &Problem) -> bool {
     problem.subject.subscription_id.is_some()
 }
 
-/// One target that stands for all subscriptions and listeners, with the source's own status.
+/// The right-hand side of a source's row, which sums up all its subscriptions and listeners, and
+/// shows the source's own status.
 fn summary(
     context: &RequestContext,
     source: &Source,

@@ -34,7 +34,8 @@ fn is_editable(context: &RequestContext, source: &Source) -> bool {
         && source.managed_by == ManagedBy::Api
 }
 
-/// Shows a form again with what was wrong with it. Errors of the server get the usual error page.
+/// Shows a form again with the error in its input. A server error gets the usual error page
+/// instead.
 fn form_again(error: Error, page: impl FnOnce(&Error) -> Response) -> Result<Response, Error> {
     if !error.is_client_error() {
         return Err(error);

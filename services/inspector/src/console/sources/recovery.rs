@@ -1,4 +1,5 @@
-//! Asks a source's provider for missed events, and shows and changes how that is done.
+//! The pages for *recovery*, in which ingest asks GitHub or Stripe for events that never arrived.
+//! They show its runs, request an extra run, and edit its settings.
 
 use super::add_source::text_field;
 use super::setup::{self, Baseline};
@@ -30,7 +31,7 @@ const PERIODS: [(&str, &str); 4] = [
     ("2592000", "Last 30 days"),
 ];
 
-/// The source's provider, if ingest can ask it.
+/// The source's provider, if it supports recovery.
 pub fn provider(context: &RequestContext, name: &str) -> Option<Preset> {
     let preset = hooks_verify::preset(&context.state.schemes.get(name)?.verifier)?;
     if !matches!(preset.name, "github" | "stripe") || !context.state.knows_source(name) {
@@ -43,13 +44,15 @@ fn section_path(name: &str) -> String {
     format!("{}#recovery", path(name))
 }
 
-/// A link to the recovery on the source's page, if it can have one.
+/// A link to the "Recovery" row of the source's page. None if the provider doesn't support
+/// recovery.
 pub fn link(context: &RequestContext, name: &str) -> Option<Markup> {
     let provider = provider(context, name)?;
     Some(html! { a href=(section_path(name)) { "Ask " (provider.title) " for missed events" } })
 }
 
-/// The row among the facts of a source. `recovery` is None if it is off, and for members.
+/// The "Recovery" row of the source's page. `recovery` is None if recovery is off, or if the caller
+/// is only a member.
 pub fn fact(context: &RequestContext, source: &Source, recovery: Option<&Recovery>) -> Markup {
     let Some(provider) = provider(context, &source.name) else {
         return html! {};
@@ -79,7 +82,8 @@ fn request_path(name: &str) -> String {
     format!("{}/recover", path(name))
 }
 
-/// The row of the settings that offers to change the recovery, which is None if it is off.
+/// The row of the settings page that turns recovery on or changes it. `recovery` is None while
+/// recovery is off.
 pub fn option(source: &Source, recovery: Option<&Recovery>) -> Markup {
     let form = form_path(&source.name);
     let Some(recovery) = recovery else {
@@ -99,7 +103,7 @@ pub fn option(source: &Source, recovery: Option<&Recovery>) -> Markup {
     } }
 }
 
-/// The last scheduled run, the last one that a user has requested, and the link to request another.
+/// Shows the last scheduled run, the last run that a user requested, and a link to request a run.
 fn runs(source: &Source, provider: Preset, recovery: &Recovery) -> Markup {
     let unanswered_since = match (recovery.requested_at, recovery.result_at) {
         (Some(requested_at), Some(result_at)) if result_at.0 >= requested_at.0 => None,
@@ -141,7 +145,8 @@ fn outcome(report: &RecoveryReport) -> Markup {
     }
 }
 
-/// Asks for which period to recover events. Without recovery, the source's page says why.
+/// Asks for which period to recover events. If recovery is not available, redirects to the source's
+/// page instead.
 pub(crate) async fn confirm_request(context: RequestContext) -> Result<Response, Error> {
     let name = describe(&context, context.param("name")).await?.name;
     let provider = match provider(&context, &name) {
@@ -187,7 +192,7 @@ pub(crate) async fn request(context: RequestContext) -> Result<Response, Error> 
     Ok(Response::see_other(here))
 }
 
-/// The fields of the form with the stored settings.
+/// The stored recovery settings, as values for the form's fields.
 fn stored_values(source: &Source) -> Pairs {
     let recover = source
         .settings
@@ -254,7 +259,7 @@ fn fields(source: &Source, provider: Preset, values: &Pairs, errors: &FormErrors
     }
 }
 
-/// Asks for the settings of the recovery.
+/// Shows the form with the recovery settings.
 pub(crate) async fn confirm_change(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     Ok(match provider(&context, &source.name) {

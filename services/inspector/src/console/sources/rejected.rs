@@ -21,7 +21,8 @@ use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 
-/// A table of the causes of one source, or of all. Each row explains its newest request.
+/// A table of the causes of rejections, for one source or for all. Each row explains the newest
+/// request with that cause.
 pub fn cause_table(context: &RequestContext, source: Option<&str>, causes: &[Cause]) -> Markup {
     html! { div.card.scroll { table.records {
         thead { tr {
@@ -63,7 +64,7 @@ pub(super) async fn rejected_today(context: &RequestContext) -> Result<Vec<Rejec
     Ok(rejections(&*context.connection().await?, day_ago).await?)
 }
 
-/// A table of the requests with one verdict, below its name.
+/// A table of the requests that were rejected with one verdict, such as `bad_signature`.
 pub fn request_table(source: Option<&str>, verdict: &str, requests: &[RejectedRequest]) -> Markup {
     let all_causes = match source {
         Some(source) => ListAddress::of_source(source).at("/rejected"),
@@ -101,7 +102,7 @@ fn verdict_name(verdict: &str) -> String {
     sentence_case(&verdict.replace('_', " "))
 }
 
-/// The path of the list of the requests that have the source and the verdict of this one.
+/// The path of the list of all rejected requests with the same source and verdict as `rejection`.
 fn cause_path(rejection: &RejectedRequest) -> String {
     ListAddress::of_source(&rejection.source)
         .with(Param::Cause, &rejection.verdict)
@@ -313,14 +314,15 @@ fn headers(context: &RequestContext, source: &str, request: &RequestContent) -> 
 
 /// Shows the stored part of the body.
 ///
-/// Images are shown as bytes, because rejected requests have no address from which a page could
-/// load one.
+/// Images are shown as bytes, because no route serves the body of a rejected request, so an `img`
+/// element couldn't load it.
 fn body_card(rejection: &RejectedRequest, request: &RequestContent) -> Markup {
     let stored = bytes::Bytes::copy_from_slice(&request.body);
     let body = Body::read(&request.headers, &stored, None, &Locations::default());
 
-    // Ingest has masked the secrets that it found in the bytes, which this page can't repeat. So it
-    // doesn't decompress or decode, and doesn't convert what may be UTF-16.
+    // Ingest masked only the secrets that it could see in the raw bytes, and this page can't mask
+    // any more. Decompressing, decoding or converting from UTF-16 could therefore reveal a secret,
+    // so the page does none of these.
     let may_be_utf16 = stored.contains(&0);
     let view = match body.views().into_iter().find(|view| *view != View::Image) {
         Some(view) if !may_be_utf16 => view,

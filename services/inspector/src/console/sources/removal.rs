@@ -19,7 +19,7 @@ use maud::{Markup, html};
 const OVERRIDDEN: &str = "The settings and secrets of the managed source are erased. The source \
     in hooks.yaml continues unchanged.";
 
-/// The row of the settings that offers to delete the source.
+/// The row of the settings page that offers to delete the source.
 pub fn option(source: &Source) -> Markup {
     let (title, effect) = if source.overrides_managed {
         ("Delete the overridden source", OVERRIDDEN)
@@ -36,7 +36,8 @@ pub fn option(source: &Source) -> Markup {
     } }
 }
 
-/// Whether the caller may delete the source, or the managed one that it overrides.
+/// Whether the caller may delete the source. A source in hooks.yaml can't be deleted here, but a
+/// managed source of the same name, which it overrides, can.
 pub fn is_deletable(context: &RequestContext, source: &Source) -> bool {
     if source.overrides_managed && context.caller.is_admin() {
         return true;
@@ -104,7 +105,8 @@ pub(crate) async fn delete(context: RequestContext) -> Result<Response, Error> {
     Ok(Response::see_other(path(&deleted.source.name)))
 }
 
-/// The line of a `ul.findings` for a source that was deleted, or removed from the file.
+/// The status line (an item of `ul.findings`) for a source that was deleted, or removed from
+/// hooks.yaml.
 pub fn deleted_finding(context: &RequestContext, source: &Source) -> Markup {
     let can_restore = is_editable(context, source);
     let words = html! {
@@ -144,7 +146,8 @@ pub(crate) async fn restore(context: RequestContext) -> Result<Response, Error> 
 
     match managed::create(&context, new).await {
         Ok(restored) => setup::after_change(&context, restored, baseline, "source_restored").await,
-        // Some providers need a `verify_token`, which was erased with the secrets.
+        // Some providers need a `verify_token`, which was erased with the secrets, so show the form
+        // in which the user can enter it again.
         Err(error) => form_again(error, |error| {
             add_source::form(&context, &fields, Some(error))
         }),

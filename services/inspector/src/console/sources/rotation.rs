@@ -15,7 +15,8 @@ use crate::ui::wording::date_and_age;
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use maud::{Markup, html};
 
-/// The row of the settings that offers a rotation. A source gets its first secret in its guide.
+/// The row of the settings page that offers to rotate the secret. If the source has no secret yet,
+/// the row links to the setup guide instead.
 pub fn option(source: &Source) -> Markup {
     let here = path(&source.name);
     if source.status == SourceStatus::NeedsSecret {
@@ -45,7 +46,8 @@ pub(crate) async fn confirm(context: RequestContext) -> Result<Response, Error> 
     })
 }
 
-/// Saves the secret, and leads to the guide, which shows whether the next request is accepted.
+/// Saves the secret, and goes on to the setup guide, which shows whether the next request is
+/// accepted.
 pub(crate) async fn rotate(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let baseline = Baseline::now(&context, &source).await?;

@@ -1,4 +1,5 @@
-//! The form that sets or rotates the secret of a managed source. Its fields never have a value.
+//! The form that sets or rotates the secret of a managed source. Its fields are never prefilled, so
+//! that a page never repeats a secret.
 
 use super::path;
 use crate::http::{Pairs, RequestContext};
@@ -22,7 +23,7 @@ pub struct SecretOptions {
 }
 
 impl SecretOptions {
-    /// The options of a verifier. None if users enter no secret.
+    /// The options for a verifier. None if it uses no secret, or gets its secret from a handshake.
     pub fn new(verifier: &Value, preset: Option<Preset>) -> Option<Self> {
         let origin = preset.and_then(|preset| Some(preset.setup?.secret.as_ref()?.origin));
         match (secret_use(verifier), origin) {
@@ -38,8 +39,8 @@ impl SecretOptions {
         }
     }
 
-    /// The options of an existing source. Also None if it is deleted, or if the caller may not
-    /// change it.
+    /// Like [`Self::new`], for an existing source. Also None if the source is deleted, or if the
+    /// caller may not change it.
     pub fn of(context: &RequestContext, source: &Source) -> Option<Self> {
         if !super::is_editable(context, source) || source.status == SourceStatus::Deleted {
             return None;
@@ -70,7 +71,8 @@ pub fn form(
     } }
 }
 
-/// The new secret, and what becomes of the previous one.
+/// The field for the new secret and, for a rotation, the choice of when the previous secret
+/// expires.
 pub fn fields(source: &Source, options: SecretOptions, errors: &FormErrors) -> Markup {
     let is_first = source.status == SourceStatus::NeedsSecret;
     let preset = source.verifier.as_deref().and_then(hooks_verify::preset);
@@ -90,7 +92,8 @@ pub fn fields(source: &Source, options: SecretOptions, errors: &FormErrors) -> M
     }
 }
 
-/// How the provider's secrets begin, if that tells them from its other keys.
+/// A placeholder with the prefix of the provider's signing secrets, so that users don't paste
+/// another of its keys. Empty for most providers.
 pub fn example(source: &Source) -> &'static str {
     match source.verifier.as_deref() {
         Some("stripe") => "whsec_…",
@@ -107,8 +110,8 @@ pub fn generate_button(options: SecretOptions, class: &str) -> Markup {
 
 /// Asks how long the previous secret stays valid.
 ///
-/// A secret that never verified an event of the provider is probably wrong, so it ends at once by
-/// default.
+/// If the provider has never sent a verified event, the previous secret is probably wrong, so the
+/// default is to end it at once.
 fn overlap_choice(source: &Source, errors: &FormErrors) -> Markup {
     let has_worked = source.last_provider_sequence.is_some();
     let cancel_path =

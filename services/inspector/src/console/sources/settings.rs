@@ -42,8 +42,8 @@ struct Setting {
     hint: &'static str,
 }
 
-/// The settings that the form always shows. The first one is the only setting that a deleted source
-/// has.
+/// The settings that the form always shows. `retention` must come first, because [`sections`]
+/// offers only the first setting for a deleted source.
 const COMMON: &[Setting] = &[
     Setting {
         name: "retention",
@@ -150,7 +150,7 @@ const RARE: &[Setting] = &[
 ];
 
 impl FieldKind {
-    /// The text of the field.
+    /// Converts a setting's value into the text of its field.
     fn write(self, value: Option<&Value>) -> String {
         match (self, value) {
             (FieldKind::Flag { default }, value) => value
@@ -168,7 +168,7 @@ impl FieldKind {
         }
     }
 
-    /// The value of a field. Null restores the default.
+    /// Converts a field's text into the setting's value. Null restores the default.
     fn read(self, text: &str) -> Value {
         match (self, text.trim()) {
             (FieldKind::Flag { .. }, text) => (text == "true").into(),
@@ -200,7 +200,7 @@ fn sections(source: &Source) -> Sections {
     }
 }
 
-/// The fields of the form with the stored settings.
+/// The stored settings, as values for the form's fields.
 fn stored_values(source: &Source) -> Pairs {
     let members = source
         .settings
@@ -232,8 +232,8 @@ fn changes(source: &Source, values: &Pairs) -> Map<String, Value> {
     changes
 }
 
-/// Whether the caller can do anything on this page. Of a source in hooks.yaml, only the managed one
-/// that it overrides can be deleted.
+/// Whether the caller can do anything on the settings page. For a source in hooks.yaml, the only
+/// possible action is to delete a managed source that it overrides.
 pub fn is_offered(context: &RequestContext, source: &Source) -> bool {
     is_editable(context, source) || removal::is_deletable(context, source)
 }
@@ -356,7 +356,7 @@ fn form(context: &RequestContext, source: &Source, values: &Pairs, errors: &Form
     } }
 }
 
-/// The retention or the expected interval, with what applies while the field is empty.
+/// The field for `retention` or `expect_every`. Its placeholder says what applies if it is empty.
 fn common_field(
     context: &RequestContext,
     setting: &Setting,

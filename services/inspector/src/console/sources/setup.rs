@@ -1,4 +1,5 @@
-//! Connects a source to its provider: the address, the secret, and the result of the next request.
+//! The setup guide of a source. This page shows the address and the secret that the provider needs,
+//! and then whether the provider's next request is accepted.
 
 use super::secret_form::{self, SecretOptions};
 use super::{form_again, path, status};
@@ -26,8 +27,8 @@ use maud::{Markup, html};
 /// How often the page looks for a new request, in seconds.
 const REFRESH_SECONDS: u8 = 2;
 
-/// The newest event and rejected request at the time of a change. They say nothing about the new
-/// secret, so the page waits for later ones.
+/// The source's newest event and newest rejected request at the time of a change, such as a new
+/// secret. They say nothing about whether the change works, so the page waits for later requests.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Baseline {
     sequence: i64,
@@ -79,7 +80,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(page.render(html! {}, None, None))
 }
 
-/// Whether a provider sends webhooks to the source.
+/// Whether the source has a setup guide, which is the case if it receives webhooks from a provider.
 pub fn has_guide(source: &Source) -> bool {
     source.status != SourceStatus::Deleted
         && source.name != hooks_core::config::SYSTEM_SOURCE
@@ -100,8 +101,10 @@ pub(crate) async fn set_secret(context: RequestContext) -> Result<Response, Erro
     }
 }
 
-/// Leads to this page after a change. `done` names the notice. A generated secret and warnings are
-/// not stored, so the response to the form shows them itself.
+/// Redirects to the setup guide after a change. `done` selects the success message.
+///
+/// A generated secret or a warning would be lost in a redirect, so if there is one, this renders
+/// the guide directly.
 pub(crate) async fn after_change(
     context: &RequestContext,
     changed: ChangedSource,
@@ -128,7 +131,8 @@ pub(crate) async fn after_change(
         )));
     }
 
-    // An error must not hide a generated secret. The page loads its result again by itself.
+    // A generated secret is shown only once, so render the page even if loading fails. The page
+    // refreshes its result by itself.
     let page = SetupPage::load(context, &source, baseline)
         .await
         .unwrap_or_else(|_| SetupPage::new(context, &source, baseline));
@@ -184,7 +188,7 @@ impl<'a> SetupPage<'a> {
         self.preset.map_or("your provider", |preset| preset.title)
     }
 
-    /// The provider's own program, if that is the easiest way to get its events here.
+    /// The provider's command-line tool, if that is the easiest way to get its events here.
     fn cli(&self) -> Option<&'static ProviderCli> {
         provider_cli(self.context, self.source, self.preset?)
     }
@@ -206,7 +210,7 @@ impl<'a> SetupPage<'a> {
         }
         steps.push(self.event_step());
 
-        // A refresh would take away a generated secret or an error.
+        // Refreshing the steps would remove a generated secret or an error from the page.
         let refresh = (generated_secret.is_none() && error.is_none()).then_some(REFRESH_SECONDS);
         let name = &self.source.name;
         let title = format!("Set up {name}");
@@ -219,8 +223,8 @@ impl<'a> SetupPage<'a> {
             (notice(self.context))
             (messages)
             div id="steps" data-fresh=[refresh] { (errors.above(task::steps(&steps))) }
-            // The script loads the result from this link, because the page's own address may be
-            // that of a form.
+            // `fresh.js` refreshes the page from this link, because the page's own URL may be the
+            // target of a form.
             a id="fresh-from" href=(link) hidden {}
         };
         let effect = html! { div.stays {
@@ -328,7 +332,8 @@ impl<'a> SetupPage<'a> {
         finding(Tone::Good, words, links)
     }
 
-    /// The result while only samples of `hooksctl send`, or fetched events, have arrived.
+    /// The result while the only new events are samples of `hooksctl send` or recovered events.
+    /// hooks signs those itself, so they don't prove that the provider has the same secret.
     fn sample_result(&self) -> Markup {
         let words = html! {
             strong { "Stored, but hooks has signed this event itself." }
@@ -348,7 +353,8 @@ impl<'a> SetupPage<'a> {
             .clone()
             .unwrap_or_else(|| guide::address(self.context, &self.source.name));
 
-        // Such a provider shows its secret only once it has the address.
+        // Some providers show their secret only after the address has been entered. For them,
+        // having the secret proves that this step is done.
         let setup = self.preset.and_then(|preset| preset.setup);
         let has_shown_secret = setup.is_some_and(|setup| setup.url_first && setup.secret.is_some())
             && self.source.status == SourceStatus::Active;
@@ -380,7 +386,7 @@ impl<'a> SetupPage<'a> {
         }
     }
 
-    /// None if the source has no secret that the user must know about.
+    /// The step for the secret. None if the source has no secret that the user must know about.
     fn secret_step(&self, generated_secret: Option<&str>, errors: &FormErrors) -> Option<Step> {
         if let Some(secret) = generated_secret {
             return Some(Step {
@@ -409,7 +415,8 @@ impl<'a> SetupPage<'a> {
         };
 
         let is_missing = self.source.status == SourceStatus::NeedsSecret;
-        // A form that replaces the secret would distract from the next step, unless it is needed.
+        // The form that replaces the secret would distract from the next step, so it stays
+        // collapsed unless something has gone wrong.
         let needs_form = self.rejected.is_some() || errors.has_any();
         let form = secret_form::form(self.context, self.source, options, errors);
 

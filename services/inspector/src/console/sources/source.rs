@@ -27,7 +27,7 @@ use hooks_inspector_api::sources::{Source, SourceStatus};
 use maud::{Markup, html};
 use time::OffsetDateTime;
 
-/// How many events the page lists, which makes them about as high as the facts beside them.
+/// How many events the page lists. This makes the list about as tall as the panel beside it.
 const NEWEST_EVENTS: usize = 8;
 
 pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
@@ -76,7 +76,8 @@ async fn read_bars(
 ) -> Result<Bars, Error> {
     let mut bars = Bars::new(period, OffsetDateTime::now_utc());
 
-    // If the page lists all events, their own times are more exact than the samples.
+    // If the page lists all of the source's events, count them directly, which is more exact than
+    // the sampled counts.
     if newest.next.is_none() {
         for (event, _) in &newest.rows {
             bars.add(event.received_at, 1);
@@ -107,7 +108,8 @@ fn heading(context: &RequestContext, source: &Source, problems: &Problems) -> Ma
     let name = &source.name;
     let icon_name = source_icon(&context.state.schemes, name);
 
-    // A tick claims that the source works, which takes a provider's event and a healthy relay.
+    // The green tick tells users that the source works, so show it only if the provider has sent an
+    // event and the relay is healthy.
     let (mut tone, label) = status::short(source, problems);
     let is_relay_troubled = problems.of_relay().any(Problem::needs_attention);
     if tone == Tone::Good && (source.last_provider_sequence.is_none() || is_relay_troubled) {

@@ -1,4 +1,4 @@
-//! What several pages say about the state of a source.
+//! Descriptions of a source's status that several pages share.
 
 use crate::console::parts::problem_view;
 use crate::problems::Problems;

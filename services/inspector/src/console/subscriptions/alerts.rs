@@ -20,7 +20,7 @@ use serde_json::Map;
 /// The name of the subscription, as in the guide.
 const NAME: &str = "alerts";
 
-/// Links to the form until a subscription gets alerts.
+/// A hint that links administrators to the form, as long as no subscription receives alerts.
 pub fn offer(context: &RequestContext, sources: &[Source]) -> Markup {
     let is_missing = !sources
         .iter()
@@ -100,8 +100,9 @@ async fn subscribe(context: &RequestContext, form: &Pairs) -> Result<Subscriptio
 
     let mut fields = Map::new();
     fields.insert("source".to_owned(), SYSTEM_SOURCE.into());
-    // After an outage of the chat, the end of a problem must not arrive before its beginning. With
-    // `ordered`, one message that the chat rejects would hold back all others.
+    // Order alerts by subject, so that after an outage of the chat service, "resolved" can't arrive
+    // before the alert itself. `ordered` would do that too, but then one message that the chat
+    // rejects would hold back all others.
     fields.insert("ordering_key".to_owned(), "subject".into());
     if source_with_name.is_none() {
         fields.insert("name".to_owned(), NAME.into());

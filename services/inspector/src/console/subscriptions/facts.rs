@@ -45,7 +45,7 @@ pub(super) fn card(
         keep_proxy_headers: _,
         recorded_response_bytes: _,
         success_statuses: _,
-        // "Uses" lists only the names of these.
+        // The row "Uses" lists only the names of these settings.
         headers: _,
         basic_auth: _,
         oauth2: _,

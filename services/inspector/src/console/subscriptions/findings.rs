@@ -1,4 +1,6 @@
-//! The findings of a subscription as a page. `findings.js` puts each at its cause on other pages.
+//! A page with a subscription's *findings*, which say what its failing events have in common (ADR
+//! 58). On other pages, `findings.js` loads this page and shows each finding beside the failures
+//! that it explains.
 
 use crate::events::search::search_for;
 use crate::http::error::Error;
@@ -37,7 +39,8 @@ fn render(subscription: &Subscription, kept: &KeptFinding) -> Markup {
     let finding = &kept.finding;
     let group = kept.group.as_ref().map(ToString::to_string);
 
-    // Without a search, its group is the closest that the list can get to its events.
+    // If no search can express the finding, link to its group of failures, which is the closest
+    // match that the list can filter by.
     let cause = match (&finding.search, &group) {
         (None, Some(group)) => group,
         _ => &finding.cause,
@@ -71,7 +74,8 @@ fn render(subscription: &Subscription, kept: &KeptFinding) -> Markup {
     }
 }
 
-/// What stands beside the field in a payload.
+/// The note beside the finding's field in an event's payload, such as "Same in all 12 failed
+/// events".
 fn note(kept: &KeptFinding) -> String {
     let finding = &kept.finding;
     let likeness = if finding.value.is_some() {

@@ -1,4 +1,5 @@
-//! Subscriptions: the list, and actions on one.
+//! The list of subscriptions, and the actions on a subscription: pause, resume, test, rotate its
+//! secret and delete.
 
 use super::alerts;
 use crate::console::parts::outcome::{full_text, response_preview};
@@ -87,7 +88,8 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     Ok(page_with(&context, SUBSCRIPTIONS.0, actions, content))
 }
 
-/// Reads a wiring for each source of these rows, in the order of its first row.
+/// Groups the rows by source, into one [`Wiring`] (a source with its subscriptions) each. Sources
+/// appear in the order of their first row.
 async fn group_by_source<'a>(
     context: &RequestContext,
     sources: &'a [Source],

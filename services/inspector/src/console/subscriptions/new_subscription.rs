@@ -15,11 +15,12 @@ use maud::html;
 use serde_json::{Map, Value};
 use url::{Host, Url};
 
-/// The fields that a link can fill in. A script from a link would wait unseen for an administrator
-/// to save it.
+/// The fields that a link may prefill. The script is not among them, because an administrator could
+/// save a script from a crafted link without ever seeing it.
 const PREFILLED: [&str; 6] = ["source", "url", "name", "where", "start", "signing"];
 
-/// How many subscriptions can share a derived name before the API's random one is used.
+/// The highest number appended to a derived name, as in `stripe-billing-9`. If all these names are
+/// taken, the API chooses a random name.
 const MAX_NAME_NUMBER: u8 = 9;
 
 pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
@@ -92,8 +93,8 @@ pub(crate) async fn create(
     create_subscription(context, &parse_new_subscription(context, fields)?).await
 }
 
-/// Keeps a reload of the response from creating the subscription again. A typed name does that by
-/// being unique.
+/// Rejects a subscription with the same URL and filter as an existing one, so that reloading the
+/// response doesn't create it twice. A typed name needs no such check, because names are unique.
 async fn reject_twin(context: &RequestContext, entered: &Entered<'_>) -> Result<(), Error> {
     let new = entered.settings();
     let db = context.connection().await?;
@@ -112,7 +113,8 @@ async fn reject_twin(context: &RequestContext, entered: &Entered<'_>) -> Result<
     Err(Error::invalid_field("url", message))
 }
 
-/// The members of the API's request that differ from their defaults, except the source.
+/// The fields of the API request that creates the subscription, without the source and without
+/// settings that have their default value.
 async fn settings(
     context: &RequestContext,
     entered: &Entered<'_>,

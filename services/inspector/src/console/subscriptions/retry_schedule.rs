@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use serde_json::Value;
 use std::time::Duration;
 
-/// The schedule without any wait. An empty field means the relay's default.
+/// The text for a schedule without retries. An empty field means the relay's default instead.
 const NONE: &str = "none";
 
 /// Converts the text of the field into the setting.

@@ -15,8 +15,8 @@ use maud::{Markup, html};
 
 /// Renders the button that previews the form's script.
 ///
-/// The result opens in another tab, or in place if the browser runs scripts. Loading the form again
-/// would lose the secrets that were typed into it.
+/// With JavaScript, the result appears below the form, and otherwise in another tab. The form is
+/// never reloaded, because that would lose the secrets that were typed into it.
 pub fn button(subscription: &Subscription) -> Markup {
     html! {
         button.large formaction=(format!("/subscriptions/{}/preview", subscription.id)) formtarget="_blank"

@@ -1,4 +1,5 @@
-//! The settings of a subscription, and the questions before rotating its secret or deleting it.
+//! The settings page of a subscription, and the confirmations for rotating its secret and deleting
+//! it.
 
 use super::form::{ALLOW_OVERTAKING, Entered, Form, Preview};
 use super::subscription::title;
@@ -66,7 +67,7 @@ async fn view(
     Ok(page.respond(context).with_status(status))
 }
 
-/// Renders what the form can't do.
+/// Renders the actions below the form: rotating the secret, and deleting the subscription.
 fn other_actions(path: &str) -> Markup {
     html! { div.options.card {
         div.option {
@@ -86,7 +87,8 @@ fn other_actions(path: &str) -> Markup {
     } }
 }
 
-/// A deleted subscription still has a page, but nothing that could be changed.
+/// Fails with "not found" for a deleted subscription, which still has a page but no settings to
+/// edit.
 fn ensure_exists(subscription: &Subscription) -> Result<(), Error> {
     if subscription.state == SubscriptionState::Deleted {
         return Err(Error::NotFound("subscription"));
@@ -141,7 +143,7 @@ pub(crate) async fn confirm_deletion(context: RequestContext) -> Result<Response
     Ok(confirmation.respond(&context))
 }
 
-/// Saves the form. Shows it again if there is an error, or something to check.
+/// Saves the form. Shows it again if there is an error or a warning.
 pub(crate) async fn change(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let form = context.form()?;
@@ -154,7 +156,8 @@ pub(crate) async fn change(context: RequestContext) -> Result<Response, Error> {
 
     let overtaking = ordering::overtaking_warning(&subscription, &entered.settings());
     if overtaking.is_some() && !form.flag(ALLOW_OVERTAKING) {
-        // The form shows the warning, and asks.
+        // Only validate the changes, and show the form again so that the user can confirm the
+        // warning.
         let result = check(&context, &changes).await.map(|()| Vec::new());
         return view(&context, &subscription, &form, result).await;
     }

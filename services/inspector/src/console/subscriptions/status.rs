@@ -25,7 +25,7 @@ use time::OffsetDateTime;
 pub struct StatusPanel {
     subscription: Subscription,
     problems: Problems,
-    /// What it is doing.
+    /// A sentence that says what the subscription is doing.
     message: String,
     pub activity: Activity,
     waiting: Lag,
@@ -95,7 +95,8 @@ impl StatusPanel {
         self.is_active() && self.subscription.open > 0 && (last_attempt_failed || is_idle)
     }
 
-    /// Renders what the subscription is doing as an item of a list, unless a problem says more.
+    /// Renders what the subscription is doing, as a list item. Empty if the subscription has a
+    /// problem, because the problem's description says more.
     pub fn progress(&self) -> Markup {
         let subscription = &self.subscription;
         if subscription.state == SubscriptionState::Deleted {
@@ -105,7 +106,7 @@ impl StatusPanel {
             return html! {};
         }
 
-        // A filter with a typo must not look healthy.
+        // A filter that has matched nothing may have a typo, so it must not look healthy.
         let has_no_match = subscription.settings.r#where.is_some() && self.activity.tried == 0;
         let tone = if self.is_active() && subscription.pending() > 0 {
             Tone::Busy
@@ -121,7 +122,7 @@ impl StatusPanel {
         } }
     }
 
-    /// Renders its problems with their advice, and those of the relay.
+    /// Renders the problems of the subscription and of the relay, each with its advice.
     pub fn problem_list(&self, context: &RequestContext) -> Markup {
         let is_operator = context.caller.is_operator();
 
@@ -136,7 +137,8 @@ impl StatusPanel {
             lines.push(finding(Tone::Busy, words, html! {}));
         }
 
-        // While deliveries are retrying, the button of the failures ends the delay.
+        // If any deliveries are retrying, the "Retry" button above the failures already ends the
+        // delay, so no second button is needed.
         if is_operator && self.is_delayed() && self.retrying == 0 && self.waiting.events > 0 {
             let words = html! { "The backlog is waiting for its next attempt." };
             lines.push(finding(Tone::Busy, words, self.retry_button(context)));
@@ -160,7 +162,7 @@ impl StatusPanel {
         let failures = self.list(Tab::Failed).path();
         let has_retries = self.retrying > 0;
         let has_given_up = self.given_up > 0;
-        // The retries that were not counted can't be told from waiting deliveries.
+        // Counting retries stops at a limit, and any further retries are counted as waiting.
         let may_include_retries = self.retrying > MAX_COUNTED && self.waiting.events > 0;
 
         html! { div.stats {
@@ -189,7 +191,7 @@ impl StatusPanel {
         } }
     }
 
-    /// Renders the heading of the causes, with the buttons for all failures.
+    /// Renders the heading above the failures, with the buttons that retry or cancel all of them.
     pub fn failure_head(&self, context: &RequestContext) -> Markup {
         let exists = self.subscription.state != SubscriptionState::Deleted;
         let has_buttons = exists && context.caller.is_operator();
@@ -216,8 +218,9 @@ impl StatusPanel {
         let failures = self.failures();
         let tab = if failures > 0 { Tab::Failed } else { Tab::All };
 
-        // A retry leaves out what waits for an inactive subscription, and what the caller may not
-        // change. Only the confirmation knows that number.
+        // The button shows a number only if the retry covers all failures. A retry skips deliveries
+        // that wait for an inactive subscription or that the caller may not change, and only the
+        // confirmation page knows how many remain.
         let is_active = self.subscription.state == SubscriptionState::Active;
         let takes_all = is_active && context.caller.is_admin();
         let words = match failures {

@@ -29,11 +29,11 @@ use hooks_push_api::{BlockedKey, SubscriptionState};
 use maud::{Markup, html};
 use time::OffsetDateTime;
 
-/// How many events fill the room beside the facts.
+/// How many of the newest events are listed, to fill the space beside "How it delivers".
 const NEWEST_ROWS: usize = 11;
-/// How many of these rows a cause displaces.
+/// How many fewer events are listed for each cause of failures that is shown above them.
 const ROWS_PER_CAUSE: usize = 4;
-/// How many blocked keys are shown. The others are folded.
+/// How many blocked ordering keys are shown. The others are collapsed.
 const MAX_OPEN_KEYS: usize = 5;
 const REFRESH_SECONDS: u8 = 5;
 
@@ -207,7 +207,8 @@ fn key_table(subscription: &Subscription, keys: &[BlockedKey]) -> Markup {
     }
 }
 
-/// Ends a series with the value in its headline, which the samples trail by up to a minute.
+/// Appends the current value to a series, so that the plot ends at the number in its headline. The
+/// samples alone lag by up to a minute.
 fn with_current(samples: &[Point], value: f64) -> Vec<Point> {
     let mut points = samples.to_vec();
     points.push(Point {

@@ -43,12 +43,12 @@ const RECONNECT_MILLIS: u64 = 1_000;
 const CHECK_ACCESS_EVERY: Duration = Duration::from_secs(3);
 /// How often to look for changes of the events that were sent.
 const CHECK_CHANGES_EVERY: Duration = Duration::from_secs(2);
-/// For how long after it was sent the changes of an event are reported.
+/// How long the stream keeps reporting changes of an event after it has sent the event.
 const FOLLOW_FOR: Duration = Duration::from_secs(60);
-/// How long an event may wait in the queue before it is read again. An erasure must take effect
-/// within five seconds.
+/// If an event has waited in the queue for this long, it is read again before it is sent, because
+/// an erasure must take effect within five seconds.
 const MAX_WAIT: Duration = Duration::from_secs(3);
-/// How long a stream waits for its turn to read: as long as for a connection of the pool.
+/// How long a stream waits for a permit to read, which matches the pool's wait for a connection.
 const TURN_WAIT: Duration = Duration::from_secs(3);
 /// Maximum number of events whose deliveries are watched. New events replace the oldest.
 const MAX_FOLLOWED: usize = 100;
@@ -163,8 +163,8 @@ fn parse_position(name: &str, text: &str) -> Result<Position, Error> {
         .map_err(|error| Error::invalid(format!("{name}: {error}")))
 }
 
-/// The last sequence of a source that the client has seen. If that is unknown, it starts at the
-/// head.
+/// The last sequence of a source that the client has seen. If that is unknown, this is the head of
+/// the source, so that the client gets only new events.
 fn last_seen(position: Option<&Position>, head: &Head) -> i64 {
     let sequence = position.and_then(|position| position.get(&head.source));
     sequence.unwrap_or(head.sequence)
@@ -182,7 +182,7 @@ struct EventStream {
     updates: broadcast::Receiver<LiveUpdate>,
     /// Events to process next.
     queue: VecDeque<LiveUpdate>,
-    /// The position up to which the client is informed.
+    /// The position up to which the client has been told about events.
     position: Position,
     context: RequestContext,
     filter: EventFilter,
@@ -194,7 +194,7 @@ struct EventStream {
     next_heartbeat: Instant,
     next_change_check: Instant,
     next_access_check: Instant,
-    /// Whether the last check of the permissions had a result. If not, new events wait.
+    /// Whether the last check of the permissions could be completed. If not, new events wait.
     is_access_confirmed: bool,
 }
 
@@ -387,9 +387,10 @@ impl EventStream {
     /// Returns false if the caller's permissions have changed. The client then reconnects and is
     /// authenticated again.
     ///
-    /// If the check fails, the stream gets no events. A caller who has lost access could otherwise
-    /// keep it by keeping the pool busy. The API's stream stays open meanwhile. That of a page
-    /// ends, because the page says "Live" for as long as it is connected.
+    /// If the check itself fails, the stream gets no events until the next check. A caller who has
+    /// lost access could otherwise keep it by keeping the pool busy. An API stream stays open
+    /// meanwhile, but a page's stream ends, because the page says "Live" for as long as it is
+    /// connected.
     async fn check_access(&mut self) -> bool {
         let is_same =
             accounts::has_same_read_access(&self.context.state, &self.context.caller).await;
@@ -432,7 +433,7 @@ impl EventStream {
             0
         };
 
-        let _permit = body_memory::permit().await;
+        let _memory_permit = body_memory::permit().await;
         let stored_event =
             events::show_on_day(&db, &row.source, row.sequence, day, max_body_bytes).await?;
         let Some((event, _)) = stored_event else {
@@ -500,8 +501,8 @@ impl EventStream {
     }
 }
 
-/// Gets a connection for reading events. Streams take turns, because each new event makes all of
-/// them read, and other requests would wait behind them.
+/// Gets a connection for reading events. It takes one of a limited number of permits, because a new
+/// event makes all streams read at once, and other requests would otherwise wait behind them.
 async fn connect_in_turn(
     state: &State,
 ) -> Result<(SemaphorePermit<'_>, PooledConnection), StoreError> {

@@ -26,8 +26,8 @@ use hooks_verify::mask::MASK;
 
 /// The longest body that a response includes. Clients fetch longer ones from `body_url`.
 const MAX_INLINE_BODY_BYTES: i64 = 1 << 20;
-/// The most events of a page with summaries, because each needs its body. The web page reads as
-/// many.
+/// The largest page if the caller asks for `summaries`, because making a summary requires the
+/// event's body. The console's list reads the same number.
 const MAX_SUMMARIES: usize = 50;
 
 /// An event as the API lists it, without its title.
@@ -167,7 +167,7 @@ pub(crate) async fn completions(
     Ok(Json(Completions { items }))
 }
 
-/// The event of this path, and the size of its body.
+/// The event that the request's path names, and the size of its body.
 pub(crate) async fn find(
     context: &RequestContext,
     max_body_bytes: i64,
@@ -316,7 +316,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Json<EventDetail>, E
     Ok(Json(view))
 }
 
-/// The subscriptions without a delivery whose filter excludes the event.
+/// The subscriptions that have no delivery of the event, and whose filter excludes it.
 async fn excluding_subscriptions(
     db: &Connection,
     event: &Event,
@@ -375,8 +375,8 @@ pub(crate) async fn body(context: RequestContext) -> Result<Response, Error> {
         .with_header("Content-Security-Policy", "default-src 'none'; sandbox"))
 }
 
-/// Makes a source's name safe for a file name. Configured names are, but the log may contain
-/// others.
+/// Makes a source's name safe for use in a file name. The names of configured sources already are,
+/// but the event log may contain other names.
 fn file_name(source: &str) -> String {
     let is_unsafe = |c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c);
     source.replace(is_unsafe, "_")

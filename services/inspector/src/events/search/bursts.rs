@@ -1,5 +1,5 @@
-//! Decides when the indexer pauses, so that ingest has the CPU. A provider waits for ingest, but a
-//! search can do without the index.
+//! Pauses the indexer during a burst of events, to leave the CPU to ingest. Ingest comes first
+//! because providers wait for it, whereas a search works without the index.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -54,8 +54,8 @@ impl BurstDetector {
         self.is_burst && now - self.caught_up_at < MAX_WAIT
     }
 
-    /// Records that the index is complete. Only this allows another wait, so that a series of
-    /// bursts cannot starve the indexer.
+    /// Records that the index is complete. After [`MAX_WAIT`], the indexer doesn't wait again until
+    /// this is called outside a burst, so that a series of bursts can't starve it.
     pub fn caught_up(&mut self) {
         if !self.is_burst {
             self.caught_up_at = self.looked_at;

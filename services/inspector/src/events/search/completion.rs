@@ -22,18 +22,18 @@ const MAX_COMPLETIONS: usize = 20;
 const RECENT_EVENTS: usize = 500;
 /// How many days with events are read to find them.
 const RECENT_DAYS: usize = 7;
-/// How many events of one source and type are read for their fields. They mostly have the same
-/// fields.
+/// How many events of one source and type are read for their fields. A few are enough, because
+/// events of one type mostly have the same fields.
 const SAMPLES_PER_TYPE: usize = 2;
 /// How many events are read for their fields in all. This bounds the work for one keystroke.
 const MAX_SAMPLES: usize = 60;
-/// The total size of their bodies.
+/// The limit on the total size of those events' bodies.
 const MAX_SAMPLE_BYTES: usize = 2 << 20;
-/// How many paths are tested on their event. Each costs a pass over it.
+/// How many paths are checked with [`leads_to_value`], which takes a pass over an event for each.
 const MAX_TESTED_PATHS: usize = 200;
 
-/// The types and fields in recent events of the sources that contain `input`, in any case. Types
-/// come first, and shorter texts before longer ones.
+/// The event types and field paths that contain `input`, ignoring case, from the recent events of
+/// these sources. Types come first, and shorter texts before longer ones.
 pub(crate) async fn complete(
     db: PooledConnection,
     sources: &[String],
@@ -149,12 +149,12 @@ fn fields(
 ) -> Vec<String> {
     let mut documents = Vec::new();
     let mut bytes = 0;
-    // The shortest paths, each with the number of a document that has it.
+    // The shortest paths, each with the index of a document that has it.
     let mut shortest = BTreeMap::new();
     for sample in samples {
         let headers = decode_headers(&sample.headers);
         let document = Document::event(&sample.filter_input(&headers));
-        // Compressed bodies show their size only now.
+        // Check the limit again, because the real size of a compressed body is only known now.
         bytes += document.body_bytes();
         if bytes > MAX_SAMPLE_BYTES {
             break;
@@ -181,8 +181,8 @@ fn fields(
         .collect()
 }
 
-/// Whether a search finds a value at this path. A name with a dot or a space makes a path that
-/// means something else.
+/// Whether a search finds a value at this path. It doesn't if a field's name contains a dot or a
+/// space, for example, because the path is then parsed differently.
 fn leads_to_value(path: &str, document: &Document) -> bool {
     Filter::read(&format!("{path}?")).is_ok_and(|filter| filter.matches(document))
 }
@@ -205,7 +205,7 @@ fn each_path(
     let target = schemes.shown_target(&row.source, &row.target);
     let (_, query) = target.split_once('?').unwrap_or_default();
     for (name, value) in url::form_urlencoded::parse(query.as_bytes()) {
-        // A parameter without a value may be a key itself.
+        // The name of a parameter without a value may itself be a secret, as in `?s3cr3t`.
         if !value.is_empty() && value != hooks_verify::mask::MASK {
             visit(format!("query.{name}"));
         }

@@ -1,5 +1,6 @@
 //! Fills the search index, in one process at a time. It reads committed events and writes to a
-//! table that ingest never uses. If it is late, searches read the newest events themselves.
+//! table that ingest never uses. If it falls behind, searches read the newest events directly.
+//! `postings.rs` explains blocks and entries.
 
 use super::bursts::BurstDetector;
 use super::postings::{Postings, block_end};
@@ -23,8 +24,8 @@ const MAX_ENTRIES: usize = 1 << 20;
 /// How often to look for new events. The indexer ignores notifications: a round for every few
 /// events would compete with their delivery.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// While the indexer is behind, it pauses for this multiple of the time that it has worked. So
-/// under load, ingest keeps nine tenths of two processors.
+/// While the indexer is behind, it pauses for this multiple of the time that it has worked. It thus
+/// takes at most a fifth of one processor, and leaves the rest to ingest.
 const REST_FACTOR: u32 = 4;
 
 /// Runs until shutdown.
@@ -82,7 +83,7 @@ async fn keep_indexing(state: &State, target: &Target) -> Result<(), StoreError>
 }
 
 /// Indexes the next events of a source, up to the end of their block or [`MAX_ENTRIES`]. Returns
-/// whether one of these was reached.
+/// true if it stopped at one of those limits, so that more events may be waiting.
 async fn index_block(state: &State, db: &Connection, source: &str) -> Result<bool, StoreError> {
     if !index::try_lock(db).await? {
         return Ok(false);

@@ -1,4 +1,5 @@
-//! Finds events in the search index, newest first.
+//! Finds events in the search index, newest first. `postings.rs` explains its terms, blocks, pieces
+//! and slices.
 
 use super::postings::{BLOCK, EventSet, PIECE, block_end, term_slice};
 use super::{PARTIAL, Search, Term};
@@ -14,7 +15,8 @@ const MAX_BYTES: usize = 8 << 20;
 
 /// Returns the source and sequence of the events that can match according to the index.
 ///
-/// It stops reading a range once it has its newest `limit` events. The ranges must be indexed.
+/// It stops reading a range once it has found `limit` candidates in it. All events of the ranges
+/// must already be indexed.
 pub(crate) async fn newest(
     db: &Connection,
     mut ranges: Vec<SequenceRange>,
@@ -24,8 +26,8 @@ pub(crate) async fn newest(
     let slices = slices_to_read(search);
     let mut candidates = Vec::new();
 
-    // Frequent terms fill a page from the newest block. For rare ones, read more and more blocks at
-    // a time.
+    // For frequent terms, the newest block is enough to fill a page, so start with one block. For
+    // rare terms, double the number of blocks in each round.
     let mut blocks = 1;
     while !ranges.is_empty() {
         let windows: Vec<SequenceRange> = ranges
@@ -70,7 +72,7 @@ pub(crate) async fn newest(
     Ok(candidates)
 }
 
-/// The slices that contain the terms of a search, and the slice number of pieces.
+/// The slice numbers that a search must read: those of its terms, and [`PIECE`] for the pieces.
 fn slices_to_read(search: &Search) -> Vec<i16> {
     let terms = search.terms().iter().chain(search.body_terms());
     let mut slices: Vec<i16> = terms.copied().map(term_slice).collect();

@@ -1,5 +1,5 @@
-//! Searches events by any value, and by any condition that filters have. The index contains hashes,
-//! so its matches are only candidates. Each one is compared with the event before it is shown.
+//! Searches events for a value in any field, or by any condition that a filter can have. The index
+//! contains only hashes, so it yields candidates, each of which is then checked against the search.
 
 mod bursts;
 pub mod completion;
@@ -17,10 +17,11 @@ pub use terms::{PARTIAL, event_terms};
 use hooks_filter::{Document, EventParts, WalkLimits};
 use hooks_verify::Locations;
 
-/// Maximum size of an indexed body, in bytes. An event whose body is longer, or beyond the limits of
-/// the walk, is marked as [`PARTIAL`], and is a candidate in every search for something in the body.
+/// Maximum size of an indexed body, in bytes. An event whose body is longer or exceeds
+/// [`INDEX_LIMITS`] is marked as [`PARTIAL`], and is a candidate in every search of bodies.
 pub const MAX_INDEXED_BODY: i64 = 256 * 1024;
-/// How much of a body is indexed. An ordinary body costs up to five times its size.
+/// Limits the work of walking through a body's fields. For an ordinary body, the walk's `cost` is
+/// at most five times the body's size.
 const INDEX_LIMITS: WalkLimits = WalkLimits {
     depth: 64,
     cost: 16 * MAX_INDEXED_BODY as usize,

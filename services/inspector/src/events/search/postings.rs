@@ -1,22 +1,25 @@
-//! The form in which the index is stored: which terms are in which events of a block.
+//! The storage format of the search index, which records which events have which [`Term`]s. A
+//! source's events are indexed in *blocks* of 1,024 consecutive sequences.
 //!
-//! An entry is a number made of a term and an event's place in its block. Entries are sorted, and
-//! each is stored as its distance to the one before, seven bits per byte. So a term that all events
-//! have costs a byte per event, and other terms cost four. A few events are stored as one piece.
-//! The entries of more events are divided into slices by the first bits of the term: a search reads
-//! only the slice that its term is in.
+//! An *entry* is one number that combines a term with an event's offset in its block. Entries are
+//! sorted, and each is stored as its distance to the one before, seven bits per byte. So a term
+//! that all events have costs a byte per event, and other terms cost about four.
+//!
+//! New entries are stored as a *piece*: one row with all terms of a few events, which every search
+//! reads. Once a block is complete or its pieces are large, they are divided by the first bits of
+//! the term into 64 *slices*, so that a search reads only the slices of its own terms.
 
 /// A hash of a value, of a name, or of a name with its value.
 pub type Term = u32;
 
 /// Events per block. The sequences of a block have the same quotient by this number.
 pub const BLOCK: i64 = 1 << PLACE_BITS;
-/// The slice number of pieces, which contain all terms of a few events.
+/// The slice number that marks a row as a piece.
 pub const PIECE: i16 = -1;
-/// The smallest term that is a hash, which is the start of the second slice. Most searches also
-/// read [`super::PARTIAL`], so it has the first one to itself.
+/// The smallest term that a hash can give, which is the start of the second slice. The first slice
+/// is reserved for [`super::PARTIAL`], which keeps it small, as most searches have to read it.
 pub const FIRST_HASH: Term = 1 << (Term::BITS - SLICE_BITS);
-/// The low bits of an entry, which are the event's place in its block.
+/// The low bits of an entry, which are the event's offset in its block.
 const PLACE_BITS: u32 = 10;
 /// The high bits of a term, which are the number of its slice.
 const SLICE_BITS: u32 = 6;
@@ -84,8 +87,7 @@ impl Postings {
     }
 }
 
-/// A stored piece or slice without the entries of these events of its block. None if it has no such
-/// entry.
+/// Removes the entries of these events from a stored piece or slice. None if it has none of them.
 pub fn without_events(stored: &[u8], events: &EventSet) -> Option<Vec<u8>> {
     let is_removed = |entry: &u64| events.has((entry % BLOCK as u64) as usize);
     if !entries(stored).any(|entry| is_removed(&entry)) {
@@ -133,14 +135,14 @@ fn entries(bytes: &[u8]) -> impl Iterator<Item = u64> {
     })
 }
 
-/// A set of events in one block, with one bit for each place.
+/// A set of events in one block, with one bit for each offset.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct EventSet([u64; BLOCK as usize / 64]);
 
 impl EventSet {
     pub const ALL: Self = Self([u64::MAX; BLOCK as usize / 64]);
 
-    /// Adds the events that have the term.
+    /// Adds the events that have `term` according to a stored piece or slice.
     pub fn add(&mut self, stored: &[u8], term: Term) {
         let first = u64::from(term) << PLACE_BITS;
         let term_entries = entries(stored)
@@ -152,7 +154,7 @@ impl EventSet {
         }
     }
 
-    /// Adds an event by its sequence, or by its place in the block.
+    /// Adds an event by its sequence, or by its offset in the block.
     pub fn insert(&mut self, sequence: i64) {
         let place = sequence.rem_euclid(BLOCK) as usize;
         self.0[place / 64] |= 1 << (place % 64);

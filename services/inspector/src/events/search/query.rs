@@ -1,4 +1,5 @@
-//! A search (`shared/filter`), and the terms with which the index finds its events.
+//! A parsed search, together with the terms to look up in the index for it. `shared/filter` defines
+//! the syntax, in which a *bare value* is one without a field, such as `cus_123`.
 
 use super::postings::Term;
 use super::terms::{bare_term, header_term, value_term, word_term};
@@ -13,7 +14,8 @@ use hooks_verify::Locations;
 /// Conditions that must all match.
 #[derive(Debug, Clone, Default)]
 pub struct Search {
-    /// Event ids, provider ids or event types. Unlike bare values, they match nothing else.
+    /// Each word must be the event's id, provider id or type. A bare value can also match other
+    /// fields.
     words: Vec<String>,
     /// What the user has entered in the search box.
     query: EventSearch,
@@ -21,7 +23,7 @@ pub struct Search {
     types: EventSearch,
     /// Every event that matches has all these terms in the index.
     terms: Vec<Term>,
-    /// It also has these, unless its body is indexed only in part.
+    /// Every event that matches also has these terms, unless its body is indexed only in part.
     body_terms: Vec<Term>,
 }
 
@@ -29,15 +31,15 @@ impl Search {
     /// Parses what a user typed: the short form of a filter, with or without bare values, or a
     /// filter as JSON. The error is shown to them.
     pub fn parse(text: &str) -> Result<Self, FieldError> {
-        // A syntax error has its position, and needs no path.
+        // Drop the prefix that names the field, because a syntax error already states its position.
         let query = EventSearch::parse(text)
             .map_err(|errors| errors.to_string().trim_start_matches("search: ").to_owned())?;
 
-        let (in_body, in_head): (Vec<_>, Vec<_>) = query
+        let (in_body, outside_body): (Vec<_>, Vec<_>) = query
             .conditions()
             .iter()
             .partition(|part| is_about_body(part));
-        let terms = in_head.into_iter().flat_map(condition_terms).collect();
+        let terms = outside_body.into_iter().flat_map(condition_terms).collect();
         let bare_terms = query.values().iter().map(|value| bare_term(value));
         let body_terms = in_body
             .into_iter()
@@ -89,7 +91,7 @@ impl Search {
         !self.query.is_empty() || !self.types.is_empty()
     }
 
-    /// Whether a subscription can have the same conditions.
+    /// Whether this search could also be a subscription's filter.
     pub fn is_filter(&self) -> bool {
         self.words.is_empty() && self.query.values().is_empty() && self.query.filter().is_some()
     }
@@ -149,8 +151,7 @@ fn has_type(event_type: &str, name: &str) -> bool {
     event_type == name || split_types(event_type).any(|one_type| one_type == name)
 }
 
-/// The search for events that have this value. `path` is as in the short form. None if no search
-/// finds it.
+/// Writes the search `path=value`, such as `body.id=42`. None if the short form can't express it.
 pub fn search_for(path: &str, value: &str) -> Option<String> {
     let text = format!("{path}={}", write_value(value));
 
@@ -174,7 +175,7 @@ pub fn search_for(path: &str, value: &str) -> Option<String> {
     Some(text)
 }
 
-/// The terms of all events that match the condition. Only `=` and `?` use the index.
+/// The terms that every event has if it matches the condition. Only `=` and `?` can use the index.
 fn condition_terms(part: &Condition) -> Vec<Term> {
     let Condition::Field { path, test, .. } = part else {
         return Vec::new();

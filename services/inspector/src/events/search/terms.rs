@@ -43,8 +43,8 @@ fn canonical(value: &str) -> Cow<'_, str> {
     value.into()
 }
 
-/// The term of a value in any place and case. Bare values are compared as text, so numbers keep
-/// their spelling.
+/// The term of a *bare value*, which a search finds in any field and ignoring case. Bare values are
+/// compared as text, so numbers keep their spelling.
 pub fn bare_term(value: &str) -> Term {
     term(b'v', &fold_case(value), None)
 }
@@ -67,9 +67,8 @@ pub fn value_term(path: &str, value: Option<&str>) -> Term {
 
 /// The terms of an event, sorted. `has_body` is false if the body was too long to be read.
 ///
-/// Credentials get no term that a bare value could have. A search ends its page after some number
-/// of candidates, so such a term would let somebody confirm a guessed credential by where the page
-/// ends.
+/// Credentials are not indexed as bare values. A search ends its page after a fixed number of
+/// candidates, so somebody could otherwise confirm a guessed credential by where the page ends.
 pub fn event_terms(
     ids: &[&str],
     event: &EventParts<'_>,

@@ -1,4 +1,4 @@
-//! Reads and fills the search index. `search/postings.rs` explains its rows.
+//! Reads and fills the search index. `search/postings.rs` explains its blocks, pieces and slices.
 
 use crate::event_log::store::events::SequenceRange;
 use crate::events::search::postings::{
@@ -11,8 +11,8 @@ use hooks_inspector_api::erasure::EventKey;
 use hooks_subscribe_api::event_days::{DaySpan, day_after};
 use std::collections::BTreeMap;
 
-/// The size of a block's pieces above which they are divided into slices, in bytes. Every search
-/// reads all pieces.
+/// Once a block's pieces have more bytes than this, they are divided into slices, because every
+/// search has to read all pieces.
 const MAX_PIECE_BYTES: i64 = 256 * 1024;
 
 /// The key of the advisory lock that every writer of the index holds.
@@ -23,8 +23,9 @@ const LOCK_TIMEOUT: &str = "20s";
 hooks_core::statements! {
     /// Tries to take the indexer's lock, and turns off synchronous commit.
     ///
-    /// Both end with the transaction, because a pooler passes sessions on. The commit need not wait
-    /// for the disk: a crash loses index and progress together, so the lost part is indexed again.
+    /// Both last only for the transaction, because a pooler gives the session to other clients. The
+    /// commit need not wait for the disk, because the index is its own record of progress: whatever
+    /// a crash loses is simply indexed again.
     TRY_LOCK =
         "select pg_try_advisory_xact_lock($lock_key) as locked,
              set_config('synchronous_commit', 'off', true)";
@@ -38,7 +39,7 @@ hooks_core::statements! {
 
     BEHIND = include_str!("index_behind.sql");
 
-    /// The next events of a source on one day, oldest first. A body that is too long comes empty.
+    /// The next events of a source on one day, oldest first. Overlong bodies are returned as empty.
     PAGE =
         "select sequence, event_id, provider_id, event_type, target, headers,
              erased_at is not null as is_erased,
@@ -97,11 +98,11 @@ hooks_core::statements! {
                  order by index_row.last_sequence desc
                  limit 1) newest), 0) as indexed
          from unnest($sources::text[], $last_sequences::bigint[])
-             with ordinality as request (source, last, place)
-         order by place";
+             with ordinality as request (source, last, ordinal)
+         order by ordinal";
 
-    /// Some slices of the blocks that overlap some ranges. A block's row may end up to 1,023 events
-    /// after its range.
+    /// The rows with the numbers `$slices` of the blocks that overlap the ranges. A row is stored
+    /// under its last sequence, which can be up to 1,023 after the end of the range.
     READ =
         "select index_row.source, index_row.slice, index_row.last_sequence, index_row.terms
          from unnest($sources::text[], $after_sequences::bigint[], $last_sequences::bigint[])
@@ -246,8 +247,8 @@ async fn insert(
 
 /// Removes all entries of these events. Call this in the transaction that erases them.
 ///
-/// It holds the indexer's lock until the commit. So the indexer has either written their entries
-/// before, or reads them when they are erased.
+/// It holds the indexer's lock until the commit. So the indexer has either written the entries
+/// already, and they are removed here, or it reads the events afterwards and finds them erased.
 pub(crate) async fn remove(db: &Connection, events: &[EventKey]) -> Result<(), StoreError> {
     let mut blocks: BTreeMap<(&str, i64), EventSet> = BTreeMap::new();
     for EventKey { source, sequence } in events {
@@ -288,7 +289,7 @@ async fn remove_from_block(
             last_sequences.push(row.last_sequence);
             terms.push(rest);
         }
-        // A block can have a million entries, which must not delay other requests.
+        // A block can have a million entries, so let other requests run between its rows.
         tokio::task::yield_now().await;
     }
 
@@ -302,8 +303,8 @@ async fn remove_from_block(
     Ok(())
 }
 
-/// Waits for the indexer's lock. A block of large events takes the indexer longer than the usual
-/// limit for locks.
+/// Waits for the indexer's lock, with a longer `lock_timeout` than usual, because indexing a block
+/// of large events can take longer than the usual limit.
 async fn lock(db: &Connection) -> Result<(), StoreError> {
     let row = db
         .one_row(query!(SWAP_LOCK_TIMEOUT {
@@ -321,8 +322,8 @@ async fn lock(db: &Connection) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Ends each range where its indexed events end, and returns the rest of it. Omits empty ranges
-/// from both.
+/// Shortens each of the `ranges` to its indexed events, and returns the unindexed remainders. Empty
+/// ranges are dropped from both lists.
 pub(crate) async fn split_off_unindexed(
     db: &Connection,
     ranges: &mut Vec<SequenceRange>,

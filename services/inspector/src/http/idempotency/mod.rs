@@ -1,6 +1,8 @@
-//! `Idempotency-Key`: repeating a creating request returns the first response and creates nothing.
-//! The stored response is encrypted with a key derived from the caller's credential and the
-//! idempotency key. The database has neither.
+//! Implements `Idempotency-Key`. If a client repeats a request that creates something, it gets the
+//! first response again, and nothing new is created.
+//!
+//! A response can contain a secret, so it is stored encrypted. The encryption key is derived from
+//! the caller's credential and the idempotency key, neither of which is in the database.
 
 mod store;
 
@@ -18,8 +20,8 @@ use sha2::{Digest, Sha256};
 use std::future::Future;
 
 const MAX_KEY_LENGTH: usize = 255;
-/// The location with which stored responses are authenticated. It keeps the former name of the
-/// column, or existing ones could not be decrypted.
+/// The associated data with which stored responses are encrypted. It still has the column's former
+/// name, because existing responses could not be decrypted otherwise.
 const LOCATION: Location<'static> = Location {
     row: "idempotency_keys",
     column: "answer",
@@ -46,13 +48,14 @@ where
         context.incoming.path.as_bytes(),
         &context.body,
     ]);
-    // The body may have a password, which could be guessed from a hash that depends on no secret.
+    // The body may contain a password, which could be guessed from a plain hash. So the stored hash
+    // also covers the caller's credential and the key.
     let keyed_hash = digest(&[b"request", caller.as_bytes(), key.as_bytes(), &request_hash]);
     let keyring = derive_keyring(&caller, key)?;
 
     let db = context.connection().await?;
     if !store::begin(&db, &key_hash, &keyed_hash).await? {
-        // Builds before schema 6 store the plain hash.
+        // Builds before schema 6 store the plain hash, so accept that too.
         return stored_response(&db, &keyring, &key_hash, &[keyed_hash, request_hash]).await;
     }
 
@@ -76,8 +79,8 @@ where
         Err(_) => None,
     };
 
-    // A failure here must not hide the response: the work is committed, and the response may have
-    // the only copy of a secret.
+    // Return the response even if it can't be stored, because the work is committed, and the
+    // response may contain the only copy of a secret.
     if let Err(error) = store_result(context, &key_hash, sealed_response).await {
         log::warn!("cannot store the result for an Idempotency-Key: {error}");
     }
@@ -90,8 +93,8 @@ struct SealedResponse {
     body: Vec<u8>,
 }
 
-/// Stores the response under its key. Without one, releases the key so that the request can be
-/// retried.
+/// Stores the response under its key. If the request failed and so has no response to store,
+/// releases the key, so that the request can be retried.
 async fn store_result(
     context: &RequestContext,
     key_hash: &[u8],
@@ -104,7 +107,8 @@ async fn store_result(
     }
 }
 
-/// Returns the response to the first request with this key, which must be the same request.
+/// Returns the response to the first request with this key. Fails if the first request was a
+/// different request, or is still running.
 async fn stored_response(
     db: &Connection,
     keyring: &Keyring,
@@ -148,7 +152,7 @@ fn credential(context: &RequestContext) -> String {
     }
 }
 
-/// Hashes the parts with their lengths, so that the boundaries between them count.
+/// Hashes the parts with their lengths, so that `["ab", "c"]` and `["a", "bc"]` differ.
 fn digest(parts: &[&[u8]]) -> Vec<u8> {
     let mut digest = Sha256::new();
     for part in parts {

@@ -1,11 +1,11 @@
-//! Stores the responses to creating requests for a day.
+//! Stores the responses to requests with an `Idempotency-Key` for a day.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
 
 hooks_core::statements! {
-    /// Claims a key for a request. A claim without a response after a minute belongs to a crashed
-    /// process, so it is taken over. So are claims older than a day, which have expired.
+    /// Claims a key for a request. An existing claim is taken over if it still has no response
+    /// after a minute, because its process has crashed, or if it has expired after a day.
     BEGIN =
         "insert into hooks_relay.idempotency_keys as claim (key_hash, request_hash)
          values ($key_hash, $request_hash)

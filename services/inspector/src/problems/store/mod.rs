@@ -24,15 +24,17 @@ hooks_core::statements! {
     SERVICE_FACTS = include_str!("services.sql");
     REJECTIONS = include_str!("rejections.sql");
 
-    /// Deletes the silent processes of the service to which the process `$id` belongs. Those of
-    /// ingest are evidence of missing webhooks.
+    /// Deletes the rows of the processes that have stopped reporting, for the service to which the
+    /// process `$id` belongs. Ingest's rows are kept, because they are evidence of missing
+    /// webhooks.
     FORGET_PROCESSES =
         "delete from hooks_relay.service_instances
          where service = (select service from hooks_relay.service_instances where id = $id)
              and service <> 'ingest' and seen_at <= now() - interval '30 seconds'
          returning service";
 
-    /// The first run is late an hour after the installation.
+    /// When maintenance last completed, and whether it is late. If it has never run, it counts as
+    /// late an hour after the installation.
     MAINTENANCE_FACTS =
         "select max(completed_at) as completed_at,
              coalesce(
@@ -47,7 +49,7 @@ hooks_core::statements! {
     /// Returns a row if the database is a restored dump.
     RESTORED = "select where hooks_relay.is_unreviewed_restore()";
 
-    /// A subscription of one of the sources `$visible`, or of any.
+    /// Returns a row if one of the sources `$visible` has a subscription. Null means all sources.
     ANY_SUBSCRIPTION =
         "select id from hooks_relay.subscriptions
          where deleted_at is null and ($visible::text[] is null or source = any($visible))
@@ -68,13 +70,13 @@ pub struct SubscriptionFacts {
     pub is_debounced: bool,
     /// The encrypted settings, if they contain certificates.
     pub sealed_certificates: Option<Vec<u8>>,
-    /// It may contain a credential, so no message shows it.
+    /// The URL may contain a credential, so no message shows it.
     pub url: String,
     pub signing: SigningScheme,
     pub forward_credentials: bool,
     pub preserve_path: bool,
     pub renew_signatures: bool,
-    /// Its own timeout.
+    /// The subscription's own `timeout`, if it has one.
     timeout_seconds: Option<f64>,
     /// Whether hooks.yaml defines it.
     pub declared: bool,
@@ -91,8 +93,8 @@ pub struct SubscriptionFacts {
     pub unmatched: i64,
     /// Whether its script has cancelled all of the last [`MIN_UNMATCHED`] deliveries.
     pub script_cancels_all: bool,
-    /// Since when no request succeeds. After five minutes, it leaves out the retries of events that
-    /// were failing in the same way before, because those say nothing new about the receiver.
+    /// Since when no request has succeeded. After five minutes, this ignores the retries of events
+    /// that were already failing in the same way, because they say nothing new about the receiver.
     pub failing_since: Option<OffsetDateTime>,
     /// When a request last succeeded after a failure.
     pub recovered_at: Option<OffsetDateTime>,
@@ -122,25 +124,25 @@ pub struct SubscriptionFacts {
     pub blockers: Vec<DeliveryId>,
     /// How many events wait for those deliveries.
     pub blocked_events: i64,
-    /// With `debounce`: the last delivery that was tried for the first blocker's key.
+    /// With `debounce`, the last attempted delivery of the key that `blockers[0]` blocks.
     pub blocked_example: Option<Json<LastFailure>>,
-    /// The first failure of the open delivery that has been failing longest.
+    /// When the open delivery that has been failing longest first failed.
     pub retrying_since: Option<OffsetDateTime>,
-    /// That delivery, unless its event is from another source.
+    /// The open delivery that has been failing longest, unless its event is from another source.
     pub open_example: Option<Json<LastFailure>>,
-    /// How many open deliveries have been tried; 1001 means more than 1000.
+    /// How many open deliveries have a history entry; 1001 means more than 1000.
     pub retrying: i64,
-    /// How many of them a user has queued again, without a try since then.
+    /// How many of the `retrying` deliveries a user has queued again, with no history entry since.
     requeued: i64,
-    /// The most frequent cause among a hundred of them.
+    /// The most frequent cause in a sample of up to 100 `retrying` deliveries.
     pub retry_cause: Option<Cause>,
-    /// How many different causes those have.
+    /// How many different causes that sample has.
     pub retry_causes: i64,
-    /// Whether the recorded response to one of those names the handler's error.
+    /// Whether a recorded response in that sample names the handler's error.
     pub retries_name_error: bool,
-    /// Its filter, if its source's provider sends only some types.
+    /// The subscription's filter. Only set if the provider sends just some event types.
     pub filter: Option<Value>,
-    /// Those types.
+    /// The event types that the provider sends. Only set together with `filter`.
     pub sent_types: Option<Json<Vec<String>>>,
 }
 
@@ -152,19 +154,20 @@ impl SubscriptionFacts {
         )))
     }
 
-    /// When the oldest failure began that still lasts. With `debounce`, it outlives its delivery.
+    /// When the oldest ongoing failure began. With `debounce`, a key's failure continues after a
+    /// newer delivery has replaced the failing one.
     pub fn first_failure_at(&self) -> Option<OffsetDateTime> {
         let beginnings = [self.retrying_since, self.blocked_since];
         beginnings.into_iter().flatten().min()
     }
 
-    /// How many open deliveries have failed since they were queued, as the workspace counts them.
-    /// Above `MAX_COUNTED`, the rest of them are part of [`Self::untried`].
+    /// How many open deliveries have failed since they were last queued, which is the number that
+    /// the list of events shows. Deliveries beyond `MAX_COUNTED` are counted in [`Self::untried`].
     pub fn retrying_now(&self) -> i64 {
         self.retrying - self.requeued
     }
 
-    /// The events that the tab Pending lists, which wait for their first attempt.
+    /// The events that wait for their first attempt, which the tab Waiting lists.
     pub fn untried(&self) -> Lag {
         Lag {
             events: (self.lag.events - self.retrying_now()).max(0),
@@ -173,7 +176,7 @@ impl SubscriptionFacts {
     }
 }
 
-/// A delivery, and why its last try failed.
+/// A delivery, and the failure in its last history entry.
 #[derive(Debug, Deserialize)]
 pub struct LastFailure {
     pub id: DeliveryId,
@@ -212,7 +215,7 @@ fn short_lived_sources(state: &State) -> Vec<&str> {
 
 /// Reads the subscriptions of the `visible` sources, or of all, that match the query.
 ///
-/// Leaves out idle ones to which no rule can apply.
+/// Leaves out idle subscriptions to which no rule can apply.
 pub(crate) async fn subscriptions(
     state: &State,
     db: &Connection,
@@ -255,26 +258,27 @@ pub(crate) async fn has_subscriptions(
 pub struct SourceFacts {
     pub source: String,
     pub silent_since: Option<OffsetDateTime>,
-    /// The first of the rejected requests that are a problem. Strays are none.
+    /// When the current series of rejections began. Stray requests don't count as a series.
     pub rejecting_since: Option<OffsetDateTime>,
-    /// The number of those requests.
+    /// How many requests that series has.
     pub rejected_requests: i64,
-    /// How many wrong signatures its provider has sent on purpose within the last hour.
+    /// How many wrong signatures the provider has sent within the last hour on purpose, to test the
+    /// URL.
     pub excused_rejections: i64,
     pub last_rejected_at: Option<OffsetDateTime>,
-    /// The id of the newest stored request with the last one's verdict.
+    /// The id of the newest stored request that was rejected for the same reason as the last one.
     pub rejected_example: Option<i64>,
     /// What ingest has found out about that request.
     pub rejection_diagnosis: Option<String>,
-    /// Whether they look like the provider's. Otherwise their sender is unknown.
+    /// Whether the rejected requests look like the provider's. Otherwise their sender is unknown.
     pub rejects_provider: bool,
-    /// Whether they are worth an alert: at least three, over five minutes.
+    /// Whether the series is worth an alert, which takes three requests and five minutes.
     pub keeps_rejecting: bool,
-    /// Whether an event has followed the last of them.
+    /// Whether the source has accepted an event since the last rejection.
     pub has_accepted_since: bool,
     /// Whether the source or its provider seems to have been corrected since.
     pub is_rejection_over: bool,
-    /// The most seconds between two of these rejections.
+    /// The longest pause between two rejections of the series, in seconds.
     pub longest_rejection_pause: Option<f64>,
     /// Since when the source has rejected its provider's requests, and accepted none.
     pub rejects_all_since: Option<OffsetDateTime>,
@@ -289,7 +293,7 @@ pub struct SourceFacts {
     pub body_limit: Option<i64>,
 }
 
-/// Reads one source or all, by name.
+/// Reads the facts of one source or of all sources, into a map by name.
 pub(crate) async fn sources(
     db: &Connection,
     source: Option<&str>,
@@ -301,7 +305,7 @@ pub(crate) async fn sources(
         .collect())
 }
 
-/// The sources that have rejected requests since then, sorted by name.
+/// The sources that have rejected requests at or after `since`, sorted by name.
 pub(crate) async fn rejections(
     db: &Connection,
     since: OffsetDateTime,
@@ -327,7 +331,8 @@ pub(crate) async fn services(db: &Connection) -> Result<Vec<ServiceFacts>, Store
     Ok(db.list(query!(SERVICE_FACTS)).await?)
 }
 
-/// Forgets the stopped processes of this process's service. Returns its name, if there were any.
+/// Deletes the rows of stopped processes, for the service to which the process `id` belongs.
+/// Returns the service's name if it deleted any.
 pub(crate) async fn forget_processes(
     db: &Connection,
     id: Uuid,
@@ -345,7 +350,7 @@ pub(crate) async fn is_restored(db: &Connection) -> Result<bool, StoreError> {
 #[derive(Debug, FromRow)]
 pub struct MaintenanceFacts {
     pub completed_at: Option<OffsetDateTime>,
-    /// Whether several runs are missing since then.
+    /// Whether several runs have been missed since then.
     pub is_late: bool,
 }
 
@@ -353,14 +358,14 @@ pub(crate) async fn maintenance(db: &Connection) -> Result<MaintenanceFacts, Sto
     Ok(db.one(query!(MAINTENANCE_FACTS)).await?)
 }
 
-/// A name in requests that got a 404. Their sender has chosen it.
+/// The name of a source that doesn't exist, from requests that got a 404. It is untrusted input.
 #[derive(Debug, FromRow)]
 pub struct UnknownSource {
     pub name: String,
     pub requests: i64,
 }
 
-/// Reads the most frequent names of the last hour.
+/// Reads the unknown sources that were requested most often in the last hour.
 pub(crate) async fn unknown_sources(db: &Connection) -> Result<Vec<UnknownSource>, StoreError> {
     Ok(db.list(query!(UNKNOWN_SOURCES)).await?)
 }

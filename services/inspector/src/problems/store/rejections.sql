@@ -1,5 +1,6 @@
--- For each source with recently rejected requests: their number, how many are stored, and the
--- newest of those. Ingest writes its count up to a second after it has stored a request.
+-- For each source that has rejected requests since $since: how many it rejected, how many of them
+-- are stored, and the newest stored one. The counter can be lower than the stored requests, because
+-- ingest updates it up to a second later.
 select source,
     greatest(counter.requests, newest_request.kept) as requests,
     coalesce(newest_request.kept, 0) as kept,

@@ -1,9 +1,9 @@
--- The services whose processes have reported. Each does so every ten seconds, and deletes its row
--- when it stops cleanly. A service's last process counts however long it has been silent.
+-- The state of each service. A process updates its row every ten seconds, and deletes the row when
+-- it stops cleanly. Rows older than an hour are ignored, except for the newest row of each service.
 select service,
     bool_or(alive) as is_running,
     bool_or(alive and has_wrong_keys) as has_wrong_keys,
-    -- The last report of a process that has stopped, unless a newer one has taken its place.
+    -- The last report of a process that has stopped, unless a newer process has replaced it.
     case when max(seen_at) filter (where not alive)
             >= coalesce(max(started_at) filter (where alive), '-infinity')
         then max(seen_at) filter (where not alive) end as missing_since,

@@ -20,7 +20,7 @@ select head.source,
     case when source_row.expects_handshake
             and head.source not in (select source from hooks_relay.captured_secrets)
         then source_row.handshake_opened_at end as handshake_opened_at,
-    -- An older recovery is no longer configured.
+    -- If the last run is older than this, recovery is no longer configured, so ignore its problem.
     case when recovery.ran_at > now() - interval '25 hours'
         then recovery.problem end as recovery_problem,
     (recovery.report#>>'{webhook,is_enabled}')::bool as is_webhook_enabled
@@ -35,7 +35,8 @@ left join lateral (
     limit 1
 ) example on true
 left join (
-    -- The last hour's rejections are counted by whole minutes, and follow a check by up to one.
+    -- 62 minutes, because the last hour's rejections are counted by whole minutes, and a rejection
+    -- can come up to a minute after the signature check that excuses it.
     select source, sum(excused) as excused from hooks_relay.signature_checks
     where at > now() - interval '62 minutes'
     group by source

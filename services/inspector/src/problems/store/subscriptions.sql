@@ -1,7 +1,8 @@
 -- What the rules need to know about subscriptions: all, those of a $source, or one by its $id.
 -- Idle subscriptions to which no rule can apply are left out, and cost no look-up. Takes no locks.
 with recursive
--- The subscriptions that have failed deliveries. It skips from one to the next in the index.
+-- The subscriptions that have failed deliveries. The recursion jumps through the index from one
+-- subscription to the next, instead of reading every failed delivery.
 with_failed (id) as (
     select min(subscription_id) from hooks_relay.deliveries where state = 'failed'
     union all
@@ -11,7 +12,7 @@ with_failed (id) as (
     from with_failed previous
     where previous.id is not null
 ),
--- The sources whose provider sends only some types, as far as their recovery knows.
+-- The sources whose provider sends only some event types, according to recovery's last report.
 selective_providers as materialized (
     select source, report#>'{webhook,event_types}' as types
     from hooks_relay.recoveries
@@ -84,14 +85,15 @@ select subscription.*, now() as read_at,
     examples.failed as failed_example, examples.open as open_example,
     examples.blocked as blocked_example
 from subscriptions subscription
--- Its failed deliveries. A total of 1001 means more than 1000.
+-- The subscription's failed deliveries. A total of 1001 means more than 1000.
 cross join lateral (
     select count(*) as total, min(completed_at) as since,
         max(id) filter (where not from_other_source) as newest_id
     from (
         select delivery.id, delivery.completed_at, delivery.from_other_source
         from hooks_relay.deliveries delivery
-        -- With `=`, PostgreSQL may walk the failed deliveries of all subscriptions.
+        -- `between` keeps PostgreSQL from scanning the failed deliveries of all subscriptions,
+        -- which it may do with `=`.
         where subscription.may_have_failed and delivery.state = 'failed'
             and delivery.subscription_id between subscription.id and subscription.id
         order by delivery.subscription_id desc, delivery.id desc
@@ -119,8 +121,8 @@ cross join lateral (
     where subscription.has_ordering_key and subscription.open > 1
         or subscription.is_debounced and subscription.open > 0
 ) blocked
--- With `debounce`, the first blocker may be untried. The last delivery of its key that was tried
--- shows the failure.
+-- With `debounce`, the first blocker may have just replaced the failing delivery, and have no
+-- history yet. So find the last delivery of its key that has a history.
 left join lateral (
     select earlier.id
     from hooks_relay.deliveries blocker
@@ -137,9 +139,9 @@ left join lateral (
     order by earlier.sequence desc
     limit 1
 ) last_tried on true
--- The open delivery that has been failing longest. No index has that, so this reads where it can
--- be: among the oldest, among those that are due last, in flight, or between those that wait for
--- their period.
+-- The open delivery that has been failing longest. No index has that order, so this reads four
+-- groups of likely candidates: the oldest deliveries, those that are due last, those in flight,
+-- and, with `debounce`, those whose period has already ended.
 left join lateral (
     select candidate.id, failure.since
     from (
@@ -173,7 +175,8 @@ left join lateral (
     order by failure.since
     limit 1
 ) retrying on true
--- Its open deliveries that have been tried. Those are due last.
+-- The open deliveries that have a history. Retries are due later than new deliveries, so this reads
+-- the deliveries that are due last.
 cross join lateral (
     select count(*) as total, array_agg(id) as ids,
         count(*) filter (where retry_budget_used = 0) as requeued
@@ -189,7 +192,7 @@ cross join lateral (
     ) due_last
     where history_length > 0
 ) retries
--- Why a hundred of those fail.
+-- The causes of up to 100 of those deliveries.
 cross join lateral (
     select mode() within group (order by cause) as most_frequent, count(distinct cause) as total,
         bool_or(error_key is not null) as has_error_key
@@ -198,8 +201,9 @@ cross join lateral (
         select cause, error_key from hooks_relay.deliveries_with_cause where id = retried.id offset 0
     ) failure
 ) retry_causes
--- The streak is the failed tries since the last success. On a quiet source, the retries of a few bad
--- events are enough for one. It is only examined once it would count as an outage (`BRIEF_FAILURE`).
+-- A *streak* is the failures since the last success. On a quiet source, the retries of a few bad
+-- events make a streak although the receiver is fine. That is only checked once the streak is long
+-- enough to count as an outage (`BRIEF_FAILURE`).
 cross join lateral (
     select (
         subscription.streak_since between subscription.recovered_at and now() - interval '5 minutes'
@@ -208,13 +212,13 @@ cross join lateral (
         and subscription.backoff_until is null
     ) is true as may_be_only_retries
 ) streak
--- The first attempt of that streak which those bad events don't explain.
+-- The first failure of the streak that those bad events don't explain.
 cross join lateral (
     select min(at) as since
     from (
-        select try.at, try.error_kind,
-            min(try.at) over (partition by retried.id) as event_fails_since,
-            min(try.at) over (partition by try.outcome, try.status) as response_seen_since
+        select entry.at, entry.error_kind,
+            min(entry.at) over (partition by retried.id) as event_fails_since,
+            min(entry.at) over (partition by entry.outcome, entry.status) as response_seen_since
         from unnest(retries.ids) as retried (id)
         cross join lateral (
             select started_at as at, outcome, status, error_kind
@@ -225,10 +229,10 @@ cross join lateral (
             from hooks_relay.deliveries, jsonb_array_elements(unsent_history) unsent_failure
             where id = retried.id
             offset 0
-        ) try
+        ) entry
         where streak.may_be_only_retries
             -- A replayed delivery may have succeeded before.
-            and try.outcome <> 'succeeded'
+            and entry.outcome <> 'succeeded'
     ) failure
     where at > subscription.recovered_at and (
         -- The request has not reached the handler.
@@ -243,8 +247,8 @@ cross join lateral (
                 and closed_at is null))
     )
 ) new_failure
--- The last tries of the deliveries that `failures`, `retrying` and `last_tried` have found. It
--- leaves out replays from other sources, which the caller may not be allowed to see.
+-- The last history entry of each delivery that `failures`, `retrying` and `last_tried` have found.
+-- Replays from other sources are left out, because the caller may not be allowed to see them.
 cross join lateral (
     select (array_agg(example) filter (where id = failures.newest_id))[1] as failed,
         (array_agg(example) filter (where id = retrying.id))[1] as open,

@@ -29,7 +29,7 @@ use hooks_verify::mask::Secrets;
 /// Only one of the two is set. It is a pair because `next` links contain it in this form.
 type PageCursor = (Option<i64>, Option<DeliveryId>);
 
-/// For how many deliveries at once the status names the ordering key.
+/// If more deliveries than this are read at once, their status messages don't name ordering keys.
 const MAX_NAMED_KEYS: usize = 10;
 
 /// The sources to which a list is limited, or `None` for all sources.
@@ -48,7 +48,7 @@ fn source_filter(requested: Option<String>, visible: VisibleSources) -> Option<V
     Some(vec![source])
 }
 
-/// Parses the parameter `error`, which may also be a cause as lists print it.
+/// Parses the parameter `error`. It also accepts a cause as lists print it, with spaces for `_`.
 fn failure_group(id: Option<&str>) -> Result<Option<FailureGroup>, Error> {
     let group = id.map(|id| id.replace(' ', "_").parse()).transpose();
     group.map_err(|_| {
@@ -285,8 +285,8 @@ fn path_and_query(url: &str) -> &str {
     url.splitn(4, '/').nth(3).unwrap_or_default()
 }
 
-/// The event's weak signatures, if a recorded response may repeat them. A worker masks only those
-/// whose location was known when it recorded the response.
+/// The event's weak signatures, which must be masked in case a recorded response repeats them. The
+/// worker has masked only those whose location was known when it recorded the response.
 async fn weak_signatures(
     context: &RequestContext,
     db: &Connection,
@@ -418,8 +418,8 @@ pub(crate) async fn run_retry(
     })
 }
 
-/// How many requests are open to the subscription that a retry is for. 0 if it names none, because
-/// counting would then read every subscription.
+/// How many requests are in flight to the subscription that the filter names. 0 if the filter names
+/// no subscription, because counting would then have to read all of them.
 async fn open_requests(context: &RequestContext, filter: &BulkFilter) -> Result<i64, Error> {
     let Some(id) = &filter.subscription else {
         return Ok(0);
@@ -497,8 +497,8 @@ pub(crate) async fn bulk_cancel(
 
     let mut cancelled = 0;
     if states.contains(&DeliveryState::Pending) {
-        // The backlog comes first, so that no worker turns it into deliveries after these were
-        // cancelled.
+        // Cancel the backlog first. Otherwise, a worker could turn it into new deliveries after the
+        // pending ones were cancelled.
         cancelled += cancel_backlog(&context, &db, &subscription, &input).await?;
 
         cancelled += if input.dry_run {

@@ -9,8 +9,8 @@ use hooks_inspector_api::push::{FilterPreview, FilterPreviewQuery};
 
 /// Shows what a filter does with the newest events.
 ///
-/// Only for administrators, because a filter could find out the credentials in headers, which
-/// others do not see.
+/// Only for administrators, because well-chosen filters could reveal the credentials in headers,
+/// which are hidden from everybody else.
 pub(crate) async fn preview(
     context: RequestContext,
     Query(query): Query<FilterPreviewQuery>,

@@ -1,4 +1,4 @@
-//! Subscriptions.
+//! The API routes for subscriptions, and the notes and advice that their responses and pages share.
 
 use crate::http::error::Error;
 use crate::http::{
@@ -41,7 +41,8 @@ pub fn notes(context: &RequestContext, subscription: &Subscription) -> Vec<Strin
     notes
 }
 
-/// The name of the provider whose signature reaches the receiver. A script may remove that.
+/// The name of the provider whose signature reaches the receiver. None if the subscription has a
+/// script, because a script may remove the signature.
 pub fn signing_provider(
     context: &RequestContext,
     subscription: &Subscription,
@@ -90,13 +91,14 @@ pub fn signature_advice(context: &RequestContext, subscription: &Subscription) -
     )
 }
 
-/// Keeps users from replacing the provider's secret in a handler that already works.
+/// A note for a new signing secret, which keeps users from putting it in place of the provider's
+/// secret in a handler that already works.
 pub fn secret_advice(context: &RequestContext, subscription: &Subscription) -> Option<String> {
     let provider = signing_provider(context, subscription)?;
     Some(format!("Not needed to check the signature of {provider}."))
 }
 
-/// Warns that a test is not a form, if the subscription signs like a provider that sends forms.
+/// Warns that a test request is JSON, if the subscription signs like a provider that sends forms.
 fn form_advice(subscription: &Subscription) -> Option<String> {
     let preset = hooks_verify::preset(subscription.settings.signing.preset()?)?;
     if !signs_forms(preset.verifier) {
@@ -270,12 +272,14 @@ pub fn shown_url(url: &str) -> String {
     }
 }
 
-/// [`shown_url`], but without the path of a chat's webhook: whoever knows it can post there.
+/// Like [`shown_url`], but also hides the path of a chat's webhook, because anybody who knows that
+/// path can post to the chat.
 pub fn listed_url(subscription: &Subscription) -> String {
     url_without_secrets(&subscription.settings, &subscription.source)
 }
 
-/// [`listed_url`] for settings as they are stored. Only administrators see more than the origin.
+/// Like [`listed_url`], for settings that were not redacted for the caller. Only administrators see
+/// more than the origin.
 pub fn url_for_caller(
     context: &RequestContext,
     settings: &SubscriptionSettings,
@@ -364,7 +368,7 @@ fn take_text(fields: &mut Map<String, Value>, name: &str) -> Result<Option<Strin
     Ok(text.filter(|text| !text.trim().is_empty()))
 }
 
-/// Derives a name such as `shop to example.com 3fa9c`. Five random digits make it unique.
+/// Derives a name such as `shop to example.com 3fa9c`. Five random hex digits make it unique.
 fn default_name(source: &str, url: &str) -> String {
     let url = url::Url::parse(url).ok();
     let host = url.as_ref().and_then(url::Url::host_str).unwrap_or("?");
@@ -489,8 +493,8 @@ pub(crate) async fn check(
     Ok(())
 }
 
-/// Replaces the removal of a timeout by the subscription's default. A subscription that has never
-/// had a timeout stays as it is.
+/// If the changes remove the timeout, sets the subscription's default timeout instead. A
+/// subscription that has no timeout stays as it is.
 fn with_default_timeout(
     context: &RequestContext,
     before: &Subscription,
@@ -532,7 +536,8 @@ async fn change_or_check(
         updated.warnings = script_preview::warnings(context, &updated.subscription).await;
     }
 
-    // Try what was sent, because after a dry run the subscription still has its old settings.
+    // Apply the requested settings again, because after a dry run the subscription still has its
+    // old ones.
     let mut edited = updated.subscription.clone();
     edited.settings = edited.settings.with(settings)?;
 
@@ -695,8 +700,9 @@ pub(crate) async fn find_test(
     Ok(TestResult { test, note, advice })
 }
 
-/// Explains a rejected test of a source with a credential. `for_events` is the advice for its real
-/// events, if the subscription removes their credential.
+/// Explains a rejected test request by the source's credential, which tests never have.
+/// `for_events` is the advice for real events, and is set if the subscription removes their
+/// credential.
 fn test_advice(
     context: &RequestContext,
     subscription: &Subscription,

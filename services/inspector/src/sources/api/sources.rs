@@ -21,8 +21,8 @@ use hooks_verify::public_address;
 use std::collections::{BTreeSet, HashMap};
 use time::{Duration, OffsetDateTime};
 
-/// The URL to which the provider sends. An inspector of `hooksctl dev` knows at least the one on
-/// this machine.
+/// The URL to which the provider sends its webhooks. Without a public address, this falls back to
+/// the local URL under `hooksctl dev`.
 pub fn ingest_url(state: &State, name: &str) -> Option<String> {
     let config = &state.config;
     let source = state.source(name)?;
@@ -136,12 +136,14 @@ fn view(
     }
 }
 
-/// Samples cover a period if the first one was taken within this time of its start.
+/// Samples cover a period if the first sample was taken within this time of the period's start.
 const MAX_SAMPLE_DELAY: Duration = Duration::minutes(2);
 
-/// The number of events that each source has received since then. Also returns the sources that may
-/// have received more, because their samples do not go back so far. One without any samples has no
-/// number, unless all its events are newer.
+/// Counts the events that each source has received since `since`, by comparing its head with a
+/// sample from that time.
+///
+/// Also returns the sources whose count may be too low, because their samples don't go back that
+/// far. A source without any samples has no count, unless all its events are newer than `since`.
 pub(crate) async fn count_received(
     db: &Connection,
     heads: &[Head],
@@ -206,8 +208,9 @@ pub(crate) async fn describe(context: &RequestContext, name: &str) -> Result<Sou
     sources.pop().ok_or(Error::NotFound("source"))
 }
 
-/// A source as the current transaction has saved it. The snapshot does not have that change, so the
-/// row decides the status. `takes_secret` says whether a verifier needs a secret.
+/// Describes a source as the current transaction has saved it. The snapshot of the sources doesn't
+/// have that change yet, so the status comes from the row. `takes_secret` says whether a verifier
+/// needs a secret.
 pub(crate) async fn describe_saved(
     context: &RequestContext,
     db: &Connection,
@@ -259,7 +262,7 @@ pub(crate) async fn select(
     Ok(sources)
 }
 
-/// All sources, or only the one with this name, whoever may see them.
+/// All sources, or only the one with this name, without checking who may see them.
 pub(crate) async fn read(
     state: &State,
     db: &Connection,
@@ -326,7 +329,8 @@ pub(crate) async fn show(context: RequestContext) -> Result<Json<SourceDetail>, 
     }))
 }
 
-/// The last runs of a source's recovery. None without `recover`, and for members.
+/// The last runs of a source's recovery. None if the source lacks the setting `recover`, or if the
+/// caller is not an operator or administrator.
 pub(crate) async fn last_runs(
     context: &RequestContext,
     db: &Connection,

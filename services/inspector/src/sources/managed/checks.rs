@@ -1,4 +1,4 @@
-//! Checks a managed source as ingest will read and compile it.
+//! Validates a managed source before it is saved, by reading and compiling it as ingest will.
 
 use crate::http::error::Error;
 use crate::sources::store::managed::StoredSource;
@@ -18,15 +18,15 @@ const MAX_SECRET_BYTES: usize = 8 * 1024;
 /// What a verifier does with the source's secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SecretUse {
-    /// It needs none, or the provider sends it in a handshake.
+    /// The verifier needs no secret, or the provider sends the secret in a handshake.
     None,
     /// The provider has the same secret, so the relay can generate it.
     Shared,
-    /// It is the provider's public key, or an id that the provider assigns.
+    /// The secret is the provider's public key, or an id that the provider assigns.
     PublicKey,
 }
 
-/// What a verifier does with the source's secret. The verifier need not be complete.
+/// Finds out what a verifier does with the source's secret. The verifier need not be complete.
 pub fn secret_use(verifier: &Value) -> SecretUse {
     let settings = VerifierSettings {
         verifier: verifier.clone(),
@@ -41,7 +41,8 @@ pub fn secret_use(verifier: &Value) -> SecretUse {
     }
 }
 
-/// Checks the name of a new source. It is also the scope that tokens need for it.
+/// Checks the name of a new source. The name is also the scope that gives a token access to the
+/// source.
 pub(super) fn name(name: &str) -> Result<(), FieldError> {
     check_name(name).map_err(|error| error.within("name"))
 }
@@ -84,10 +85,11 @@ fn read_secret(field: &str, text: &str) -> Result<Secret, FieldError> {
 pub(super) struct Draft {
     /// The source as ingest will read it, but without signing secrets.
     pub source: Source,
-    /// The text to which secrets are bound. It changes only if the verifier's meaning as JSON does.
+    /// The verifier as JSON text, to which the encrypted secrets are bound. An unchanged verifier
+    /// keeps its stored text exactly, so that the secrets can still be decrypted.
     pub verifier_text: String,
-    /// The settings without the verifier and `verify_token`. `recover` has the fingerprint of its
-    /// key.
+    /// The settings without the verifier and `verify_token`. In `recover`, the key is replaced by
+    /// its fingerprint.
     pub settings: Map<String, Value>,
     /// `None` keeps the stored token, and `Some(None)` erases it.
     pub new_verify_token: Option<Option<Secret>>,
@@ -96,7 +98,7 @@ pub(super) struct Draft {
     has_verify_token: bool,
 }
 
-/// The result of [`Draft::check`].
+/// The result of [`SourceDraft::check`].
 pub(super) struct CheckOutcome {
     /// The given or generated secret.
     pub secret: Option<Secret>,
@@ -104,8 +106,8 @@ pub(super) struct CheckOutcome {
 }
 
 impl Draft {
-    /// Whether saving it would change nothing. A credential that was entered again counts as a
-    /// change, because the stored one can't be read for a comparison.
+    /// Whether saving the draft would change nothing. A credential that was entered again counts as
+    /// a change, because the stored one can't be read for a comparison.
     pub(super) fn is_same_as(&self, stored: &StoredSource) -> bool {
         let has_new_credential = matches!(self.new_verify_token, Some(Some(_)))
             || matches!(self.new_recover_key, Some(Some(_)));
@@ -116,7 +118,7 @@ impl Draft {
             && stored.settings.as_object() == Some(&self.settings)
     }
 
-    /// Applies `change` to the stored settings, if there are any, and reads the result.
+    /// Applies `change` to the stored settings, if there are any, and parses the result.
     pub(super) fn read(
         config: &Config,
         name: &str,
@@ -141,7 +143,7 @@ impl Draft {
             None
         };
         if same_verifier_row.is_none() && change.recover.is_none() {
-            // A new verifier erases the key of `recover`, which is useless without it.
+            // A new verifier erases the key of `recover`, and `recover` is useless without its key.
             settings.remove("recover");
         }
 
@@ -236,7 +238,7 @@ impl Draft {
     fn compile(&self, config: &Config, secret: Option<Secret>) -> Result<CheckOutcome, FieldError> {
         let settings = VerifierSettings {
             secrets: secret.iter().cloned().collect(),
-            // The inspector cannot read the stored token, and any text compiles.
+            // The inspector cannot read the stored token, but any text will do for compiling.
             verify_token: self.has_verify_token.then(|| Secret::from("placeholder")),
             secret_is_optional: true,
             ..self.source.verification(config)
@@ -279,8 +281,8 @@ fn take_key(recover: &mut Value) -> Result<Secret, FieldError> {
     Ok(key)
 }
 
-/// Rejects a change between webhooks and published events, because subscriptions and tokens depend
-/// on which a source has.
+/// Rejects turning a source of webhooks into a source of published events, or the reverse, because
+/// subscriptions and tokens depend on the kind of source.
 fn check_same_kind(old_verifier: &Value, new: &Source) -> Result<(), Error> {
     let mut old = new.clone();
     old.verifier = old_verifier.clone();
@@ -292,7 +294,7 @@ fn check_same_kind(old_verifier: &Value, new: &Source) -> Result<(), Error> {
     Err(Error::conflict(ErrorCode::SourceKindFixed, message))
 }
 
-/// The first of several errors. An error response names one field.
+/// Keeps only the first of several errors, so that the response names one field.
 pub(super) fn first_error(errors: Vec<FieldError>) -> FieldError {
     errors
         .into_iter()

@@ -1,4 +1,5 @@
-//! Creates, changes and deletes managed sources.
+//! Creates, changes and deletes managed sources, which are stored in the database instead of being
+//! defined in hooks.yaml.
 //!
 //! Each change is one transaction with its audit row. All of them take the same lock first, so
 //! names and limits are checked against what is committed. The response waits until the running
@@ -34,7 +35,8 @@ const MAX_SOURCES: i64 = 1000;
 /// How long a replaced secret can stay valid: 30 days, as for the secrets of subscriptions.
 const MAX_OVERLAP_SECONDS: u32 = 30 * 86_400;
 
-/// The overlap that ends all earlier secrets at once.
+/// The *overlap* is how long earlier secrets stay valid beside a new secret. With this value, they
+/// end at once.
 const NO_OVERLAP: u32 = 0;
 
 /// What a transaction did.
@@ -42,7 +44,7 @@ struct ChangeSummary {
     action: AuditAction,
     /// The details in the audit log.
     details: Option<Value>,
-    /// Whether the source is as it was, so that the audit log has nothing to record.
+    /// Whether the request changed nothing, in which case no audit entry is written.
     is_unchanged: bool,
     generated_secret: Option<Secret>,
     warnings: Vec<String>,
@@ -61,8 +63,8 @@ impl ChangeSummary {
     }
 }
 
-/// Creates a source, or restores a deleted one with new settings. That one keeps its retention,
-/// unless the request has one.
+/// Creates a source, or restores a deleted one with new settings. A restored source keeps its
+/// former retention, unless the request sets a retention.
 ///
 /// # Errors
 /// [`Error::Invalid`] names the field. [`Error::Conflict`] if the name is not free, there are too
@@ -120,9 +122,10 @@ pub(crate) async fn create(
     .await
 }
 
-/// Changes some settings. A new verifier erases the secrets, which are bound to the old one. They
-/// are also bound to `recover`, so that needs the secret again. Of a deleted source, only
-/// `retention` can change. A request that changes nothing leaves no audit entry.
+/// Changes some settings. The encrypted secrets are bound to the verifier and to `recover`, so a
+/// new verifier erases them, and a change of `recover` requires the secret to be entered again. For
+/// a deleted source, only `retention` can change. A request that changes nothing leaves no audit
+/// entry.
 ///
 /// # Errors
 /// [`Error::Invalid`] names the field. [`Error::Conflict`] if the source is in hooks.yaml or
@@ -179,8 +182,8 @@ pub(crate) async fn update(
     .await
 }
 
-/// Saves a changed source, and leaves it no secret that is bound to other settings. Returns the
-/// warnings.
+/// Saves a changed source, and erases or replaces the secrets that are bound to its old settings.
+/// Returns the warnings.
 async fn replace(
     context: &RequestContext,
     db: &Connection,
@@ -220,15 +223,16 @@ async fn replace(
     Ok(warnings)
 }
 
-/// Fails unless a secret that was entered again is the source's newest one. A mistyped one would
-/// reject every event.
+/// Fails unless a secret that was entered again matches the source's newest secret, because a typo
+/// would make the source reject every event.
 async fn check_current_secret(
     context: &RequestContext,
     db: &Connection,
     stored: &StoredSource,
     secret: &Secret,
 ) -> Result<(), Error> {
-    // A source that ingest cannot use has nothing to lose, and its secret may be unreadable.
+    // If ingest cannot use the source anyway, a typo does no harm, and the stored secret may be
+    // unreadable.
     if stored.problem.is_some() {
         return Ok(());
     }
@@ -247,7 +251,7 @@ async fn check_current_secret(
     Err(FieldError::new("secret", message).into())
 }
 
-/// Adds a secret. The earlier ones stay valid for the overlap at most.
+/// Adds a secret. Earlier secrets stay valid for at most `overlap_seconds`.
 ///
 /// # Errors
 /// [`Error::Invalid`] if the scheme cannot use the secret. [`Error::Conflict`] if the source is in
@@ -293,7 +297,7 @@ pub(crate) async fn set_secret(
 }
 
 /// Deletes a source and erases its secrets. Its events stay, and its pending deliveries finish. If
-/// hooks.yaml overrides the source, that of the file continues unchanged.
+/// hooks.yaml overrides the source, the source in that file keeps working unchanged.
 ///
 /// # Errors
 /// [`Error::Conflict`] if the source is only in hooks.yaml, or already deleted.
@@ -330,7 +334,8 @@ struct SavedChange {
     revision: i64,
 }
 
-/// Runs `work` under the lock, writes its audit row, and waits for the services.
+/// Runs `work` in a transaction that holds the lock on the sources, writes the audit row, and then
+/// waits for the running services to use the change.
 async fn commit(
     context: &RequestContext,
     name: &str,
@@ -360,8 +365,8 @@ async fn commit(
     })
     .await?;
 
-    // No error may hide the response now: the change is committed, and the response has the only
-    // copy of a generated secret.
+    // From here on, errors must not fail the request, because the change is committed, and the
+    // response has the only copy of a generated secret.
     let rollout = roll_out(context, db, name, revision)
         .await
         .unwrap_or(Rollout {
@@ -370,7 +375,8 @@ async fn commit(
         });
 
     Ok(ChangedSource {
-        // An ingest that cannot decrypt the secret also reports the revision.
+        // Ingest reports the revision even if it cannot decrypt the secret, so check the status
+        // too.
         applied: rollout.is_reported && rollout.source.status != SourceStatus::Invalid,
         source: rollout.source,
         secret: summary
@@ -380,7 +386,7 @@ async fn commit(
     })
 }
 
-/// A source after the wait for the services.
+/// The result of waiting for the services to use a change.
 struct Rollout {
     source: Source,
     /// Whether all running services have reported the new revision.
@@ -418,7 +424,7 @@ fn check_enabled(context: &RequestContext) -> Result<(), Error> {
     Err(Error::conflict(ErrorCode::ManagedSourcesOff, message))
 }
 
-/// Rejects names that cannot be those of a managed source.
+/// Fails unless this name could belong to a managed source.
 fn check_managed(context: &RequestContext, name: &str) -> Result<(), Error> {
     if name == SYSTEM_SOURCE {
         return Err(Error::conflict(
@@ -464,7 +470,8 @@ async fn check_vacancy(db: &Connection, name: &str, restore: bool) -> Result<boo
     Ok(was_used)
 }
 
-/// Returns a managed source, or None if the source was deleted or removed from hooks.yaml.
+/// Returns a managed source, or None if the source was deleted or removed from hooks.yaml. Fails if
+/// no source has ever had this name.
 async fn find(db: &Connection, name: &str) -> Result<Option<StoredSource>, Error> {
     let source = store::find(db, name).await?;
     if source.is_none() && !store::was_used(db, name).await? {

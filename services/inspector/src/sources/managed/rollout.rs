@@ -6,7 +6,7 @@ use hooks_core::db::StoreError;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// How long to wait for the services. They poll every second, so one that takes longer has a
+/// How long to wait for the services. They poll every second, so a service that takes longer has a
 /// problem.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 /// The first pause between two checks. With NOTIFY, services need a few milliseconds.

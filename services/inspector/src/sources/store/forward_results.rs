@@ -1,4 +1,5 @@
-//! What `hooksctl forward` has reported for an event, and the requests to send it there.
+//! The results that forwarders (`hooksctl forward`) have reported for an event, and the requests to
+//! replay an event to a forwarder.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
@@ -9,8 +10,8 @@ hooks_core::statements! {
     FORWARD_RESULTS = include_str!("forward_results.sql");
     OWN_RESULTS = include_str!("own_results.sql");
 
-    /// The newest request for an event to a forwarder of `$user_id`, or to one whose token has no
-    /// owner and is among `$built_in_tokens`.
+    /// The newest request to replay an event to one of the user's own forwarders. A forwarder is
+    /// their own if its token belongs to `$user_id`, or has no owner and is in `$built_in_tokens`.
     NEWEST_FORWARD_REQUEST =
         "select request.token_id, request.target, request.requested_at,
              extract(epoch from now() - request.requested_at)::float8 as age_seconds
@@ -23,7 +24,7 @@ hooks_core::statements! {
          limit 1";
 }
 
-/// What a forwarder claims about one of its requests.
+/// What a forwarder has reported about one of its requests. The relay can't verify it.
 #[derive(Debug, FromRow)]
 pub struct ReportedResult {
     pub reported_at: OffsetDateTime,
@@ -48,7 +49,7 @@ impl ReportedResult {
     }
 }
 
-/// An event, with the newest result of the caller's own `forward`.
+/// An event, with the newest result from the caller's own forwarders.
 #[derive(Debug, FromRow)]
 pub struct OwnResult {
     pub source: String,
@@ -83,7 +84,8 @@ pub(crate) async fn results(
         .await?)
 }
 
-/// Looks up a user's results for those of the events whose source has no subscription.
+/// Looks up the results of a user's own forwarders for these events. Events whose source has a
+/// subscription are left out.
 pub(crate) async fn own_results(
     db: &Connection,
     events: &[(&str, i64)],

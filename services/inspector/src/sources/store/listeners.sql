@@ -1,5 +1,5 @@
--- The listeners that are connected now, of one source or, if it is null, of all. Each row is
--- updated every five seconds.
+-- The listeners that are connected now, of one source or, if `$source` is null, of all sources. The
+-- row of a connected listener is updated every five seconds, so older rows are ignored.
 select listener.id, listener.source, listener.since, listener.cursor,
     hooks_relay.count_events(listener.source, listener.cursor, head.last_sequence) as behind,
     listener.seen_at, listener.token_id, token.name as token_name, token_owner.email as owner_email,

@@ -1,4 +1,5 @@
-//! The rows of managed sources. Triggers raise the revision and notify the services.
+//! The rows of managed sources. After each change, triggers increment the revision of the sources
+//! and notify the services.
 
 use hooks_core::config::{Recover, Retention, Source};
 use hooks_core::db::{Connection, FromRow, Query, StoreError};
@@ -18,7 +19,7 @@ hooks_core::statements! {
              coalesce(cardinality(secrets_until), 0) > 0 as has_secret
          from hooks_relay.managed_sources where $only::text is null or name = $only";
 
-    /// Whether a source of either kind has ever had the name `$name`.
+    /// Whether a managed source, or a source in hooks.yaml, has ever had the name `$name`.
     WAS_USED =
         "select exists (select from hooks_relay.sources where name = $name)
              or exists (select from hooks_relay.source_heads where source = $name) as value";
@@ -29,7 +30,8 @@ hooks_core::statements! {
 
     SAVE = include_str!("managed_save.sql");
 
-    /// Subscriptions need the head of their source, also while no ingest runs.
+    /// Creates the source's head if it is missing, because subscriptions need it even while ingest
+    /// isn't running.
     ADD_HEAD =
         "insert into hooks_relay.source_heads (source)
          select $name where not exists (select from hooks_relay.source_heads where source = $name)
@@ -54,8 +56,8 @@ hooks_core::statements! {
         "update hooks_relay.sources set deleted_at = now(), settings = settings - 'recover'
          where name = $name";
 
-    /// Deletes a managed source that hooks.yaml overrides. The row stays for the source of the
-    /// file, and a trigger erases the secrets that it does not use.
+    /// Deletes a managed source that hooks.yaml overrides. The row stays, because the source in the
+    /// file needs it, and a trigger erases the secrets that this source does not use.
     DELETE_OVERRIDDEN =
         "update hooks_relay.sources set verifier = null, settings = '{}', created_at = null
          where name = $name";
@@ -73,7 +75,7 @@ hooks_core::statements! {
     REVISION = "select revision as value from hooks_relay.source_revision";
 
     /// Whether all running processes use the revision `$revision`. They report every ten seconds.
-    /// As on the overview, one that has been silent for 30 seconds counts as dead, so a crash
+    /// As on the overview, a process that has been silent for 30 seconds counts as dead, so a crash
     /// delays changes only for that long.
     IS_APPLIED =
         "select not exists (
@@ -97,7 +99,7 @@ pub struct StoredSource {
 }
 
 impl StoredSource {
-    /// The settings with the verifier, as far as they can be read.
+    /// The settings including `verifier`. Stored JSON that is invalid is left out.
     pub fn members(&self) -> Map<String, Value> {
         let mut members = self.settings.as_object().cloned().unwrap_or_default();
         if let Ok(verifier) = serde_json::from_str(&self.verifier) {
@@ -106,8 +108,8 @@ impl StoredSource {
         members
     }
 
-    /// The settings for clients. They lack the fingerprint in `recover`, which a client could send
-    /// back as the key.
+    /// The settings as clients see them. The fingerprint in `recover` is removed, because a client
+    /// could send it back as if it were the key.
     pub fn shown_members(&self) -> Map<String, Value> {
         let mut members = self.members();
         if let Some(Value::Object(recover)) = members.get_mut("recover") {
@@ -196,8 +198,8 @@ pub(crate) async fn set_retention(
     Ok(())
 }
 
-/// The retention that an earlier source of either kind had, as a setting. None if it had the
-/// default.
+/// The retention that an earlier source with this name had, as a setting such as `7d`. None if it
+/// had the default.
 pub(crate) async fn last_retention(
     db: &Connection,
     name: &str,
@@ -222,8 +224,8 @@ pub(crate) async fn delete_overridden(db: &Connection, name: &str) -> Result<(),
     Ok(())
 }
 
-/// Adds an encrypted secret and limits the earlier ones to the overlap. False if it would be the
-/// eleventh valid one.
+/// Adds an encrypted secret, and makes earlier secrets expire within `overlap_seconds`. Returns
+/// false if the source would have more than ten valid secrets.
 pub(crate) async fn add_secret(
     db: &Connection,
     name: &str,

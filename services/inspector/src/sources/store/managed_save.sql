@@ -1,6 +1,8 @@
--- Creates, restores or changes a managed source. Needs lock_sources().
--- Also writes the columns that workers read, so that they never depend on a running ingest. The
--- locations of credentials only grow, because older events still have theirs.
+-- Creates, restores or changes a managed source. The transaction must have called lock_sources().
+--
+-- Also writes the columns that workers read, so that workers never depend on a running ingest.
+-- Locations of credentials are only ever added, because older events still have their credentials
+-- in the old locations.
 insert into hooks_relay.sources as existing (
     name, verifier, settings, created_at, retention, paused,
     expect_every, expected_since, credentials, scheme_headers)

@@ -1,6 +1,6 @@
--- One row for each of these events whose source has no subscription, with the newest result of a
--- `forward` of `$user_id`, or of one whose token has no owner and is among `$built_in_tokens`.
--- Takes no row locks.
+-- One row for each of these events whose source has no subscription, with the newest result from
+-- the user's own forwarders. A forwarder is their own if its token belongs to `$user_id`, or has no
+-- owner and is in `$built_in_tokens`. Takes no row locks.
 with unsubscribed as materialized (
     select listed.source
     from (select distinct unnest($sources::text[]) as source) listed

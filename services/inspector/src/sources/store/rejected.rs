@@ -66,12 +66,12 @@ pub(crate) async fn list(
         .await?)
 }
 
-/// The stored requests of a source that have the same verdict.
+/// A group of a source's stored requests that were rejected with the same verdict.
 #[derive(Debug, FromRow)]
 pub struct Cause {
     #[from_row(flatten)]
     pub newest: RejectedRequest,
-    /// How many there are.
+    /// How many requests the group has.
     pub samples: i64,
 }
 
@@ -105,7 +105,8 @@ pub(crate) async fn show(
     Ok(Some((RejectedRequest::try_from_row(row)?, request)))
 }
 
-/// The newest request that is neither our own sample nor a provider's deliberately wrong signature.
+/// The newest rejected request, apart from samples of `hooksctl send` and from the wrong signatures
+/// with which some providers deliberately test a URL.
 pub(crate) async fn newest_unexpected(
     db: &Connection,
     source: &Source,

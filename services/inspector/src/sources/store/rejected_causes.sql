@@ -1,5 +1,5 @@
--- A page of causes: for each source and verdict, the newest rejected request and how many are
--- stored. It reads the requests of one source or of all, and a source has at most 100.
+-- A page of rejection causes. For each source and verdict, it has the newest rejected request and
+-- the number of stored requests. Grouping is cheap, because a source stores at most 100 requests.
 select request.id, request.source, request.at, request.verdict, request.status, request.certain,
     request.reasons, request.method, request.body_bytes, cause.samples
 from (

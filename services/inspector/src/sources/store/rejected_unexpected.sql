@@ -1,5 +1,8 @@
--- The newest rejected request of a source that is not a sample of `hooksctl send`. Unless the source
--- $is_rejecting, wrong signatures within $window_seconds of a verified check don't count either.
+-- The newest rejected request of a source that is not a sample of `hooksctl send`.
+--
+-- Some providers test a URL with both valid and wrong signatures. So wrong signatures within
+-- $window_seconds of such a check are skipped too, unless $is_rejecting says that the source keeps
+-- rejecting requests.
 select id, source, at, verdict, status, certain, reasons, method, body_bytes
 from hooks_relay.rejected_requests request
 where source = $source

@@ -1,5 +1,6 @@
-//! Samples for plots, one per minute. Idle subjects have no rows, so the readers fill in their
-//! values.
+//! Samples for plots, one per minute. A *series* is a figure such as `event_count`, and its
+//! *subjects* are the sources, subscriptions or services for which it is sampled. Idle subjects
+//! store no rows, so the statements that read samples fill in their values.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
@@ -100,7 +101,7 @@ pub(crate) async fn first_event_counts(
 pub struct Backlog {
     /// Events without a delivery yet, and deliveries that are pending or being sent.
     pub pending: i64,
-    /// The age of the oldest event of an active subscription.
+    /// The age of the oldest event in the backlog of any active subscription.
     pub lag_seconds: Option<f64>,
     pub failed: i64,
 }

@@ -1,5 +1,5 @@
 -- The lag of all subscriptions together, and the number of failed deliveries (counted up to
--- 10,001). Those of deleted subscriptions do not count, because nobody can retry them.
+-- 10,001). Deliveries of deleted subscriptions do not count, because nobody can retry them.
 with recursive
 -- The subscriptions that have failed deliveries. It skips from one to the next in the index.
 with_failed (id) as (

@@ -1,5 +1,6 @@
--- The first sampled minute since a time in which one of the subjects existed. The total of
--- `event_count` has a row in every sampled minute.
+-- The first sampled minute since `$since` in which one of the subjects existed, which is where
+-- their plot begins. The total of `event_count` serves as the list of sampled minutes, because it
+-- has a row in each of them.
 select min(at) as at from hooks_relay.samples
 where series = 'total' and subject = 'event_count' and at >= (
     select min(greatest($since::timestamptz, case $series::text

@@ -1,5 +1,6 @@
--- The number of events that each source had at the first sampled minute since a time. `at` is
--- earlier if the source's samples go back further. Returns nothing if no samples were taken since.
+-- The number of events that each source had at the first sampled minute since `$since`. If the
+-- source also has a sample before `$since`, `at` is the time of that sample, which tells the caller
+-- that the samples cover the whole period. Returns nothing if no samples were taken since `$since`.
 select name as subject,
     coalesce(sample_before.at, sample_after.at) as at,
     coalesce(sample_after.value, sample_before.value) as value

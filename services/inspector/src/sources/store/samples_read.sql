@@ -1,5 +1,6 @@
--- One subject of a series since a time, oldest first, with the minutes that samples_take.sql leaves
--- out. Only the differences of a counter have a meaning.
+-- The samples of one series and subject since `$since`, oldest first. samples_take.sql stores no
+-- rows for idle minutes, so this fills them in. For a counter, only the differences between values
+-- are meaningful.
 select $subject::text as subject, at,
     -- In a minute without a row, a counter is unchanged and a gauge is 0.
     coalesce(

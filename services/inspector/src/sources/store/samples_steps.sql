@@ -1,5 +1,6 @@
 -- The value of each subject's counter in every step of a period. It reads one row for each subject
--- and step, however long the steps are. Before its first row, a counter had that row's value.
+-- and step, however long the steps are. For steps before a counter's first row, it uses that row's
+-- value.
 with steps as materialized (
     -- The last sampled minute of each step. Steps are counted back from the end of the period.
     select max(at) as at from hooks_relay.samples

@@ -1,14 +1,16 @@
--- Takes this minute's samples: for each source its number of events and the requests rejected in
--- the previous minute, for each subscription its lag in events and in seconds, for each service its
--- running processes. The minute is part of the key, so only one process writes.
+-- Takes this minute's samples for the plots. A sample belongs to a series, such as `event_count`,
+-- and to a subject, such as one source. For each source, it records the number of events, the
+-- listeners, and the requests rejected in the previous minute. For each subscription, it records
+-- the lag in events and in seconds, and for each service the running processes. The minute is part
+-- of the key, so only one process writes.
 --
--- The series `total` has one row for each of the other series, whose name is then the subject. It
--- combines their subjects, so that the overview's plots cost the same with any number of sources and
--- subscriptions. It leaves out the relay's own events, as the overview does.
+-- The series `total` combines all subjects of another series, whose name is then the subject. That
+-- way, the overview's plots cost the same with any number of sources and subscriptions. The totals
+-- leave out the relay's own events, as the overview does.
 --
--- Idle subjects write nothing (ADR 32), so only the totals show in which minutes samples were taken.
--- A gauge without a row in such a minute was 0. The counter `event_count` has a row before and after
--- each change, and every source has at least one.
+-- Idle subjects store no rows (ADR 32), so only the totals show in which minutes samples were
+-- taken. A gauge without a row in such a minute was 0. The counter `event_count` has a row before
+-- and after each change, and at least one row for every source.
 with readings (series, subject, value) as (
     -- The current value of every subject of every series.
     select 'event_count', source, hooks_relay.count_events(source, 0, last_sequence)
@@ -51,7 +53,8 @@ counters as (
 ),
 changed_counters as (
     -- The counters that need a row. A source without a sample is either new, or its rows have
-    -- expired. It is new, and so was at 0, if the other sources account for the whole previous total.
+    -- expired. If the other sources account for the whole previous total, the source is new, so its
+    -- previous value was 0.
     select subject, value, coalesce(before, case
         when subject <> 'hooks.system' and (select total from previous_minute)
             = (select coalesce(sum(before), 0) from counters where subject <> 'hooks.system')

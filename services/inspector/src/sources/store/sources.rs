@@ -1,4 +1,4 @@
-//! Sources in the log, their handshakes and secrets received from providers.
+//! The heads of sources, their handshakes, and the locations of their credentials.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
@@ -12,7 +12,7 @@ use time::{Duration, OffsetDateTime};
 hooks_core::statements! {
     HEADS = include_str!("sources_heads.sql");
 
-    /// Those of the sources whose very first event was received on one day, at or after `$since`.
+    /// Which of `$sources` received their very first event on the given day, at or after `$since`.
     YOUNG =
         "select source from hooks_relay.events
          where source = any($sources) and sequence = 1 and received_at >= $day_start
@@ -41,7 +41,7 @@ hooks_core::statements! {
         "select credentials, scheme_headers from hooks_relay.sources where name = $source";
 }
 
-/// The newest sequence of a source, and when it arrived.
+/// The head of a source, which is its newest sequence, with figures about its activity.
 #[derive(Debug, Clone, FromRow)]
 pub struct Head {
     pub source: String,
@@ -75,7 +75,7 @@ pub(crate) async fn select_heads(
     Ok(db.list(query!(HEADS { source: only })).await?)
 }
 
-/// Those of these sources whose first event was received since then.
+/// Which of these sources received their very first event at or after `since`.
 pub(crate) async fn young(
     db: &Connection,
     sources: &[String],
@@ -150,7 +150,7 @@ pub(crate) async fn locations(db: &Connection) -> Result<BTreeMap<String, Locati
     db.rows(query!(LOCATIONS)).await?.iter().map(read).collect()
 }
 
-/// As [`locations`], for one source. Empty if the table does not have it.
+/// As [`locations`], for one source. Empty if the source has no row.
 pub(crate) async fn source_locations(
     db: &Connection,
     source: &str,

@@ -1,5 +1,5 @@
 -- Every source in the log, or only one, with its newest event and the number of listeners and
--- subscriptions. Neither table has an index by source, so each is counted in one pass.
+-- subscriptions. Both are counted in one pass over their table, instead of once per source.
 select head.source,
     head.last_sequence as sequence,
     hooks_relay.count_events(head.source, 0, head.last_sequence) as events,

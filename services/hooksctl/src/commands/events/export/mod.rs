@@ -102,7 +102,7 @@ fn open_target(args: &ExportArgs, selection: &Selection) -> Result<ExportTarget>
         return ExportTarget::new_file(path, args.can_continue(selection));
     }
 
-    // The file's last line gives the position in only one source.
+    // The file's last line only tells how far the export of one source has got.
     let Some(source) = &selection.source else {
         let message = "--continue needs a source; export all sources to a new file";
         return Err(CommandError::usage(message).into());
@@ -135,8 +135,8 @@ impl Export {
 
         let Bounds { from, until } = args.period.bounds()?;
         let after = self.target.last_sequence();
-        // `--since 2h` means a later time in every run, which would leave a gap after the file's
-        // last event.
+        // Ignore `--since` when continuing a file. `--since 2h` means a later time in every run, so
+        // it could leave a gap after the file's last event.
         let from = if after.is_some() { None } else { from };
         let query = ListQuery {
             after,
@@ -189,11 +189,12 @@ impl Export {
         Ok(())
     }
 
-    /// Writes the events that the inspector has found. The export is complete only if it could read
-    /// every body.
+    /// Writes the events that the inspector has found for `--containing`. The export is marked as
+    /// complete only if the inspector could read every body.
     async fn write_scanned(&mut self, plan: &ErasurePlan) -> Result<()> {
         for event in &plan.events {
-            // Also ask for the time, so that another relay's event of this name cannot match.
+            // Match the event's time as well. If `--server` and `--inspector` belong to different
+            // relays, the same source and sequence could name a different event.
             let query = ListQuery {
                 from: Some(event.received_at),
                 until: Some(Timestamp(event.received_at.0 + Duration::from_micros(1))),
@@ -218,7 +219,7 @@ impl Export {
             return self.target.finish();
         }
 
-        // Ends the last line, but not the export.
+        // End the last line without marking the export as complete.
         self.target.append(b"")?;
         let problem = format!(
             "the bodies that could not be read may contain the text; check them with `{}`",
@@ -227,7 +228,7 @@ impl Export {
         Err(CommandError::failed(problem).into())
     }
 
-    /// Writes and counts lines. The last one has no ending yet.
+    /// Writes and counts lines. The last line has no ending yet (see [`ExportTarget::append`]).
     fn append(&mut self, open_lines: &[u8]) -> Result<()> {
         self.target.append(open_lines)?;
         self.events += open_lines.iter().filter(|byte| **byte == b'\n').count() as i64 + 1;

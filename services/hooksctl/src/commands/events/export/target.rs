@@ -1,4 +1,8 @@
-//! Where an export goes, and where it continues in a file that an earlier run has left.
+//! Writes an export to a file or to standard output, and finds where to continue an existing file.
+//!
+//! Every line has an *ending*, such as `,"last":false}` and a line feed, which says whether the
+//! export is complete. A line is first written *open*, without its ending, because only later is
+//! it known whether another event follows.
 
 use crate::compose::is_lost_with_container;
 use crate::durable;
@@ -11,15 +15,15 @@ use std::fs::{File, TryLockError};
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
-/// Bytes that are read together in the search for the end of a line.
+/// How many bytes to read at a time when searching backwards for a line feed.
 const BLOCK_BYTES: u64 = 64 << 10;
 
 /// A file or standard output.
 #[derive(Debug)]
 pub struct ExportTarget {
     file: Option<OutputFile>,
-    /// The length to which the file is cut before the first write. Until then, a failed run leaves
-    /// it as it was.
+    /// The length to which the file is truncated before the first write. Truncating waits until
+    /// then, so that a run that fails earlier leaves the file unchanged.
     truncate_to: Option<u64>,
     last_sequence: Option<i64>,
     endings: Endings,
@@ -61,7 +65,7 @@ impl ExportTarget {
     /// Continues after the last complete line of a file, which may be missing or empty.
     ///
     /// # Errors
-    /// The file cannot be read, or this command has not written it for this source.
+    /// The file cannot be read, or is not an export of this source by this command.
     pub fn continue_file(path: &Path, source: &str) -> Result<Self> {
         let output = OutputFile::open(path)?;
         let content = inspect(&output.file, source)
@@ -98,7 +102,7 @@ impl ExportTarget {
         self.last_sequence
     }
 
-    /// Adds lines. The last is open: it has no ending yet, because that says whether more follow.
+    /// Ends the previous line, and appends `open_lines`, whose last line is still open.
     pub fn append(&mut self, open_lines: &[u8]) -> Result<()> {
         let ending = self.endings.before_line();
         self.write(ending)?;
@@ -115,8 +119,8 @@ impl ExportTarget {
         durable::finish(file, path).with_context(|| format!("{} cannot be written", path.display()))
     }
 
-    /// Removes the file if this run has created it and written nothing. An empty export would mean
-    /// that no event matches.
+    /// Removes the file if this run has created it and written nothing, because an empty file would
+    /// look like a successful export in which no event matched.
     pub fn abandon(self) {
         let Some(output) = self.file else {
             return;
@@ -199,7 +203,7 @@ enum FileContent {
         open_bytes: u64,
         last_sequence: i64,
     },
-    /// Anything else, also a download from the console, which has the newest event first.
+    /// Anything else. This includes a download from the console, which has the newest event first.
     Other,
 }
 
@@ -251,7 +255,7 @@ fn line_end_before(file: &File, mut end: u64) -> io::Result<Option<u64>> {
     Ok(None)
 }
 
-/// Reads which event the line at `start` has. Returns `None` if it is not a line of an export.
+/// Reads the source and sequence of the line at `start`, or `None` if it isn't a line of an export.
 fn position(mut file: &File, start: u64) -> io::Result<Option<EventPosition>> {
     file.seek(SeekFrom::Start(start))?;
     let reader = serde_json::Deserializer::from_reader(BufReader::new(file));

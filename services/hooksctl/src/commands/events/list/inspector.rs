@@ -13,7 +13,8 @@ use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::events::{EventSummary, SearchQuery};
 use time::{Duration, OffsetDateTime};
 
-/// `--asc` reads a period whole if it has at most this many events more than are missing.
+/// How many more events than it needs `--asc` may read from a period. A period that has even more
+/// events is split in two (see [`oldest`]).
 const SPARE_EVENTS: usize = 50;
 
 /// Returns the matching events within the limit, in the order of the list.
@@ -123,7 +124,8 @@ async fn newest(
 
 /// Reads the oldest events, until there are more than the limit of the list.
 ///
-/// A period with too many events is halved, so that this doesn't read the whole log.
+/// The inspector only lists the newest events first. To avoid reading the whole log, this splits a
+/// period that has too many events, and continues with the earlier part.
 async fn oldest(
     inspector: &Inspector,
     args: &ListArgs,
@@ -142,7 +144,8 @@ async fn oldest(
             continue;
         }
 
-        // The first half ends before most of what was just read, unless those arrived together.
+        // Split halfway between the period's start and the first event over the limit. If these
+        // times are too close together to split, read the whole period.
         let start = period
             .from
             .map_or(OffsetDateTime::UNIX_EPOCH, |from| from.0);
@@ -165,7 +168,8 @@ async fn oldest(
     Ok(events)
 }
 
-/// Whether to print an event: not an erased one, and the relay's own only on request.
+/// Whether to print an event. Erased events are never listed, and the relay's system events are
+/// listed only if the user has named their source or a subscription.
 fn is_listed(event: &EventSummary, query: &SearchQuery) -> bool {
     let has_one_source = query.source.is_some() || query.subscription.is_some();
     event.erased_at.is_none() && (has_one_source || event.source != SYSTEM_SOURCE)

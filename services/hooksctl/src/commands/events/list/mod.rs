@@ -1,4 +1,5 @@
-//! `hooksctl events list`: lists events from the inspector or, without access to it, from subscribe.
+//! `hooksctl events list`: lists events from the inspector, or from subscribe if the user has no
+//! access to the inspector.
 
 mod inspector;
 mod rows;
@@ -177,7 +178,7 @@ pub(crate) async fn run(global: &Global, args: ListArgs) -> Result<()> {
         note(hint);
     }
 
-    // A shell would remove the quotes that the hint suggests.
+    // A hint may suggest quoting a value with spaces, but a shell would remove plain quotes.
     if row_count == 0
         && let Some(phrase) = selection.search.as_phrase()
     {
@@ -187,7 +188,7 @@ pub(crate) async fn run(global: &Global, args: ListArgs) -> Result<()> {
         ));
     }
 
-    // Without hints, the message about the empty list has named this command.
+    // If there are no hints, `empty_message` has already suggested this command.
     if !hints.is_empty() && selection.search.needs_body() && role::may_be_admin() {
         let command = list_containing(&selection);
         note(&step("To find a text anywhere", &command));

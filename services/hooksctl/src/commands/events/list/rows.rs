@@ -14,7 +14,8 @@ pub struct ListedEvent {
     pub event: EventSummary,
 }
 
-/// What follows the events of a list. For several sources, the variant that is declared last wins.
+/// Whether more matching events follow the listed ones. The order of the variants matters, because
+/// a list of several sources takes the maximum of their remainders.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Remainder {
     Nothing,
@@ -24,7 +25,8 @@ pub enum Remainder {
     More,
 }
 
-/// The columns of the list on the web page. Only the inspector knows summaries and deliveries.
+/// The columns for events from the inspector, as in the console's list. Events from subscribe use
+/// [`COLUMNS`], because only the inspector knows summaries and deliveries.
 pub const PAGE_COLUMNS: [Column; 4] = [
     Column::left("Event").keeping(12),
     Column::left("Summary").at_most(64),

@@ -12,7 +12,7 @@ use hooks_subscribe_api::{ListQuery, Order};
 /// How many pages to request for a search. The server checks up to 1,000 events for each.
 const MAX_FILTERED_PAGES: u32 = 20;
 
-/// Passes on the matching events of the selected source, or of all sources.
+/// Calls `on_page` with the matching events of the selected source, or of all sources.
 pub(crate) async fn list_selection(
     endpoint: &Endpoint,
     args: &ListArgs,
@@ -55,7 +55,7 @@ async fn list_all(
     Ok(remainder)
 }
 
-/// Passes on the events of a source that match the options, page by page.
+/// Calls `on_page` with each page of a source's events that match the options.
 async fn list_source(
     endpoint: &Endpoint,
     args: &ListArgs,

@@ -1,5 +1,5 @@
 //! Sends an event again when the user types `r`. That happens only between requests, so the target
-//! still gets one at a time.
+//! still gets only one request at a time.
 
 use super::{EventOutcome, LOOKUP_TIMEOUT, Run};
 use crate::client::stream::{Message, Queue, StreamItem};
@@ -18,7 +18,7 @@ impl Run {
     /// Waits for the next item of the stream, and meanwhile sends what the user asks for.
     pub(super) async fn next_item(&mut self, queue: &mut Queue) -> Result<Option<StreamItem>> {
         loop {
-            // A long queue must not keep the user waiting.
+            // Check for input first, so that a long queue of events doesn't keep the user waiting.
             let input = tokio::select! {
                 biased;
                 input = self.next_input() => input,
@@ -53,7 +53,7 @@ impl Run {
         Ok(None)
     }
 
-    /// The event that the input asks for. If there is none, says why.
+    /// Returns the sequence of the event that the user asks for, or prints why it can't be sent.
     fn chosen_event(&self, input: Input, last_failure: Option<i64>) -> Option<i64> {
         let reason = match input {
             Input::LastFailure if last_failure.is_some() => return last_failure,
@@ -80,12 +80,13 @@ impl Run {
         None
     }
 
-    /// Whether the position is past this event, so that the stream will not send it.
+    /// Whether the cursor has passed this event, so that the stream will not send it.
     fn is_finished(&self, sequence: i64) -> bool {
         self.progress.cursor.is_some_and(|last| sequence <= last)
     }
 
-    /// Counts an event as given up, and offers `r` or else the `replay` command.
+    /// Counts an event as given up, and remembers it for `r`. If the user can't type `r`, this
+    /// prints a `replay` command instead.
     pub(super) fn give_up(&mut self, message: &Message, attempt: &Attempt) {
         let event = UnacceptedEvent {
             sequence: message.sequence,
@@ -108,7 +109,8 @@ impl Run {
         }
     }
 
-    /// Waits for input, and keeps the status line current, because `fg` gives no notice.
+    /// Waits for input, and regularly redraws the status line. That line offers `r` only in the
+    /// foreground, and the command is not notified when the shell's `fg` moves it there.
     async fn next_input(&mut self) -> Input {
         loop {
             self.draw_status();
@@ -151,7 +153,7 @@ impl Run {
         Ok(outcome)
     }
 
-    /// Sends the relay's copy of an event, so that an erased event is never sent.
+    /// Fetches the event from the relay again and sends it, so that an erased event is never sent.
     async fn fetch_and_send(&mut self, sequence: i64) -> Result<(Message, Bytes, Attempt)> {
         let lookup = self.endpoint.event(&self.source, sequence);
         let Ok(event) = timeout(LOOKUP_TIMEOUT, lookup).await else {
@@ -174,20 +176,22 @@ impl Run {
         let text = format!("{}/{sequence} was not sent again: {reason}", self.source);
         self.report.message(Mark::Bad, &text);
 
-        // An event that retention has deleted must not hide the ones before it.
+        // Forget an event that retention has deleted, so that `r` moves on to the previous failure.
         if error.is_exit(Exit::NotFound) {
             self.progress.unaccepted.remove(sequence);
         }
     }
 
-    /// Updates the advice, because the signature may have expired since the last attempt.
+    /// Handles a failed attempt after `r`. The suggested `replay` command is updated, because the
+    /// signature may have expired since the previous attempt.
     fn failed_again(&mut self, message: &Message, attempt: &Attempt) {
         let sequence = message.sequence;
         if self.is_finished(sequence) {
             self.give_up(message, attempt);
         }
 
-        // Another `r` would send the same signature, so the command can't wait for the end.
+        // If the signature is the problem, another `r` would fail too. So print the `replay`
+        // command now, instead of at the end of the run.
         let signature = FreshSignature::for_failed_attempt(attempt, message);
         let is_expired = attempt.expired.is_some() && attempt.status().is_some();
         let is_refused = signature.is_some() && matches!(attempt.status(), Some(401 | 403));

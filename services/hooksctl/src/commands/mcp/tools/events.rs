@@ -1,5 +1,5 @@
-//! The tools that read events from subscribe. An administrator's token gets credentials in headers,
-//! so they return no headers.
+//! The tools that read events from subscribe. They don't return an event's headers, because
+//! subscribe leaves the credentials in them unmasked for an administrator's token.
 
 use super::Tool;
 use crate::client::Endpoint;
@@ -26,8 +26,8 @@ const CONCURRENT_SOURCES: usize = 8;
 /// After this time, a search returns what it has found and where to continue.
 const SEARCH_TIME: Duration = Duration::from_secs(10);
 const DEFAULT_WAIT_SECONDS: u64 = 30;
-/// The longest wait. The official clients give up after 60 seconds, and the last request can
-/// take 5.
+/// The longest wait. The official MCP clients give up after 60 seconds, and the last request to
+/// the relay can take another 5 seconds.
 const MAX_WAIT_SECONDS: u64 = 50;
 const WAIT_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -108,7 +108,7 @@ impl Tool for ListEvents {
         if events.is_empty() {
             let hints = search_hints(&context.global, Some(&self.source), query.q.as_deref()).await;
             if !hints.is_empty() {
-                // A hint can quote the name of a field.
+                // A hint can quote a field name from an event, so it is untrusted.
                 let hints: Vec<String> = hints.iter().map(|hint| short(hint)).collect();
                 result["untrusted"] = json!({"hint": hints.join(" ")});
             }
@@ -269,11 +269,11 @@ impl Tool for WaitForEvent {
 async fn wait(reader: &EventReader<'_>, mut after: i64, deadline: Instant) -> Result<Value> {
     let mut truncated = false;
     loop {
-        let batch = reader.read(after).await?;
-        after = batch.cursor;
-        truncated |= batch.truncated;
+        let result = reader.read(after).await?;
+        after = result.cursor;
+        truncated |= result.truncated;
 
-        let event = match &batch.event {
+        let event = match &result.event {
             Some(summary) => fetch_listed(reader, summary.sequence).await?,
             None => None,
         };
@@ -281,7 +281,7 @@ async fn wait(reader: &EventReader<'_>, mut after: i64, deadline: Instant) -> Re
             return Ok(json!({"event": event, "next_after": after, "truncated": truncated}));
         }
 
-        if !batch.has_more {
+        if !result.has_more {
             tokio::time::sleep_until(deadline.min(Instant::now() + WAIT_INTERVAL)).await;
         }
     }

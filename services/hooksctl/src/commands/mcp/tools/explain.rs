@@ -1,5 +1,5 @@
-//! The tools that ask the inspector. It knows each source's scheme, so its headers have all
-//! credentials masked.
+//! The tools that ask the inspector about deliveries, events and rejected requests. They may return
+//! headers, because the inspector knows each source's scheme and masks all credentials.
 
 use super::Tool;
 use crate::client::{Inspector, RejectedLookup};
@@ -20,12 +20,12 @@ use serde_json::{Value, json};
 
 /// The most subscriptions in each list of an explanation. Each delivery takes a request.
 const MAX_SUBSCRIPTIONS: usize = 20;
-/// How many of a delivery's last attempts an explanation has.
+/// How many of a delivery's most recent attempts an explanation includes.
 const MAX_ATTEMPTS: usize = 5;
 /// The most headers in an explanation. Providers and their proxies send about 30.
 const MAX_HEADERS: usize = 64;
-/// Anybody can send a rejected request, so these limits keep its text to about 2 KB. Real names and
-/// signatures fit.
+/// Anybody can send a request that gets rejected, so this and the following limits keep its text to
+/// about 2 KB. That is enough for real header names and signatures.
 const MAX_NAMES: usize = 32;
 const MAX_NAME_BYTES: usize = 40;
 const MAX_VALUES: usize = 6;
@@ -167,7 +167,8 @@ impl Tool for ExplainEvent {
     }
 }
 
-/// What the events that fail like this one have in common, if this one has it too.
+/// Returns the *finding* that covers this delivery, if any. A finding says what a subscription's
+/// failing events have in common, such as their currency.
 async fn finding(inspector: &Inspector, delivery: &Delivery) -> Option<String> {
     let is_failing = matches!(
         delivery.state,
@@ -299,8 +300,8 @@ impl Tool for ExplainRejection {
     }
 }
 
-/// Describes a rejected request without the path, the body and the values that the scheme does not
-/// read.
+/// Describes a rejected request. It leaves out the path, the body, and the values of headers that
+/// the source's scheme does not read.
 fn rejected_request(detail: &RejectedRequestDetail) -> Value {
     let RejectedRequestDetail {
         rejected,

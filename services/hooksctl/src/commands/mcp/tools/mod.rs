@@ -1,5 +1,5 @@
-//! The tools. Each is the struct of its arguments, and agents read its doc comments as the tool's
-//! description.
+//! The MCP tools. Each tool is a struct that holds its arguments, and agents read that struct's doc
+//! comments as the tool's description.
 
 mod events;
 mod explain;

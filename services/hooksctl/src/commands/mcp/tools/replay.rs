@@ -1,4 +1,5 @@
-//! The only tool that sends anything. The command's options set its destinations; the agent cannot.
+//! `replay_event`, the only tool that sends anything. The user's options (`--to` and
+//! `--allow-replay`) decide where it may send, so the agent can't choose a URL.
 
 use super::Tool;
 use crate::client::Inspector;
@@ -113,8 +114,8 @@ async fn queue(context: &Context, event: &EventArgument, name: &str) -> Result<V
 
 /// Finds the subscription with this name or id, and checks that it belongs to the event's source.
 ///
-/// The inspector also replays to other sources. An instruction in a payload could use that to send
-/// one customer's events to another.
+/// The inspector would also replay to a subscription of another source. Without this check, a
+/// prompt injection in a payload could make the agent send one customer's events to another.
 async fn recipient(
     inspector: &Inspector,
     event: &EventArgument,

@@ -1,4 +1,5 @@
-//! Sends the events of an export to a URL, without a relay. Memory does not grow with the file.
+//! `hooksctl replay --file`: sends the events of an export to a URL, without a relay. Events are
+//! read one at a time, so a large file needs no more memory than a small one.
 
 mod reader;
 
@@ -16,7 +17,7 @@ use serde_json::json;
 use std::collections::HashSet;
 use std::path::Path;
 
-/// How many masked headers are named. A file can have new ones in every line.
+/// The most masked headers to warn about. Without a limit, every line could cause a new warning.
 const MAX_MASK_WARNINGS: usize = 10;
 
 pub(crate) async fn run(global: &Global, args: &Args, path: &Path, to: &str) -> Result<()> {
@@ -133,7 +134,7 @@ impl FileReplay<'_> {
     }
 }
 
-/// Numbers of events.
+/// How many of the file's events were read and selected, and how sending them ended.
 #[derive(Default)]
 struct Counts {
     read: i64,

@@ -1,6 +1,7 @@
-//! Reads an export, one line at a time. Anybody may have written the file.
+//! Reads an export, one line at a time. Anybody may have written the file, so it is untrusted.
 //!
-//! The request builder removes framing headers, and keeps paths below the target's.
+//! Two protections are left to the code that builds the request: it removes framing headers such as
+//! `Content-Length`, and keeps an event's path from escaping the path of the target URL.
 
 use crate::client::export::decode_body;
 use crate::client::stream::{Message, MessageBody, SleepAwareInstant};
@@ -19,11 +20,13 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Read as _};
 use std::path::Path;
 
-/// Fits a body of 40 MiB in which JSON escapes every byte with six.
+/// Enough for a body of 40 MiB, even if JSON escapes each of its bytes as six (`\u0000`).
 const MAX_LINE_BYTES: usize = 256 << 20;
-/// Limits each member except the body. Fits the largest head that ingest accepts, fully escaped.
+/// The limit for each JSON member except the body. It is enough for the largest request head that
+/// ingest accepts, even when fully escaped.
 const MAX_MEMBER_BYTES: usize = 1 << 20;
-/// More than ingest accepts. The cost of building a request grows faster than this number.
+/// More headers than ingest accepts. A limit is needed because the time to build a request grows
+/// more than linearly with their number.
 const MAX_HEADERS: usize = 256;
 /// How much of the parser's error is shown, because it can quote a whole value.
 const MAX_ERROR_CHARS: usize = 120;
@@ -36,7 +39,7 @@ const UTF16_BYTE_ORDER_MARK: &[u8] = b"\xff\xfe";
 pub struct FileEvent {
     pub message: Message,
     pub body: Bytes,
-    /// The headers that `message` lacks, because they contain a mask.
+    /// The headers that were removed from `message`, because the export has masked their values.
     pub masked: Vec<Header>,
 }
 
@@ -81,7 +84,7 @@ impl ExportReader {
                 MAX_LINE_BYTES >> 20
             );
 
-            // Converting it back would not help: the shell may have changed the bodies, too.
+            // Decoding UTF-16 would not help, because the shell may also have changed the bodies.
             ensure!(
                 !line.starts_with(UTF16_BYTE_ORDER_MARK),
                 "the file is in UTF-16, as PowerShell's `>` writes it; export again with --output"
@@ -95,8 +98,8 @@ impl ExportReader {
     }
 }
 
-/// The members of a line that a replay uses. Users edit files, so `body_sha256` and `last` are
-/// ignored.
+/// The members of an exported line that a replay uses. `body_sha256` and `last` are not checked,
+/// because users may edit the file.
 #[derive(Deserialize)]
 struct Line<'a> {
     source: String,
@@ -156,7 +159,7 @@ impl<'a> Line<'a> {
 
         let is_name = self.source.bytes().all(|byte| byte.is_ascii_graphic());
         ensure!(is_name, "`source` is not the name of a source");
-        // It would turn the connection into a tunnel.
+        // CONNECT would turn the connection into a tunnel.
         ensure!(
             !self.method.eq_ignore_ascii_case("CONNECT"),
             "the method CONNECT is not allowed"
@@ -218,7 +221,7 @@ impl<'a> Line<'a> {
     }
 }
 
-/// Whether a value is masked, even in part, as a URL with a key is.
+/// Whether any part of a header's value is masked, such as the API key within a URL.
 fn contains_mask((_, value): &Header) -> bool {
     value
         .windows(MASK.len())

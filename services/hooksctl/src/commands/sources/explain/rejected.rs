@@ -53,7 +53,7 @@ pub(crate) async fn explain(
     Err(CommandError::silent(Exit::Failure).into())
 }
 
-/// Explains whether the source or the request is missing.
+/// Improves a "not found" error by saying whether the source or only the request is missing.
 async fn explain_missing(
     inspector: Inspector,
     source: &str,
@@ -94,8 +94,8 @@ async fn explain_missing(
     CommandError::not_found(message).into()
 }
 
-/// Says how to respond with 200, if the source responds to stored events with 202. Some senders
-/// report that as a failure.
+/// If the source acknowledges webhooks with 202, explains how to change that to 200, because some
+/// senders report 202 as a failure.
 fn ack_advice(source: &str, definition: &Definition) -> Option<String> {
     let verifier = Verifier::compile(&definition.settings()).ok()?.verifier;
     if verifier.ack().status != 202 {
@@ -115,8 +115,9 @@ fn ack_advice(source: &str, definition: &Definition) -> Option<String> {
     Some(advice)
 }
 
-/// Verifies the request with the current settings, as if it arrived at the same time. Returns
-/// `None` if ingest did not store everything that the signature covers.
+/// Verifies the request again, with the current settings but its original arrival time, and returns
+/// a sentence about the result. Returns `None` if the result would mean nothing, for example if
+/// verification fails but ingest did not store everything that the signature covers.
 fn verify_again(
     definition: Definition,
     secret: Option<Secret>,
@@ -192,7 +193,8 @@ fn verify_again(
 
 /// Says why the request was rejected, and what to do.
 ///
-/// Ingest cannot know how this user calls hooksctl, so the reasons with a command are worded here.
+/// Reasons that suggest a command are worded here, because ingest cannot know how this user runs
+/// hooksctl (with a profile, or under Docker Compose).
 fn reasons(source: &str, detail: &RejectedRequestDetail) -> Vec<String> {
     match detail.rejected.verdict.as_str() {
         "needs_secret" => {

@@ -55,8 +55,8 @@ pub(super) fn render(
 
     let has_selectable = deliveries.iter().any(|delivery| can_select(view, delivery));
 
-    // `autocomplete` is off, because after Back a browser would restore the ticks by their position,
-    // although the rows may have moved.
+    // `autocomplete` is off, because after Back a browser would restore the ticks by their
+    // position, although the rows may have moved.
     html! {
         form.listing.picking id="deliveries" autocomplete="off" method="get"
             action="/deliveries/retry"

@@ -84,8 +84,8 @@ fn delivery_row_id(event: &ListPosition, subscription: &Subscription) -> String 
     format!("{}-{}", row_id(event), subscription.id)
 }
 
-/// The row of the delivery that is open beside the list. It has only the result, which is all that a
-/// browser needs to update a list that it already shows.
+/// The row of the delivery that is open beside the list. It has only the result, which is all that
+/// a browser needs to update a list that it already shows.
 pub(in crate::console::list) struct OwnRow {
     tab: Tab,
     subscription: Subscription,

@@ -1,5 +1,5 @@
-//! The page after creating a subscription. It is the only one that has the signing secret, so its
-//! test with a real event happens in place.
+//! The page after creating a subscription. It shows the signing secret, which can't be shown again,
+//! so its test with a real event runs without leaving or reloading the page.
 
 mod request;
 pub mod test_delivery;
@@ -29,7 +29,8 @@ use serde_json::json;
 use tokio::time::timeout;
 use verification::Verification;
 
-/// How many events the test offers. `subscription.css` has a rule for each.
+/// How many events the test offers. `subscription.css` has one selector for each, so change both
+/// together.
 const MAX_PICKS: usize = 3;
 
 /// An event that can be delivered as a test.
@@ -54,7 +55,7 @@ pub(crate) async fn create(context: RequestContext) -> Result<Response, Error> {
     }
 }
 
-/// Never fails and never waits for long, because the secret can't be shown again.
+/// Renders the page. This never fails or waits for long, because the user would lose the secret.
 async fn page(
     context: &RequestContext,
     subscription: &Subscription,
@@ -117,7 +118,8 @@ async fn page(
     page.respond(context)
 }
 
-/// Tries the filter, and picks some of the events that match. Gives up on whatever fails or is slow.
+/// Dry-runs the filter, and picks a few matching events for the test. Anything that fails or takes
+/// too long is left out.
 async fn find_picks(
     context: &RequestContext,
     subscription: &Subscription,
@@ -145,7 +147,7 @@ async fn find_picks(
     (Some(dry_run), picks)
 }
 
-/// The newest rows, those with a type of their own first.
+/// Picks up to [`MAX_PICKS`] of the newest rows, preferring different event types.
 fn different_rows(rows: &[PreviewRow]) -> Vec<PreviewRow> {
     let is_first_of_its_type = |index: usize| {
         let name = &rows[index].title.name;
@@ -172,7 +174,7 @@ fn filter_warning(dry_run: &DryRun) -> Markup {
     } } }
 }
 
-/// The form that replays an event. Without scripts, its result opens in another tab.
+/// The form that replays an event as a test. Without JavaScript, its result opens in another tab.
 fn test(context: &RequestContext, subscription: &Subscription, picks: &[Pick]) -> Markup {
     html! { section.block.card {
         span.tile.large { (icon("send")) }
@@ -222,7 +224,8 @@ fn no_test(context: &RequestContext, subscription: &Subscription, form: &Pairs) 
     } }
 }
 
-/// The command that sends a sample during development, of a ticked type if there is one.
+/// The command that sends a sample event, which is offered only in development. If event types are
+/// ticked in the form, the sample has one of them.
 fn sample_command(context: &RequestContext, name: &str, form: &Pairs) -> Option<String> {
     context.state.dev.as_ref()?;
     let source = context.state.source(name)?;

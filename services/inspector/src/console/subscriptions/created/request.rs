@@ -1,5 +1,6 @@
-//! The request that a handler would get for an event. Sent headers are never stored, so this is a
-//! preview, without credentials and without the values of signatures.
+//! A preview of the request that a handler would get for an event. hooks never stores the headers
+//! that it sends, so the request is built for display, without credentials and with its signatures
+//! masked.
 
 use crate::console::parts::tree;
 use crate::event_log::store::events;
@@ -17,9 +18,10 @@ use hooks_verify::Locations;
 use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 
-/// The request of an event with a larger body is not built.
+/// Events with a larger body get no preview.
 const MAX_BODY_BYTES: i64 = 1 << 20;
-/// The length of a SHA-1 in hex. A scheme's shorter headers are ids, types and times.
+/// The length of a SHA-1 hash in hex. Shorter headers of a signature scheme hold ids, types or
+/// timestamps, so they need no masking.
 const MIN_SIGNATURE_LENGTH: usize = 40;
 
 /// Builds the request for the event with this sequence, unless its body is too large.

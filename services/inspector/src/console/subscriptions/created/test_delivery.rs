@@ -24,12 +24,13 @@ use hooks_inspector_api::push::{DeliveryDetail, Subscription};
 use hooks_push_api::Outcome;
 use maud::{Markup, Render, html};
 
-/// The ids of the two parts that the page after creating takes from this one.
+/// The ids of the two elements that the page "Subscription created" loads from this page, to show
+/// the result without navigating away.
 pub const RESULT_ID: &str = "test-delivery-result";
 pub const RESPONSE_ID: &str = "test-delivery-response";
 pub const PART_IDS: &str = "test-delivery-result test-delivery-response";
 
-/// How often the parts are loaded again while the delivery is open, in seconds.
+/// How often those elements are refreshed until the delivery is finished, in seconds.
 const REFRESH_SECONDS: u8 = 1;
 
 /// Replays the chosen event to the subscription, and leads to the result.
@@ -50,7 +51,8 @@ pub(crate) async fn start(context: RequestContext) -> Result<Response, Error> {
         ));
     }
 
-    // If the replay has left an unfinished delivery alone, its result is just as good a test.
+    // If the event already had an unfinished delivery, the replay has queued nothing. That delivery
+    // is just as good a test, so look it up by its event.
     let db = context.connection().await?;
     let ids = ids_by_event(&db, &subscription.source, sequence).await?;
     let deliveries = by_ids(&db, &ids).await?;
@@ -159,7 +161,7 @@ fn failure(context: &RequestContext, subscription: &Subscription, detail: &Deliv
             }
             a.button href=(path("cancel")) data-dialog data-into=(PART_IDS) { "Cancel…" }
         },
-        // The other column has the response.
+        // The response is shown in the page's other column.
         response: html! {},
         ..card
     }

@@ -1,4 +1,5 @@
-//! What the handler of a new subscription must verify, which depends on its provider.
+//! Tells the user how the handler of a new subscription should verify requests: with the provider's
+//! signature or token if that is passed on, and otherwise with the relay's secret.
 
 use crate::http::RequestContext;
 use crate::push::api::subscriptions::{forwards_signature, notes, signing_provider};
@@ -17,13 +18,13 @@ const GUIDE: &str = "/help/guides/write-a-receiver";
 
 pub struct Verification<'a> {
     subscription: &'a Subscription,
-    /// Set if the handler can go on checking what the provider sends.
+    /// Set if the handler can keep checking the provider's signature or token.
     kept: Option<KeptCheck>,
-    /// What else decides whether the handler accepts a request.
+    /// Caveats about signing and authentication that could make the handler reject requests.
     notes: Vec<String>,
 }
 
-/// A check of the provider's signature or token, in words.
+/// The heading and text that tell users to keep checking the provider's signature or token.
 struct KeptCheck {
     title: String,
     text: String,
@@ -47,7 +48,8 @@ impl<'a> Verification<'a> {
         }
     }
 
-    /// The first thing on the page: that the handler needs no change, or else the relay's secret.
+    /// The section at the top of the page. It says that the handler can keep its existing check, or
+    /// else shows the relay's secret.
     pub fn first(&self, secret: &Secret) -> Markup {
         let notes = html! { @for note in &self.notes { p.note.wait { (sentence(note)) } } };
 
@@ -69,7 +71,8 @@ impl<'a> Verification<'a> {
         } }
     }
 
-    /// The relay's secret, folded unless a note may call for it. Empty if it comes first.
+    /// The relay's secret as an optional extra. It is collapsed unless there are caveats, which may
+    /// make it necessary. Empty if [`Self::top_section`] already shows the secret.
     pub fn optional_secret(&self, secret: &Secret) -> Markup {
         html! { @if self.kept.is_some() { details.fold.card open[!self.notes.is_empty()] {
             summary {
@@ -101,11 +104,12 @@ impl<'a> Verification<'a> {
     }
 }
 
-/// `is_all` says that no note asks for a change of the handler.
+/// The advice for when the provider's signature reaches the handler. Only if `has_no_caveats` does
+/// it promise that there is nothing to change.
 fn kept_signature(
     context: &RequestContext,
     subscription: &Subscription,
-    is_all: bool,
+    has_no_caveats: bool,
 ) -> Option<KeptCheck> {
     let provider = signing_provider(context, subscription)?;
     let source = context.state.source(&subscription.source)?;
@@ -131,7 +135,7 @@ fn kept_signature(
         text += ", even on a late retry";
     }
 
-    if is_all {
+    if has_no_caveats {
         text += ". If your handler already checks that, there’s nothing to change.";
     } else {
         text += ".";

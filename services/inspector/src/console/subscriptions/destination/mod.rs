@@ -23,7 +23,7 @@ function handler(webhook) {
   return webhook;
 }";
 
-/// The values of the sections.
+/// The stored and the entered values from which the sections are rendered.
 #[derive(Debug)]
 pub struct DestinationForm<'a> {
     /// The stored values, with masks in place of secrets. Empty for a new subscription.
@@ -61,7 +61,8 @@ impl DestinationForm<'_> {
         let setting = section.setting.as_str();
         let is_open = is_changed || self.errors.has(setting);
 
-        // The fields take their errors first. The rest concern the section as a whole.
+        // Render the fields first, because each field removes its own errors from `self.errors`.
+        // The errors that remain concern the section as a whole.
         let fields = render_fields(self);
         let error = self.errors.take(setting, section.title);
         let is_invalid = error.is_some();
@@ -131,7 +132,7 @@ impl DestinationForm<'_> {
 
     fn oauth2(&self) -> Markup {
         let url_hint = "Tokens are requested with the client credentials grant.";
-        let places = [("", "Authorization header"), ("body", "Request body")];
+        let locations = [("", "Authorization header"), ("body", "Request body")];
 
         html! {
             (self.line("oauth2.token_url", "Token URL", url_hint))
@@ -144,7 +145,7 @@ impl DestinationForm<'_> {
                 .textarea(2, self.errors))
             (self.field("oauth2.client_auth", "Send id and secret in")
                 .hint("Most servers expect the header.")
-                .select(&places, self.errors))
+                .select(&locations, self.errors))
         }
     }
 
@@ -188,7 +189,8 @@ pub fn titles(settings: &[EncryptedSetting]) -> String {
         .join(", ")
 }
 
-/// Asks for the secrets that [`fields_without_secrets`] has removed.
+/// A note that asks the user to enter again the secrets that [`fields_without_secrets`] has
+/// removed.
 pub fn lost_secrets_note(form: &Pairs) -> Markup {
     html! { @if values::has_secrets(form) {
         p.note.wait {

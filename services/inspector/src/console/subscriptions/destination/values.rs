@@ -28,8 +28,8 @@ pub enum FieldKind {
 pub struct Section {
     pub setting: EncryptedSetting,
     pub title: &'static str,
-    /// The name and kind of each field. Names are as in errors: `setting.member`, or `setting` for
-    /// the whole value.
+    /// The name and kind of each field. A name is the path that validation errors use, such as
+    /// `basic_auth.username`, or just `headers` if one field holds the whole setting.
     pub fields: &'static [(&'static str, FieldKind)],
 }
 
@@ -74,7 +74,7 @@ pub const TRANSFORM: Section = Section {
 };
 pub const SECTIONS: [Section; 5] = [HEADERS, BASIC_AUTH, OAUTH2, TLS, TRANSFORM];
 
-/// A field's text. Browsers send every line break as CRLF.
+/// A field's text with LF line breaks. Browsers send every line break as CRLF.
 fn text(form: &Pairs, name: &str) -> String {
     form.raw(name).unwrap_or_default().replace("\r\n", "\n")
 }
@@ -117,7 +117,8 @@ impl Section {
             let text = text(form, name);
             let (_, member) = name.split_once('.').expect("named `setting.member`");
 
-            // Some services take an API key as the username, and an empty password.
+            // Empty fields are left out, except for basic authentication, because some services
+            // take an API key as the username with an empty password.
             if !text.is_empty() || self.setting == EncryptedSetting::BasicAuth {
                 members.insert(member.to_owned(), kind.read(name, &text)?);
             }
@@ -204,8 +205,8 @@ fn read_lines(field: &str, text: &str, separator: char, syntax: &str) -> Result<
     Ok(members.into())
 }
 
-/// Removes the value from a line. An unreadable line becomes empty, because errors refer to lines
-/// by number.
+/// Removes the value from a line, and keeps the name. A malformed line is blanked rather than
+/// dropped, because errors refer to lines by number.
 fn without_value(line: &str, separator: &str) -> String {
     // Users may omit the space after a colon.
     let Some((name, value)) = line.split_once(separator.trim_end()) else {
@@ -222,7 +223,8 @@ fn without_value(line: &str, separator: &str) -> String {
     format!("{name}{separator}\n")
 }
 
-/// Whether a page may show what was typed as a name. Anything else may be a misplaced secret.
+/// Whether a page may show this text, which was typed as the name of a header or parameter. Text
+/// with spaces or unusual characters may be a secret that was pasted there by mistake.
 pub fn can_repeat_name(name: &str) -> bool {
     name.trim().chars().all(|c| c.is_ascii_graphic())
 }
@@ -255,11 +257,12 @@ fn field_value<'a>(settings: &'a Value, name: &str) -> Option<&'a Value> {
     }
 }
 
-/// The fields for the settings of a subscription.
+/// A subscription's encrypted settings as values for the form's fields, with secrets masked.
 pub fn fields_from_settings(settings: &SubscriptionSettings) -> Pairs {
     let settings = serde_json::to_value(settings.encrypted().masked()).unwrap_or_default();
 
-    // The default has no value in the form, so that an untouched section is empty.
+    // The form represents the default `client_auth` as an empty value, so that an untouched section
+    // is empty.
     let is_default = |name: &str, text: &str| name == "oauth2.client_auth" && text == "basic";
     all_fields()
         .filter_map(|(name, kind)| Some((name, kind.write(field_value(&settings, name)?))))

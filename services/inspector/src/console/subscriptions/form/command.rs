@@ -1,4 +1,4 @@
-//! What the form does, as a command of `hooksctl`. It never contains a credential.
+//! Shows the `hooksctl` command that does the same as the form. It never contains a credential.
 
 use super::entered::Entered;
 use crate::console::subscriptions::{destination, retry_schedule};
@@ -10,11 +10,11 @@ use hooks_push_api::encrypted::{EncryptedSetting, MASK};
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
-/// The URL or an option begins a new line if its line would become longer than this.
+/// The command is wrapped between its options, to keep lines within this length where possible.
 const LINE_LENGTH: usize = 60;
 
-/// Renders the command for these changes. Empty if there is nothing to run, or if a command cannot
-/// contain them.
+/// Renders the command for these changes. Empty if there is nothing to run, or if a value can't be
+/// quoted for the shell.
 pub fn show(entered: &Entered<'_>, mut changes: Map<String, Value>) -> Markup {
     if !can_quote_all(&changes) {
         return html! {};
@@ -25,7 +25,7 @@ pub fn show(entered: &Entered<'_>, mut changes: Map<String, Value>) -> Markup {
     let mut parts = match (entered.subscription, &url) {
         (None, None) => return html! {},
         (Some(_), None) if changes.is_empty() => return html! {},
-        // hooksctl would take it for an option.
+        // hooksctl would mistake this URL for an option.
         (None, Some(url)) if url.starts_with('-') => return html! {},
         (None, Some(url)) => {
             let source = quoted(entered.source);
@@ -65,7 +65,8 @@ pub fn show(entered: &Entered<'_>, mut changes: Map<String, Value>) -> Markup {
     section("The same from the command line", content)
 }
 
-/// Whether the command can repeat these texts exactly. It never shows the encrypted settings.
+/// Whether all values can be quoted for the shell. Encrypted settings don't count, because the
+/// command never shows their values.
 fn can_quote_all(changes: &Map<String, Value>) -> bool {
     changes
         .iter()
@@ -98,7 +99,7 @@ fn masked_url(entered: &Entered<'_>) -> String {
     }
 }
 
-/// The options that set a setting.
+/// The command-line options that give a setting this value.
 fn options(name: &str, value: &Value) -> Vec<String> {
     let flag = name.replace('_', "-");
 
@@ -109,7 +110,7 @@ fn options(name: &str, value: &Value) -> Vec<String> {
             .filter(|header| destination::can_repeat_name(header))
             .map(|header| option("header", &format!("{header}: {MASK}")))
             .collect(),
-        // Some services take an API key as the username.
+        // Mask the username too, because some services take an API key as the username.
         ("basic_auth", _) => vec![option(&flag, &format!("{MASK}:{MASK}"))],
         ("oauth2", _) => vec![option(&flag, "@oauth2.json")],
         ("tls", _) => [("ca", "cacert"), ("cert", "cert"), ("key", "key")]

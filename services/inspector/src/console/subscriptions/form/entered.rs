@@ -1,4 +1,5 @@
-//! Reads what was entered into the form. Each field has the name of its setting.
+//! Converts the input of the subscription form into changes of settings. Each field has the name of
+//! its setting.
 
 use super::filter_choice::FilterChoice;
 use crate::console::subscriptions::{destination, retry_schedule};
@@ -15,20 +16,21 @@ use serde_json::{Map, Value};
 
 /// The name of the field for the retry schedule, which is also its path in errors.
 pub const RETRY: &str = "retry.schedule";
-/// The name of the switch that uses the preset's ordering key.
+/// The name of the switch that turns on the ordering key suggested by the provider's preset.
 pub const PRESET_KEY: &str = "preset_key";
 /// The settings that keep their value if their field is empty.
 const KEPT_IF_EMPTY: [&str; 2] = ["url", "signing"];
 
-/// The state of the form.
+/// What the user has entered, together with the settings that the form started from.
 #[derive(Debug)]
 pub struct Entered<'a> {
     pub source: &'a str,
     /// None if the subscription is new.
     pub subscription: Option<&'a Subscription>,
-    /// What the browser has sent. Fields that it lacks are unchanged.
+    /// The submitted fields. A setting whose field is missing stays unchanged.
     pub sent: &'a Pairs,
-    /// The settings before the form: the stored ones, or the defaults.
+    /// The settings that the form started from: the stored ones, or the defaults if the
+    /// subscription is new.
     pub before: SubscriptionSettings,
     /// The ordering key that suits the source's provider.
     pub preset_key: Option<&'static OrderingSetup>,
@@ -72,7 +74,8 @@ impl<'a> Entered<'a> {
             .unwrap_or_else(|| FilterChoice::of(self.before.r#where.as_ref()))
     }
 
-    /// The state of the switch for the preset's key, and the text of the field for any other key.
+    /// Returns whether the switch for the preset's ordering key is on, and the text of the field
+    /// for a custom ordering key.
     pub fn ordering(&self) -> (bool, String) {
         if let Some(text) = self.sent.raw("ordering_key") {
             return (self.sent.flag(PRESET_KEY), text.to_owned());
@@ -116,7 +119,8 @@ impl<'a> Entered<'a> {
         settings
     }
 
-    /// The new filter. None if its fields are untouched, so that the stored one keeps its spelling.
+    /// The new filter. None if its fields are unchanged, so that the stored filter stays exactly as
+    /// it was written.
     pub fn filter_change(&self) -> Result<Option<Value>, Error> {
         let filter = self.filter();
         if filter.is_same(&FilterChoice::of(self.before.r#where.as_ref())) {
@@ -139,7 +143,8 @@ impl<'a> Entered<'a> {
         settings.retain(|name, _| form.has(name) || !KEPT_IF_EMPTY.contains(&name.as_str()));
 
         for (name, setting) in &mut settings {
-            // A checked box follows a hidden field with the value for an unchecked one.
+            // Each checkbox comes after a hidden field that holds its value when unchecked. A
+            // checked box therefore sends two values, and the last one counts.
             let text = form.all(name).last().unwrap_or_default().trim();
             *setting = read_setting(name, setting, text);
         }
@@ -160,7 +165,8 @@ impl<'a> Entered<'a> {
         settings
     }
 
-    /// The setting `ordering_key`. A typed key replaces the preset's.
+    /// The value of the setting `ordering_key`. A key that the user has typed overrides the
+    /// preset's.
     fn ordering_key(&self) -> Value {
         let (uses_preset, text) = self.ordering();
         if !text.trim().is_empty() {
@@ -174,8 +180,8 @@ impl<'a> Entered<'a> {
     }
 }
 
-/// The setting for the text of a field with a duration. Any other text counts as 0, as
-/// in [`read_whole_number`].
+/// Converts the text of a duration field into its setting. Invalid text becomes `0s`, for the same
+/// reason as in [`read_whole_number`].
 fn read_duration(text: &str) -> Value {
     if text.trim().is_empty() {
         return Value::Null;
@@ -206,8 +212,8 @@ fn read_setting(name: &str, stored: &Value, text: &str) -> Value {
     }
 }
 
-/// Reads a whole number. Other text counts as 0, which is out of range. So its error names the
-/// range, and comes with all other errors.
+/// Reads a whole number. Invalid text becomes 0, which is out of range, so validation reports the
+/// allowed range for this field together with the form's other errors.
 fn read_whole_number(text: &str) -> Value {
     Value::from(text.parse::<u16>().unwrap_or(0))
 }

@@ -23,7 +23,8 @@ impl FilterChoice {
         Self::from_text(&filter.map(filter_text).unwrap_or_default())
     }
 
-    /// Reads the form. None if it has no field of the filter. A link gives only `where`.
+    /// Reads the filter from the form. None if the form has none of the filter's fields. A link
+    /// that prefills the form gives only `where`, which then holds the whole filter.
     pub fn from_form(form: &Pairs) -> Option<Self> {
         let Some(events) = form.get("events") else {
             return form.raw("where").map(Self::from_text);
@@ -46,7 +47,8 @@ impl FilterChoice {
     }
 
     fn from_text(text: &str) -> Self {
-        // A field of one line would drop the line breaks, and so join two conditions.
+        // A single-line input would drop line breaks and so join two conditions. Use spaces
+        // instead.
         let text = text.replace(['\r', '\n'], " ");
         let text = text.trim();
 
@@ -88,7 +90,8 @@ impl FilterChoice {
             let message = "tick at least one type, or choose “All events”";
             return Err(Error::invalid_field("events", message));
         }
-        // Errors count characters, so check the text as it was typed.
+        // Errors name a position in the text, so check the conditions before the types are put in
+        // front of them.
         if !self.conditions.is_empty() {
             Filter::read(&self.conditions).map_err(|errors| {
                 let problems: Vec<_> = errors.0.into_iter().map(|error| error.problem).collect();

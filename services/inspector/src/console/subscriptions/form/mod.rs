@@ -50,14 +50,15 @@ impl Form<'_> {
         } = *self;
         let options = Options::new(context, entered, errors);
         let filter = entered.filter();
-        // A filter must not hide in a fold.
+        // If the filter has conditions, show them outside the collapsed "More options".
         let shows_conditions = !filter.conditions.is_empty();
 
         let action = match entered.subscription {
             Some(subscription) => format!("/subscriptions/{}/change", subscription.id),
             None => "/subscriptions".to_owned(),
         };
-        // With `autocomplete`, Back would restore the ticks by position, and so tick other types.
+        // With `autocomplete` on, the browser's Back button would restore checkboxes by position,
+        // and could tick the wrong event types if the list has changed.
         let form = html! { form.subscription autocomplete="off" method="post" action=(action) {
             (csrf(&context.caller))
             @if let Some(subscription) = entered.subscription { (self.overtaking(subscription)) }
@@ -86,7 +87,8 @@ impl Form<'_> {
         html! { (destination::lost_secrets_note(entered.sent)) (errors.above(form)) }
     }
 
-    /// Renders the right column. The command makes these `changes`.
+    /// Renders the right column: the preview, and the `hooksctl` command that makes these
+    /// `changes`.
     pub fn effect(&self, changes: Option<Map<String, Value>>) -> Markup {
         html! { div.stays id="preview" {
             (self.preview.render(self.context, self.entered))
@@ -94,6 +96,7 @@ impl Form<'_> {
         } }
     }
 
+    /// Warns if the change would let new events overtake the backlog, and asks for confirmation.
     fn overtaking(&self, subscription: &Subscription) -> Markup {
         let warning = overtaking_warning(subscription, &self.entered.settings());
 
@@ -105,7 +108,7 @@ impl Form<'_> {
         } } }
     }
 
-    /// The source and the URL.
+    /// The fields for the two ends of the subscription, which are its source and its URL.
     fn ends(&self) -> Markup {
         let entered = self.entered;
         let typed_url = destination::without_user(&entered.typed_or("url", String::new()));
@@ -140,7 +143,8 @@ impl Form<'_> {
         } }
     }
 
-    /// The switch for the ordering key of the source's preset. Empty if it has none.
+    /// The switch for the ordering key that the provider's preset suggests. Empty if it suggests
+    /// none.
     fn order_switch(&self) -> Markup {
         let (is_on, _) = self.entered.ordering();
 
@@ -158,7 +162,8 @@ impl Form<'_> {
         } } }
     }
 
-    /// Whether "More options" has input or errors. Call it after the main fields have taken theirs.
+    /// Whether "More options" has input or errors, and so should be open. Call this after rendering
+    /// the main fields, because they remove their own errors from `self.errors`.
     fn has_options(&self) -> bool {
         let entered = self.entered;
         let (_, typed_key) = entered.ordering();

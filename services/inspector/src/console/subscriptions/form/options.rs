@@ -27,7 +27,7 @@ const SIGNING: [(&str, &str); 2] = [
     ),
 ];
 
-/// The title of each fold, and the settings in it.
+/// The title of each collapsible section (a *fold*), and the settings in it.
 const SPEED: (&str, &[&str]) = (
     "Speed and order",
     &["max_in_flight", "rate", "timeout", "ordered", "debounce"],
@@ -90,7 +90,7 @@ impl<'a> Options<'a> {
             success_statuses: _,
             preserve_path: _,
             retry: _,
-            // The folded sections have these.
+            // The module `destination` has the fields for these.
             headers: _,
             basic_auth: _,
             oauth2: _,
@@ -106,7 +106,8 @@ impl<'a> Options<'a> {
         }
     }
 
-    /// Renders all options. The conditions are among them unless the form has shown them already.
+    /// Renders all options. `with_conditions` is false if the form already shows the filter's
+    /// conditions further up.
     pub fn render(&self, with_conditions: bool) -> Markup {
         let entered = self.entered;
         let sections = destination::DestinationForm {
@@ -143,7 +144,7 @@ impl<'a> Options<'a> {
     /// Renders the checkbox of a setting that is true or false.
     fn switch(&self, name: &str, label: &str, hint: &str, value: bool) -> Markup {
         html! {
-            // Browsers do not send unchecked boxes.
+            // Browsers don't send unchecked boxes, so this hidden field supplies the value `false`.
             input type="hidden" name=(name) value="false";
             (Field::new(name, label).hint(hint).checkbox(value, self.errors))
         }
@@ -369,7 +370,7 @@ impl<'a> Options<'a> {
             chosen = self.entered.sent.get("signing").unwrap_or_default();
         }
 
-        // A provider's scheme is a choice only if the subscription uses it already.
+        // Offer a provider's signing scheme only if the subscription already uses it.
         if !schemes.iter().any(|(scheme, _)| *scheme == chosen) {
             schemes.push((chosen, chosen));
         }

@@ -1,4 +1,5 @@
-//! What the entered filter and ordering key do with the newest events.
+//! The preview beside the subscription form, which tries the entered filter and ordering key on the
+//! source's newest events.
 
 use super::entered::Entered;
 use crate::console::parts::preview_row::preview_row;
@@ -21,7 +22,7 @@ use maud::{Markup, html};
 use serde_json::{Value, json};
 use time::{Duration, OffsetDateTime};
 
-/// Fewer events than this say nothing about a rate.
+/// With fewer events than this, the preview doesn't estimate how often they arrive.
 const MIN_EVENTS_FOR_RATE: i64 = 20;
 /// How many of the conditions that exclude events are named.
 const MAX_EXCLUSIONS: usize = 3;
@@ -30,7 +31,8 @@ pub struct Preview {
     settings: SubscriptionSettings,
     /// None if the events could not be read in time.
     pub dry_run: Option<DryRun>,
-    /// Why the filter can't be tried. The dry run then has none, and only counts the types.
+    /// Why the filter is invalid. The dry run then runs without a filter, only to count event
+    /// types.
     filter_error: Option<Error>,
     keys: KeyFindings,
 }

@@ -1,4 +1,5 @@
-//! The choice of events: all, or those with the ticked types.
+//! The form field that chooses all events, or only those of the ticked types. Types with the same
+//! prefix, such as `invoice.paid` and `invoice.sent`, form a *family* that can be ticked at once.
 
 use super::filter_choice::{FilterChoice, SOME_TYPES};
 use crate::push::filter::DryRun;
@@ -13,13 +14,13 @@ use std::collections::BTreeMap;
 
 /// How many of the most frequent types get a checkbox.
 const MAX_OFFERED: usize = 60;
-/// What ends the family in a type, as in `invoice.paid` and `orders/create`.
+/// The characters that end a family's prefix, as in `invoice.paid` and `orders/create`.
 const SEPARATORS: [char; 3] = ['.', '/', ':'];
 
 /// A type, and how many of the newest events have it.
 type Counted<'a> = (&'a str, i64);
 
-/// Types that stand together.
+/// One block of checkboxes: either a family, or some of the types that belong to no family.
 struct Group<'a> {
     /// The pattern that matches the whole family, such as `invoice.*`, and its number of events.
     family: Option<(String, i64)>,
@@ -113,7 +114,8 @@ fn groups<'a>(choice: &'a FilterChoice, counts: &'a BTreeMap<String, i64>) -> Ve
         }
     }
 
-    // The list has two columns, and the others fill what the families leave of the last row.
+    // The list has two columns. The types without a family fill the free cell of the last row, or
+    // else are split over a new row.
     let columns = 2 - groups.len() % 2;
     for column in others.chunks(others.len().div_ceil(columns).max(1)) {
         groups.push(Group {
@@ -124,7 +126,8 @@ fn groups<'a>(choice: &'a FilterChoice, counts: &'a BTreeMap<String, i64>) -> Ve
     groups
 }
 
-/// Whether a list in a filter can name this type, and no other with it.
+/// Whether `type=…` in a filter can match exactly this type. It can't if the name contains `*` or
+/// `,`, for example.
 fn can_be_named(name: &str) -> bool {
     let has_pattern = name.contains(|c: char| c.is_control() || "*,".contains(c));
     let choice = FilterChoice {
