@@ -2,7 +2,7 @@
 
 use crate::bodies;
 use crate::random::Random;
-use hooks_filter::{Document, EventParts, Filter, Search};
+use hooks_filter::{Document, EventParts, Filter, ShortForm};
 use serde_json::{Value, json};
 
 const OPERATORS: [&str; 15] = [
@@ -93,7 +93,7 @@ fn any_event(random: &mut Random) {
         assert_eq!(Filter::parse(filter.as_str()).as_ref(), Ok(&filter));
     }
 
-    let _ = Search::parse(&random.text(40));
+    let _ = ShortForm::parse(&random.text(40));
 }
 
 /// Returns a random body. Some are nested 10,000 levels deep, and a few have 25 MB.

@@ -7,11 +7,11 @@ use crate::output::note;
 use crate::platform::HAS_DEV;
 use crate::platform::files::ensure_private;
 use anyhow::{Context as _, Result, ensure};
-use hooks_core::db::Target;
+use hooks_core::db::DatabaseTarget;
 use hooks_core::net::remote::is_loopback;
 use hooks_core::service::production;
 use hooks_core::{ExposeSecret as _, Secret};
-use hooks_inspector_api::dev::{Dev, SignInLinks};
+use hooks_inspector_api::dev::{DevSettings, SignInLinks};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -59,7 +59,7 @@ pub(crate) async fn until_started() {
 /// Returns the address of ingest on this machine, in the folder of a running `dev` or in the
 /// development Compose setup.
 pub fn ingest_url() -> Option<String> {
-    let in_compose = || Dev::from_env(&|name| std::env::var(name).ok())?.ingest_url;
+    let in_compose = || DevSettings::from_env(&|name| std::env::var(name).ok())?.ingest_url;
     DevFolder::find()
         .and_then(|folder| folder.url("ingest"))
         .or_else(in_compose)
@@ -156,7 +156,7 @@ impl DevFolder {
     /// Returns the URL of the database that `dev` runs at the moment.
     pub fn database_url(&self) -> Option<Secret> {
         let url = Secret::from(lookup(&self.read(URLS)?, "database")?);
-        if Target::parse(&url).is_ok_and(|target| target.is_local()) {
+        if DatabaseTarget::parse(&url).is_ok_and(|target| target.is_local()) {
             return Some(url);
         }
 

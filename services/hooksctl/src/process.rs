@@ -11,7 +11,7 @@ const START_TIME_FIELD: usize = 19;
 
 /// Enough about a process to recognise it later, even if its process id has been reused.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Identity {
+pub struct ProcessIdentity {
     pub pid: i32,
     /// The start time in the system's own format. It is only compared, never parsed.
     pub started: String,
@@ -19,7 +19,7 @@ pub struct Identity {
     pub program: String,
 }
 
-impl Identity {
+impl ProcessIdentity {
     /// Identifies a running process. Returns `None` if it has ended.
     pub fn from_pid(pid: i32, program: &str) -> Option<Self> {
         Some(Self {
@@ -132,7 +132,7 @@ fn ps(pid: i32, column: &str) -> Option<String> {
 /// A child process shares the open files of the test process until it calls `exec`. So a test that
 /// starts a program could keep another test's locks, ports and files busy.
 #[cfg(test)]
-pub static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+pub static SPAWN_LOCK: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 #[cfg(test)]
 mod tests {
@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn only_the_same_process_matches_its_identity() {
-        let _permit = TURN.blocking_lock();
+        let _permit = SPAWN_LOCK.blocking_lock();
         let mut child = sleeper("/here/.hooks");
         let pid = child.id() as i32;
 
@@ -165,10 +165,10 @@ mod tests {
             std::thread::yield_now();
         }
 
-        let identity = Identity::from_pid(pid, &program).expect("its start");
+        let identity = ProcessIdentity::from_pid(pid, &program).expect("its start");
 
         assert_eq!(
-            Identity::from_line(identity.to_line().trim_end()),
+            ProcessIdentity::from_line(identity.to_line().trim_end()),
             Some(identity.clone())
         );
         assert!(identity.is_still_running("/here/.hooks") && is_alive(pid));
@@ -176,13 +176,13 @@ mod tests {
         #[cfg(target_os = "linux")]
         assert!(!identity.is_still_running("/elsewhere/.hooks"));
 
-        let other_start = Identity {
+        let other_start = ProcessIdentity {
             started: "1".to_owned(),
             ..identity.clone()
         };
         assert!(!other_start.is_still_running("/here/.hooks"));
 
-        let other_program = Identity {
+        let other_program = ProcessIdentity {
             program: "other".to_owned(),
             ..identity.clone()
         };

@@ -1,6 +1,6 @@
 //! The keys of hooks.yaml that ingest reads.
 
-use hooks_core::config::{Config, ReadConfig, Retention, Table};
+use hooks_core::config::{Config, ConfigTable, ReadConfig, Retention};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_ingest_api::config::IngestSettings;
 
@@ -15,7 +15,7 @@ pub struct IngestConfig {
 }
 
 impl ReadConfig for IngestConfig {
-    fn read(common: Config, root: &Table<'_>) -> Self {
+    fn read(common: Config, root: &ConfigTable<'_>) -> Self {
         Self {
             ingest: IngestSettings::read(root.table("ingest")),
             common,

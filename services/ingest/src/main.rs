@@ -2,10 +2,10 @@
 
 use hooks_core::config::Service;
 use hooks_core::service;
-use hooks_core::service::allocator::ForSmallBlocks;
+use hooks_core::service::allocator::SplitAllocator;
 
 #[global_allocator]
-static ALLOCATOR: ForSmallBlocks<mimalloc::MiMalloc> = ForSmallBlocks(mimalloc::MiMalloc);
+static ALLOCATOR: SplitAllocator<mimalloc::MiMalloc> = SplitAllocator(mimalloc::MiMalloc);
 
 // Requests run on the HTTP server's own threads. The writers and their database connections all run
 // on the main thread, so that passing work between them never has to wake another thread.

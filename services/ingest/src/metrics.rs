@@ -1,7 +1,7 @@
 //! Ingest's metrics. The number of series is bounded, because labels name only sources that exist,
 //! and the set of outcomes is fixed.
 
-use hooks_core::server::budget::Budget;
+use hooks_core::server::budget::MemoryBudget;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -70,7 +70,7 @@ hooks_core::metrics! {
 
 impl Metrics {
     /// Counts a request, and updates the gauge of the memory in use.
-    pub fn count(&self, source: &str, outcome: &'static str, budget: &Budget) {
+    pub fn count(&self, source: &str, outcome: &'static str, budget: &MemoryBudget) {
         let labels = RequestLabels {
             source: source.to_owned(),
             outcome,

@@ -5,11 +5,11 @@ use crate::config::InspectorConfig;
 use crate::events::feed::EventFeed;
 use crate::events::search::indexer;
 use crate::overview::sampler;
-use crate::state::{ProcessState, State};
+use crate::state::{AppState, ProcessState};
 use crate::{alerts, http, routes};
 use actix_web::{App, web};
-use hooks_core::config::{Listen, Service};
-use hooks_core::db::{self, ConnectionOptions, Pool, Standby, Target};
+use hooks_core::config::{ListenSetting, Service};
+use hooks_core::db::{self, ConnectionOptions, DatabaseTarget, Pool, Standby};
 use hooks_core::event::body_memory::DownloadMemory;
 use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
 use hooks_core::secrets::sealed::Keyring;
@@ -19,7 +19,7 @@ use hooks_core::sources::LiveSources;
 use hooks_core::tasks::restarting;
 use hooks_core::{Clock, ExposeSecret as _};
 use hooks_http1::destination::{Resolver, SystemResolver};
-use hooks_inspector_api::dev::Dev;
+use hooks_inspector_api::dev::DevSettings;
 use parking_lot::RwLock;
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -57,7 +57,7 @@ pub struct Dependencies {
     pub keyring: Option<Keyring>,
     /// Used instead of the variables that `hooksctl dev` sets.
     #[debug(skip)]
-    pub dev: Option<Dev>,
+    pub dev: Option<DevSettings>,
     /// How long a request body may take to arrive.
     pub body_time: Duration,
 }
@@ -80,7 +80,7 @@ pub struct Running {
     /// What all services have: ports, metrics, readiness and background tasks.
     pub runtime: ServiceRuntime,
     server: Server,
-    state: State,
+    state: AppState,
 }
 
 /// Starts the service with its real dependencies.
@@ -103,9 +103,9 @@ pub fn build(
     addresses: &Addresses,
     dependencies: Dependencies,
 ) -> Result<Running, StartError> {
-    let target = Target::primary(&config)?;
-    let listen_target = Target::for_listening(&config)?;
-    let standby_target = Target::standby(&config)?;
+    let target = DatabaseTarget::primary(&config)?;
+    let listen_target = DatabaseTarget::for_listening(&config)?;
+    let standby_target = DatabaseTarget::standby(&config)?;
     let policy = config.push.policy()?;
     let keyring = match dependencies.keyring {
         Some(keyring) => Some(keyring),
@@ -140,7 +140,7 @@ pub fn build(
 
     let key_check = check_keys(&runtime, &pool, keyring.as_ref())?;
 
-    let state = State::new(ProcessState {
+    let state = AppState::new(ProcessState {
         live_config: RwLock::new(Arc::new(config.clone())),
         live_sources: LiveSources::new(&config, pool.clone(), None),
         feed: EventFeed::default(),
@@ -149,14 +149,14 @@ pub fn build(
         policy: RwLock::new(policy),
         resolver: dependencies.resolver,
         scripts: hooks_outgoing::script::Runner::new(),
-        dev: dependencies.dev.or_else(|| Dev::from_env(&env_var)),
+        dev: dependencies.dev.or_else(|| DevSettings::from_env(&env_var)),
         body_time: dependencies.body_time,
         pool,
         standby,
         clock: dependencies.clock,
         download_memory: DownloadMemory::new(DOWNLOAD_BYTES),
         live_reads: Semaphore::new(connections.div_ceil(2) as usize),
-        findings_turn: Default::default(),
+        findings_lock: Default::default(),
         recent_findings: Default::default(),
         hasher: Hasher::default(),
         oidc: Default::default(),
@@ -204,9 +204,9 @@ fn env_var(name: &str) -> Option<String> {
 /// Starts the background tasks, which run until shutdown.
 fn spawn_tasks(
     runtime: &mut ServiceRuntime,
-    state: &State,
-    primary: Target,
-    listen_target: Option<Target>,
+    state: &AppState,
+    primary: DatabaseTarget,
+    listen_target: Option<DatabaseTarget>,
 ) {
     let follower_state = state.clone();
     runtime.follow_sources(&state.live_sources, move |_| {
@@ -246,7 +246,7 @@ fn spawn_tasks(
     ]);
 }
 
-async fn run_feed(state: &State, listen_target: Option<Target>) {
+async fn run_feed(state: &AppState, listen_target: Option<DatabaseTarget>) {
     let hints = listen_target.map(|target| db::listen(target, "hooks-inspector listen").0);
     let feed = state.feed.clone().run(
         state.pool.clone(),
@@ -257,14 +257,18 @@ async fn run_feed(state: &State, listen_target: Option<Target>) {
     feed.await;
 }
 
-async fn restore_oidc_policy(state: State) {
+async fn restore_oidc_policy(state: AppState) {
     let task = state
         .oidc_policy
         .restore_periodically(&state.live_config, &state.pool);
     state.stopping.run_until_cancelled(task).await;
 }
 
-fn serve(listener: TcpListener, runtime: &ServiceRuntime, state: State) -> std::io::Result<Server> {
+fn serve(
+    listener: TcpListener,
+    runtime: &ServiceRuntime,
+    state: AppState,
+) -> std::io::Result<Server> {
     let state = web::Data::new(state);
     let options = ServerOptions::public(
         &runtime.metrics,
@@ -301,9 +305,9 @@ struct ConnectionSettings<'a> {
 
 fn connection_settings(config: &InspectorConfig) -> ConnectionSettings<'_> {
     let listen_url = match &config.listen {
-        Listen::Same => Some(config.database_url.expose_secret()),
-        Listen::Url(url) => Some(url.expose_secret()),
-        Listen::Off => None,
+        ListenSetting::Same => Some(config.database_url.expose_secret()),
+        ListenSetting::Url(url) => Some(url.expose_secret()),
+        ListenSetting::Off => None,
     };
     let standby_url = config
         .read_database_url
@@ -322,9 +326,9 @@ impl service::RunningService for Running {
     type Config = InspectorConfig;
 
     fn check(config: &InspectorConfig) -> Result<(), StartError> {
-        Target::primary(config)?;
-        Target::for_listening(config)?;
-        Target::standby(config)?;
+        DatabaseTarget::primary(config)?;
+        DatabaseTarget::for_listening(config)?;
+        DatabaseTarget::standby(config)?;
         config.push.policy()?;
         Ok(())
     }
@@ -335,7 +339,7 @@ impl service::RunningService for Running {
 
     async fn reload(&self, config: &InspectorConfig) -> Result<ReloadOutcome, StartError> {
         if connection_settings(config) != connection_settings(&self.state.config) {
-            return Ok(ReloadOutcome::NeedsStart);
+            return Ok(ReloadOutcome::NeedsRestart);
         }
 
         *self.state.policy.write() = config.push.policy()?;

@@ -1,6 +1,6 @@
 //! The keys of hooks.yaml that the inspector reads.
 
-use hooks_core::config::{Config, ReadConfig, Table};
+use hooks_core::config::{Config, ConfigTable, ReadConfig};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_inspector_api::config::InspectorSettings;
 use hooks_push_api::config::{DeliverySettings, TimeLimits};
@@ -26,7 +26,7 @@ pub struct InspectorConfig {
 }
 
 impl ReadConfig for InspectorConfig {
-    fn read(common: Config, root: &Table<'_>) -> Self {
+    fn read(common: Config, root: &ConfigTable<'_>) -> Self {
         let push = root.table("push");
         Self {
             inspector: InspectorSettings::read(root.table("inspector"), common.service),

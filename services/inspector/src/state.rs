@@ -1,7 +1,7 @@
 //! State that all requests share.
 
 use crate::accounts::oidc::policy::StoredPolicy;
-use crate::accounts::oidc::provider::Provider;
+use crate::accounts::oidc::provider::OidcProvider;
 use crate::accounts::password::Hasher;
 use crate::config::{InspectorConfig, LiveConfig};
 use crate::event_log::schemes::Schemes;
@@ -13,9 +13,9 @@ use hooks_core::event::body_memory::DownloadMemory;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::secrets::key_check::KeyCheck;
 use hooks_core::secrets::sealed::Keyring;
-use hooks_core::sources::{LiveSources, Snapshot};
+use hooks_core::sources::{LiveSources, SourcesSnapshot};
 use hooks_http1::destination::{Policy, Resolver};
-use hooks_inspector_api::dev::Dev;
+use hooks_inspector_api::dev::DevSettings;
 use hooks_inspector_api::push::Finding;
 use hooks_inspector_domain::push::cause::FailureGroup;
 use hooks_subscribe_api::revision::LogRevision;
@@ -30,10 +30,10 @@ use tokio_util::sync::CancellationToken;
 /// The state of the process, plus a snapshot of the configuration and the sources. A request keeps
 /// its snapshot until it ends, so a reload can't change the settings halfway. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct State {
+pub struct AppState {
     pub config: Arc<InspectorConfig>,
     /// All sources, whether they are defined in hooks.yaml or managed through the API.
-    pub sources: Arc<Snapshot>,
+    pub sources: Arc<SourcesSnapshot>,
     /// The verification schemes of `sources`.
     pub schemes: Arc<Schemes>,
     /// Shared by all clones, so that each snapshot is compiled once.
@@ -44,7 +44,7 @@ pub struct State {
 /// A snapshot of the sources, with the schemes that were compiled from it.
 #[derive(Debug)]
 struct CompiledSources {
-    sources: Arc<Snapshot>,
+    sources: Arc<SourcesSnapshot>,
     schemes: Arc<Schemes>,
 }
 
@@ -53,12 +53,12 @@ struct CompiledSources {
 #[derive(Debug, Clone)]
 pub struct RecentFindings {
     pub revision: LogRevision,
-    pub findings: Vec<KeptFinding>,
+    pub findings: Vec<CachedFinding>,
 }
 
 /// A finding, and what only the console needs to know about it.
 #[derive(Debug, Clone)]
-pub struct KeptFinding {
+pub struct CachedFinding {
     /// What the API shows.
     pub finding: Finding,
     /// The group of failures that contains nearly all of the finding's events, if there is one.
@@ -79,11 +79,11 @@ pub struct ProcessState {
     /// Limits how many database connections live lists may use, so that some remain for pages.
     pub live_reads: Semaphore,
     /// Held while findings are computed, so that only one subscription is examined at a time.
-    pub findings_turn: Arc<tokio::sync::Mutex<()>>,
+    pub findings_lock: Arc<tokio::sync::Mutex<()>>,
     pub recent_findings: Arc<Mutex<HashMap<SubscriptionId, RecentFindings>>>,
     pub clock: Clock,
     pub hasher: Hasher,
-    pub oidc: Provider,
+    pub oidc: OidcProvider,
     pub oidc_policy: StoredPolicy,
     /// Passes new events on to open pages.
     pub feed: EventFeed,
@@ -97,7 +97,7 @@ pub struct ProcessState {
     /// Checks and previews scripts, in child processes.
     pub scripts: hooks_outgoing::script::Runner,
     /// Set if `hooksctl dev` started this inspector.
-    pub dev: Option<Dev>,
+    pub dev: Option<DevSettings>,
     /// How long a request body may take to arrive.
     pub body_time: Duration,
     /// Ends the streams of open pages at shutdown.
@@ -114,7 +114,7 @@ impl std::fmt::Debug for ProcessState {
     }
 }
 
-impl State {
+impl AppState {
     pub fn new(process: ProcessState) -> Self {
         let sources = process.live_sources.current();
         let schemes = Arc::new(Schemes::default().updated(&sources));
@@ -200,7 +200,7 @@ impl State {
     }
 }
 
-impl std::ops::Deref for State {
+impl std::ops::Deref for AppState {
     type Target = ProcessState;
 
     fn deref(&self) -> &ProcessState {

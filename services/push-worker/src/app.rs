@@ -20,8 +20,8 @@ use crate::attempt::sender::HttpSender;
 use crate::attempt::test_requests::{self, Tester};
 use crate::claim::cache::SubscriptionCache;
 use crate::claim::claimer::{CLAIMS, Claimer, ClaimerState};
-use crate::claim::filtering::Filtering;
-use crate::claim::start::Starter;
+use crate::claim::filtering::FilterTask;
+use crate::claim::start::AttemptStarter;
 use crate::claim::{scan, status};
 use crate::config::PushConfig;
 use crate::dependencies::Dependencies;
@@ -30,7 +30,7 @@ use crate::limits::bodies::large_bodies;
 use crate::limits::script_queue::ScriptQueue;
 use crate::limits::slots::Slots;
 use crate::limits::window::{self, Windows};
-use crate::maintenance::{self, Schedule};
+use crate::maintenance::{self, MaintenanceSchedule};
 use crate::metrics::Metrics;
 use crate::record::health::{self, HealthTracker};
 use crate::record::recorder::Recorder;
@@ -39,9 +39,9 @@ use crate::record::watchdog;
 use crate::work::identity::WorkerIdentity;
 use crate::work::list::WorkList;
 use actix_web::web;
-use hooks_core::config::{Listen, Service};
+use hooks_core::config::{ListenSetting, Service};
 use hooks_core::db::{
-    self, ConnectionOptions, Hint, ListenState, Pool, ReconnectingConnection, Target,
+    self, ChangeHint, ConnectionOptions, DatabaseTarget, ListenState, Pool, ReconnectingConnection,
 };
 use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
 use hooks_core::secrets::sealed::Keyring;
@@ -83,7 +83,7 @@ pub struct Running {
     pub runtime: ServiceRuntime,
     delivery_tasks: DeliveryTasks,
     worker_config: watch::Sender<Arc<WorkerConfig>>,
-    schedule: watch::Sender<Arc<Schedule>>,
+    schedule: watch::Sender<Arc<MaintenanceSchedule>>,
     sources: LiveSources,
     dependencies: Dependencies,
     /// The configuration at the start.
@@ -94,11 +94,11 @@ pub struct Running {
 impl service::RunningService for Running {
     type Config = PushConfig;
 
-    const TASKS: &[service::Task] = maintenance::JOBS;
+    const TASKS: &[service::OneOffTask] = maintenance::JOBS;
 
     fn check(config: &PushConfig) -> Result<(), StartError> {
-        Target::primary(config)?;
-        Target::for_listening(config)?;
+        DatabaseTarget::primary(config)?;
+        DatabaseTarget::for_listening(config)?;
         maintenance::target(config)?;
         HttpSender::new(&config.push)?;
         config.push.delivery.policy()?;
@@ -113,9 +113,9 @@ impl service::RunningService for Running {
     /// reload never waits for them.
     async fn reload(&self, config: &PushConfig) -> Result<ReloadOutcome, StartError> {
         let mut config = config.clone();
-        let ignored_keys = keep_fixed_keys(&self.started_with, &mut config);
+        let ignored_keys = revert_restart_only_keys(&self.started_with, &mut config);
         let worker_config = WorkerConfig::new(&config, &*self.dependencies.wrap_sender)?;
-        let schedule = Schedule::new(&config)?;
+        let schedule = MaintenanceSchedule::new(&config)?;
 
         // The sources come first, because the new configuration makes the worker read its
         // subscriptions again.
@@ -164,11 +164,11 @@ pub async fn build(
     addresses: &Addresses,
     dependencies: Dependencies,
 ) -> Result<Running, StartError> {
-    let target = Target::primary(&config)?;
+    let target = DatabaseTarget::primary(&config)?;
     check_declared(&config)?;
     let worker_config = WorkerConfig::new(&config, &*dependencies.wrap_sender)?;
     let worker_config = watch::Sender::new(Arc::new(worker_config));
-    let schedule = watch::Sender::new(Arc::new(Schedule::new(&config)?));
+    let schedule = watch::Sender::new(Arc::new(MaintenanceSchedule::new(&config)?));
 
     hooks_core::server::raise_descriptors();
     let pool = connection_pool(&target, &config);
@@ -253,14 +253,14 @@ pub async fn build(
     })
 }
 
-fn connection_pool(target: &Target, config: &PushConfig) -> Pool {
+fn connection_pool(target: &DatabaseTarget, config: &PushConfig) -> Pool {
     let size = config.push.max_connections - FIXED_SESSIONS;
     let options = ConnectionOptions::service(APPLICATION);
     db::pool(target, options, size, POOL_TIMEOUT)
 }
 
 /// Creates the session of the claimer or the recorder, which plans each statement only once.
-fn dedicated_session(target: &Target) -> ReconnectingConnection {
+fn dedicated_session(target: &DatabaseTarget) -> ReconnectingConnection {
     let options = ConnectionOptions {
         generic_plans: true,
         ..ConnectionOptions::service(APPLICATION)
@@ -303,7 +303,7 @@ impl SharedParts {
     fn start_delivery_tasks(
         &self,
         runtime: &ServiceRuntime,
-        target: &Target,
+        target: &DatabaseTarget,
         spans: Spans,
     ) -> DeliveryTasks {
         let concurrency = self.config.current().push.concurrency;
@@ -332,7 +332,7 @@ impl SharedParts {
                 self.keyring.clone(),
                 self.sources.clone(),
             ),
-            starter: Starter {
+            starter: AttemptStarter {
                 deliverer,
                 tasks: attempts.clone(),
                 reports: report_sender,
@@ -403,7 +403,7 @@ impl SharedParts {
         let readiness = runtime.readiness.clone();
         let shutdown = runtime.shutdown.clone();
 
-        let filtering = Filtering::new(
+        let filtering = FilterTask::new(
             pool.clone(),
             config.clone(),
             protocol,
@@ -467,7 +467,7 @@ impl SharedParts {
 
 /// Resets the configuration keys that only a restart can change to their `running` values. Returns
 /// the names of the keys that it had to reset.
-fn keep_fixed_keys(running: &PushConfig, changed: &mut PushConfig) -> Vec<&'static str> {
+fn revert_restart_only_keys(running: &PushConfig, changed: &mut PushConfig) -> Vec<&'static str> {
     let mut changed_keys = Vec::new();
     if running.database_url.expose_secret() != changed.database_url.expose_secret() {
         changed_keys.push("database_url");
@@ -490,10 +490,14 @@ fn keep_fixed_keys(running: &PushConfig, changed: &mut PushConfig) -> Vec<&'stat
     changed_keys
 }
 
-fn is_same_listen(old: &Listen, new: &Listen) -> bool {
+fn is_same_listen(old: &ListenSetting, new: &ListenSetting) -> bool {
     match (old, new) {
-        (Listen::Url(old), Listen::Url(new)) => old.expose_secret() == new.expose_secret(),
-        (Listen::Same, Listen::Same) | (Listen::Off, Listen::Off) => true,
+        (ListenSetting::Url(old), ListenSetting::Url(new)) => {
+            old.expose_secret() == new.expose_secret()
+        }
+        (ListenSetting::Same, ListenSetting::Same) | (ListenSetting::Off, ListenSetting::Off) => {
+            true
+        }
         _ => false,
     }
 }
@@ -525,7 +529,7 @@ fn start_listening(
     sources: LiveSources,
     shutdown: CancellationToken,
 ) -> Result<ListenState, StartError> {
-    let Some(target) = Target::for_listening(config)? else {
+    let Some(target) = DatabaseTarget::for_listening(config)? else {
         return Ok(ListenState::default());
     };
     let (mut hints, state) = db::listen(target, "hooks-push-worker-listen");
@@ -538,13 +542,13 @@ fn start_listening(
             };
 
             match hint {
-                Hint::Sources(names) => wakers.work.add_sources(names),
-                Hint::Push | Hint::Everything => {
+                ChangeHint::Sources(names) => wakers.work.add_sources(names),
+                ChangeHint::Push | ChangeHint::Everything => {
                     wakers.work.scan_now();
                     wakers.new_tests.notify_one();
                 }
-                Hint::ManagedSources => sources.hint(),
-                Hint::Replay | Hint::Tokens => continue,
+                ChangeHint::ManagedSources => sources.hint(),
+                ChangeHint::Replay | ChangeHint::Tokens => continue,
             }
             wakers.new_events.notify_one();
         }

@@ -1,7 +1,7 @@
 //! The keys of hooks.yaml that the push-worker and maintenance read.
 
 use hooks_core::Secret;
-use hooks_core::config::{Config, ReadConfig, Retention, Table};
+use hooks_core::config::{Config, ConfigTable, ReadConfig, Retention};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_push_api::config::PushSettings;
 use hooks_push_api::retention;
@@ -21,7 +21,7 @@ pub struct PushConfig {
 }
 
 impl ReadConfig for PushConfig {
-    fn read(common: Config, root: &Table<'_>) -> Self {
+    fn read(common: Config, root: &ConfigTable<'_>) -> Self {
         let maintenance_url = root.env()("HOOKS_MAINTENANCE_DATABASE_URL");
 
         Self {

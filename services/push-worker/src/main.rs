@@ -2,10 +2,10 @@
 
 use hooks_core::config::Service;
 use hooks_core::service;
-use hooks_core::service::allocator::ForSmallBlocks;
+use hooks_core::service::allocator::SplitAllocator;
 
 #[global_allocator]
-static ALLOCATOR: ForSmallBlocks<mimalloc::MiMalloc> = ForSmallBlocks(mimalloc::MiMalloc);
+static ALLOCATOR: SplitAllocator<mimalloc::MiMalloc> = SplitAllocator(mimalloc::MiMalloc);
 
 fn main() -> std::process::ExitCode {
     // Scripts run in child processes of this same program, which need no async runtime.

@@ -103,7 +103,7 @@ impl EncodeMetric for OptionalGauge {
     }
 }
 
-impl hooks_core::telemetry::admin::Sample for OptionalGauge {
+impl hooks_core::telemetry::admin::AddSample for OptionalGauge {
     fn add_sample(&self) {
         self.set(Some(0));
     }
@@ -148,7 +148,7 @@ impl EncodeMetric for SubscriptionCounter {
     }
 }
 
-impl hooks_core::telemetry::admin::Sample for SubscriptionCounter {
+impl hooks_core::telemetry::admin::AddSample for SubscriptionCounter {
     fn add_sample(&self) {
         self.add("", 0);
     }

@@ -4,14 +4,14 @@ use crate::config::SubscribeConfig;
 use crate::hub::{Hub, HubSettings};
 use crate::metrics::SubscribeMetrics;
 use crate::registry::{CutReason, Registry};
-use crate::routes::Reports;
-use crate::routes::{Service, WaitingStreams, cors, not_found, request_id, routes};
+use crate::routes::ReportPolicy;
+use crate::routes::{AppState, WaitingStreams, cors, not_found, request_id, routes};
 use crate::socket::StreamSocket;
 use crate::store::Database;
 use crate::watchers::{TokenUse, publish_listeners, watch_memory, watch_stalls, watch_tokens};
 use crate::{openapi, rules};
 use actix_web::{App, middleware, web};
-use hooks_core::db::{ConnectionOptions, Standby, Target, pool};
+use hooks_core::db::{ConnectionOptions, DatabaseTarget, Standby, pool};
 use hooks_core::event::body_memory::DownloadMemory;
 use hooks_core::server::{OnConnect, Server, ServerOptions};
 use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
@@ -77,7 +77,7 @@ pub struct Running {
     live: LiveSources,
     hub: Arc<Hub>,
     registry: Registry,
-    reports: Arc<Reports>,
+    reports: Arc<ReportPolicy>,
     server: Server,
 }
 
@@ -115,7 +115,7 @@ pub async fn build(
         ..
     } = &runtime;
 
-    let standby = Target::standby(&config)?.map(|target| {
+    let standby = DatabaseTarget::standby(&config)?.map(|target| {
         Standby::new(&target, options, pool_size, pool.clone())
             .watched(readiness, metrics, shutdown)
     });
@@ -134,8 +134,8 @@ pub async fn build(
         shutdown.clone(),
     );
 
-    let reports = Arc::new(Reports::new(config.record_error_responses));
-    let service = Service {
+    let reports = Arc::new(ReportPolicy::new(config.record_error_responses));
+    let service = AppState {
         reports: Arc::clone(&reports),
         hub: Arc::clone(&hub),
         registry: registry.clone(),
@@ -171,8 +171,12 @@ pub async fn build(
 
 /// Starts the tasks that watch open streams. Returns the one that writes the `listeners` table,
 /// because shutdown waits for it.
-fn start_watchers(service: &Service, essential: &EssentialTasks, instance: Uuid) -> JoinHandle<()> {
-    let Service {
+fn start_watchers(
+    service: &AppState,
+    essential: &EssentialTasks,
+    instance: Uuid,
+) -> JoinHandle<()> {
+    let AppState {
         hub,
         registry,
         database,
@@ -241,15 +245,15 @@ fn hub_settings(config: &SubscribeConfig, ring_idle: Duration) -> Result<HubSett
         ring_bytes: config.subscribe.ring_bytes,
         ring_idle,
         backfill_reads: backfill_reads(config),
-        target: Target::primary(config)?,
-        listen_target: Target::for_listening(config)?,
+        target: DatabaseTarget::primary(config)?,
+        listen_target: DatabaseTarget::for_listening(config)?,
     })
 }
 
 fn serve(
     listener: TcpListener,
     runtime: &ServiceRuntime,
-    service: Service,
+    service: AppState,
     config: &SubscribeConfig,
 ) -> std::io::Result<Server> {
     let user_timeout = USER_TIMEOUT.max(config.subscribe.stall_timeout);
@@ -291,7 +295,7 @@ impl service::RunningService for Running {
     type Config = SubscribeConfig;
 
     fn check(config: &SubscribeConfig) -> Result<(), StartError> {
-        Target::standby(config)?;
+        DatabaseTarget::standby(config)?;
         hub_settings(config, Duration::ZERO).map(drop)
     }
 

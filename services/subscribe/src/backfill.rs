@@ -10,17 +10,17 @@ use time::OffsetDateTime;
 #[derive(Debug, Clone, Copy)]
 pub struct FreshnessWindow {
     opened_at: OffsetDateTime,
-    skew: Duration,
+    max_age: Duration,
     cutoff: OffsetDateTime,
 }
 
 impl FreshnessWindow {
     /// Opens a window in which events are fresh if they were signed at most `max_age` before `now`.
-    pub fn open(now: OffsetDateTime, skew: Duration) -> Self {
-        let signed_max_age = time::Duration::try_from(skew).unwrap_or(time::Duration::MAX);
+    pub fn open(now: OffsetDateTime, max_age: Duration) -> Self {
+        let signed_max_age = time::Duration::try_from(max_age).unwrap_or(time::Duration::MAX);
         Self {
             opened_at: now,
-            skew,
+            max_age,
             cutoff: now.saturating_sub(signed_max_age),
         }
     }
@@ -30,8 +30,8 @@ impl FreshnessWindow {
         self.cutoff
     }
 
-    pub fn skew(&self) -> Duration {
-        self.skew
+    pub fn max_age(&self) -> Duration {
+        self.max_age
     }
 
     /// The age of a stale event, or None if the event is fresh. Events exactly at the limit, from

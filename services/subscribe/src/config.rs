@@ -1,6 +1,6 @@
 //! The keys of hooks.yaml that subscribe reads.
 
-use hooks_core::config::{Config, ReadConfig, Table};
+use hooks_core::config::{Config, ConfigTable, ReadConfig};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_subscribe_api::config::SubscribeSettings;
 
@@ -17,7 +17,7 @@ pub struct SubscribeConfig {
 }
 
 impl ReadConfig for SubscribeConfig {
-    fn read(common: Config, root: &Table<'_>) -> Self {
+    fn read(common: Config, root: &ConfigTable<'_>) -> Self {
         Self {
             subscribe: SubscribeSettings::read(root.table("subscribe")),
             record_error_responses: root

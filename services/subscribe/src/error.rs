@@ -51,7 +51,7 @@ pub enum RequestError {
     #[error("stopping, try again")]
     Stopping,
     #[error("too many connections, try again")]
-    Exhausted,
+    TooManyConnections,
     #[error("other downloads use the memory for large responses, try again")]
     TooManyDownloads,
 }
@@ -75,7 +75,7 @@ impl ResponseError for RequestError {
             RequestError::MethodNotAllowed => StatusCode::METHOD_NOT_ALLOWED,
             RequestError::Unavailable(_)
             | RequestError::Stopping
-            | RequestError::Exhausted
+            | RequestError::TooManyConnections
             | RequestError::TooManyDownloads => StatusCode::SERVICE_UNAVAILABLE,
         }
     }
@@ -93,7 +93,7 @@ impl ResponseError for RequestError {
             }
             RequestError::Unavailable(_)
             | RequestError::Stopping
-            | RequestError::Exhausted
+            | RequestError::TooManyConnections
             | RequestError::TooManyDownloads => {
                 response.insert_header((header::RETRY_AFTER, RETRY_AFTER_SECONDS));
             }

@@ -89,12 +89,12 @@ pub enum MessageKind {
 
 /// Serialises the complete stream message of an event.
 pub fn message(stored: &StoredEvent, kind: MessageKind) -> Bytes {
-    let head = head(stored, kind);
+    let message_prefix = message_prefix(stored, kind);
     let data = data(stored, kind);
 
     // Allocate the exact length, because thousands of messages are cached in memory.
-    let mut out = Vec::with_capacity(head.len() + data.len() + MESSAGE_END.len());
-    for part in [head.as_str(), &data, MESSAGE_END] {
+    let mut out = Vec::with_capacity(message_prefix.len() + data.len() + MESSAGE_END.len());
+    for part in [message_prefix.as_str(), &data, MESSAGE_END] {
         out.extend_from_slice(part.as_bytes());
     }
     Bytes::from(out)
@@ -124,7 +124,7 @@ fn inline_data(stored: &StoredEvent, kind: MessageKind) -> Option<String> {
     }
 
     let data = json(&with_inline_body(stored, kind));
-    let message_bytes = head(stored, kind).len() + data.len() + MESSAGE_END.len();
+    let message_bytes = message_prefix(stored, kind).len() + data.len() + MESSAGE_END.len();
     if message_bytes > MAX_MESSAGE_BYTES {
         return None;
     }
@@ -132,7 +132,7 @@ fn inline_data(stored: &StoredEvent, kind: MessageKind) -> Option<String> {
 }
 
 /// The part of a message before its JSON.
-fn head(StoredEvent { event, .. }: &StoredEvent, kind: MessageKind) -> String {
+fn message_prefix(StoredEvent { event, .. }: &StoredEvent, kind: MessageKind) -> String {
     let mut out = String::new();
     if kind == MessageKind::InOrder {
         let _ = writeln!(out, "id:{}", event.sequence);

@@ -16,11 +16,11 @@ pub const DEFAULT_SERVER: &str = "http://localhost:8081";
     ),
     security(("token" = [])),
 )]
-struct Description;
+struct ApiDescription;
 
 /// Builds the document as JSON text. A test compares it with `openapi.json`.
 pub fn text(server: &str) -> String {
-    let mut document = Description::openapi();
+    let mut document = ApiDescription::openapi();
     document.servers = Some(vec![Server::new(server)]);
 
     let components = document.components.get_or_insert_with(Components::new);

@@ -4,7 +4,7 @@
 use hooks_core::Config;
 use hooks_core::config::{SYSTEM_SOURCE, Source};
 use hooks_core::service::StartError;
-use hooks_core::sources::{Entry, Snapshot};
+use hooks_core::sources::{SourceEntry, SourcesSnapshot};
 use hooks_verify::{SettingsError, stale_after};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -16,12 +16,12 @@ use std::time::Duration;
 /// A source's verifier is invalid. The error names the source and the key.
 pub fn check(config: &Config) -> Result<(), StartError> {
     for (name, source) in config.file_sources() {
-        skew(source, config).map_err(|error| format!("sources.{name}.{error}"))?;
+        max_age(source, config).map_err(|error| format!("sources.{name}.{error}"))?;
     }
     Ok(())
 }
 
-fn skew(source: &Source, config: &Config) -> Result<Option<Duration>, SettingsError> {
+fn max_age(source: &Source, config: &Config) -> Result<Option<Duration>, SettingsError> {
     stale_after(&source.verification(config))
 }
 
@@ -30,7 +30,7 @@ fn skew(source: &Source, config: &Config) -> Result<Option<Duration>, SettingsEr
 pub struct SourceRules {
     /// An initial backfill skips events that were signed longer ago than this. None if the source's
     /// events never become stale.
-    pub skew: Option<Duration>,
+    pub max_age: Option<Duration>,
     /// Send nothing until the source is resumed.
     pub paused: bool,
 }
@@ -38,7 +38,7 @@ pub struct SourceRules {
 /// The rules of all sources, including `hooks.system`. Deleted and invalid sources have rules too,
 /// because their events stay readable.
 #[derive(Debug, Default)]
-pub struct Rules(HashMap<String, DerivedRules>);
+pub struct RulesBySource(HashMap<String, DerivedRules>);
 
 /// The rules of a source, with the definition that they were derived from.
 #[derive(Debug, Clone)]
@@ -47,13 +47,13 @@ struct DerivedRules {
     rules: SourceRules,
 }
 
-impl Rules {
+impl RulesBySource {
     /// Derives the rules of the sources that have changed, and drops those of removed ones.
-    pub fn update(&mut self, snapshot: &Snapshot) {
+    pub fn update(&mut self, snapshot: &SourcesSnapshot) {
         let system = DerivedRules {
             definition: None,
             rules: SourceRules {
-                skew: None,
+                max_age: None,
                 paused: false,
             },
         };
@@ -67,15 +67,15 @@ impl Rules {
         self.0 = by_source;
     }
 
-    fn derive(&self, name: &str, entry: &Entry, config: &Config) -> DerivedRules {
+    fn derive(&self, name: &str, entry: &SourceEntry, config: &Config) -> DerivedRules {
         let previous = self.0.get(name);
-        let (Entry::Defined(source) | Entry::Deleted(Some(source))) = entry else {
+        let (SourceEntry::Defined(source) | SourceEntry::Deleted(Some(source))) = entry else {
             // The source's settings cannot be read, so keep its previous rules. If it has none,
             // treat it as paused, because the unreadable settings may say so.
             let paused_rules = DerivedRules {
                 definition: None,
                 rules: SourceRules {
-                    skew: None,
+                    max_age: None,
                     paused: true,
                 },
             };
@@ -91,7 +91,7 @@ impl Rules {
 
         // If the verifier is invalid, skip no events. Reporting that error is left to ingest.
         let rules = SourceRules {
-            skew: skew(source, config).unwrap_or(None),
+            max_age: max_age(source, config).unwrap_or(None),
             paused: source.paused,
         };
         DerivedRules {

@@ -10,7 +10,9 @@ use hooks_core::db::Connection;
 use hooks_core::event::Event;
 use hooks_core::event::body_memory;
 use hooks_core::timing::day::Day;
-use hooks_filter::{Document, EventSearch, Filter, Hint, RecentEvents, Sample, SearchableEvent};
+use hooks_filter::{
+    Document, EventSearch, Filter, Hint, RecentEvents, SampleEvent, SearchableEvent,
+};
 use hooks_subscribe_api::ListQuery;
 use hooks_subscribe_api::export::{OpenLine, open_line};
 use hooks_verify::Locations;
@@ -35,14 +37,14 @@ const MAX_SAMPLES: usize = 30;
 
 /// The conditions of a request that need the content of events.
 #[derive(Debug)]
-pub struct Conditions {
+pub struct ContentConditions {
     /// The filter from `where`. It sees the event with the same values as in a stream message.
     pub filter: Option<Filter>,
     /// The search from `q`. It sees the event as in an export, with all credentials masked.
     pub search: EventSearch,
 }
 
-impl Conditions {
+impl ContentConditions {
     fn matches(&self, stored: &StoredEvent, locations: &Locations) -> bool {
         self.matches_filter(stored) && self.matches_search(&stored.event, locations)
     }
@@ -85,11 +87,11 @@ fn masked_document(event: &Event, locations: &Locations) -> Document {
 /// Reads one page of a source's matching events. It ignores `filter` and `q` in `query`, because
 /// `conditions` holds their parsed form.
 #[derive(Debug)]
-pub struct Scan<'a> {
+pub struct EventScan<'a> {
     connection: &'a Connection,
     source: &'a str,
     query: &'a ListQuery,
-    conditions: Arc<Conditions>,
+    conditions: Arc<ContentConditions>,
     pub locations: Arc<Locations>,
 }
 
@@ -102,16 +104,16 @@ pub struct ScanPage<T> {
 }
 
 /// Turns an event that matches into an item of the page.
-type Convert<T> = fn(ListedEvent, &Event, &Locations) -> T;
+type ToItem<T> = fn(ListedEvent, &Event, &Locations) -> T;
 
-impl<'a> Scan<'a> {
+impl<'a> EventScan<'a> {
     /// Prepares a scan by reading the locations of the source's credentials, so that it can mask
     /// them.
     pub async fn new(
         connection: &'a Connection,
         source: &'a str,
         query: &'a ListQuery,
-        conditions: Arc<Conditions>,
+        conditions: Arc<ContentConditions>,
     ) -> Result<Self, Error> {
         let locations = Arc::new(store::locations(connection, source).await?);
         Ok(Self {
@@ -162,7 +164,7 @@ impl<'a> Scan<'a> {
         let hints = tokio::task::spawn_blocking(move || {
             for event in &events {
                 let fields = locations.credential_fields();
-                recent.add_sample(Sample {
+                recent.add_sample(SampleEvent {
                     document: masked_document(event, &locations),
                     is_credential: Box::new(move |name| fields.contains(name)),
                 });
@@ -217,7 +219,7 @@ impl<'a> Scan<'a> {
         &self,
         candidates: ListPage,
         limit: i64,
-        convert: Convert<T>,
+        convert: ToItem<T>,
     ) -> Result<ScanPage<T>, Error> {
         let mut items = Vec::new();
         let started = Instant::now();
@@ -245,12 +247,12 @@ impl<'a> Scan<'a> {
     async fn check<T: Send + 'static>(
         &self,
         listed: ListedEvent,
-        convert: Convert<T>,
+        convert: ToItem<T>,
     ) -> Result<Option<T>, Error> {
         // A large body needs a permit, which limits how many of them are in memory.
         let mut permit = None;
         if is_large_body(listed.body_bytes) {
-            permit = Some(body_memory::permit().await);
+            permit = Some(body_memory::large_body_permit().await);
         }
 
         let day = Day::containing(listed.received_at);
@@ -263,7 +265,7 @@ impl<'a> Scan<'a> {
 
         // Only the headers show whether a small body is compressed.
         if permit.is_none() && is_compressed(&stored.event.headers) {
-            permit = Some(body_memory::permit().await);
+            permit = Some(body_memory::large_body_permit().await);
         }
 
         let conditions = self.conditions.clone();

@@ -25,7 +25,7 @@ const BROTLI_BUFFER_BYTES: usize = 4096;
 
 /// Why filters cannot see a body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Unreadable {
+pub enum UnreadableBody {
     /// The body has a format that filters do not read.
     #[error("it is neither JSON nor a form")]
     OtherType,
@@ -89,7 +89,7 @@ impl BodyFormat {
     ///
     /// # Errors
     /// An encoding is unknown or broken, or the result is too large.
-    pub fn decompress(&self, body: &Bytes) -> Result<Bytes, Unreadable> {
+    pub fn decompress(&self, body: &Bytes) -> Result<Bytes, UnreadableBody> {
         self.decompress_up_to(body, MAX_DECOMPRESSED_BYTES)
     }
 
@@ -97,9 +97,13 @@ impl BodyFormat {
     ///
     /// # Errors
     /// An encoding is unknown or broken, or its result has more than `max_bytes`.
-    pub fn decompress_up_to(&self, body: &Bytes, max_bytes: usize) -> Result<Bytes, Unreadable> {
+    pub fn decompress_up_to(
+        &self,
+        body: &Bytes,
+        max_bytes: usize,
+    ) -> Result<Bytes, UnreadableBody> {
         if self.encodings.len() > MAX_ENCODINGS {
-            return Err(Unreadable::OtherEncoding);
+            return Err(UnreadableBody::OtherEncoding);
         }
 
         let decompressed = self
@@ -113,7 +117,7 @@ impl BodyFormat {
         match decompressed {
             // If the body is text after all, ignore `Content-Encoding`. Some proxies decompress the
             // body but keep the header, and some senders put their character set into it.
-            Err(Unreadable::BrokenEncoding | Unreadable::OtherEncoding)
+            Err(UnreadableBody::BrokenEncoding | UnreadableBody::OtherEncoding)
                 if std::str::from_utf8(body).is_ok() =>
             {
                 Ok(body.clone())
@@ -184,7 +188,7 @@ impl BodyFormat {
     ///
     /// # Errors
     /// The body has another format, or is broken.
-    pub fn parse(&self, body: &Bytes) -> Result<Option<Json>, Unreadable> {
+    pub fn parse(&self, body: &Bytes) -> Result<Option<Json>, UnreadableBody> {
         let pairs = match self.read(body)? {
             None => return Ok(None),
             Some(BodyContent::Json(json)) => return Ok(Some(json)),
@@ -195,16 +199,16 @@ impl BodyFormat {
         for (name, value) in pairs {
             add_form_field(&mut fields, name, value);
         }
-        to_json(&fields).map(Some).ok_or(Unreadable::BrokenForm)
+        to_json(&fields).map(Some).ok_or(UnreadableBody::BrokenForm)
     }
 
     /// Reads a decompressed body as JSON or as a form. None if it is empty.
     ///
     /// # Errors
     /// The body has another format, or is broken.
-    pub fn read(&self, body: &Bytes) -> Result<Option<BodyContent>, Unreadable> {
+    pub fn read(&self, body: &Bytes) -> Result<Option<BodyContent>, UnreadableBody> {
         if self.is_multipart() {
-            let fields = self.multipart(body).ok_or(Unreadable::BrokenForm)?;
+            let fields = self.multipart(body).ok_or(UnreadableBody::BrokenForm)?;
             return Ok(Some(BodyContent::Form(fields)));
         }
 
@@ -220,7 +224,7 @@ impl BodyFormat {
             return items
                 .and_then(|items| to_json(&items))
                 .map(|json| Some(BodyContent::Json(json)))
-                .ok_or(Unreadable::BrokenJson);
+                .ok_or(UnreadableBody::BrokenJson);
         }
 
         // Try JSON first, because curl labels a JSON body as a form unless it is told otherwise.
@@ -231,14 +235,14 @@ impl BodyFormat {
         }
 
         if media_type == "application/x-www-form-urlencoded" {
-            let fields = self.form(&text).ok_or(Unreadable::BrokenForm)?;
+            let fields = self.form(&text).ok_or(UnreadableBody::BrokenForm)?;
             return Ok(Some(BodyContent::Form(fields)));
         }
 
         if claims_json {
-            return Err(Unreadable::BrokenJson);
+            return Err(UnreadableBody::BrokenJson);
         }
-        Err(Unreadable::OtherType)
+        Err(UnreadableBody::OtherType)
     }
 
     /// Parses a URL-encoded form. None if it has too many fields.
@@ -321,14 +325,14 @@ fn is_json_lines(media_type: &str) -> bool {
         .any(|name| media_type.ends_with(name))
 }
 
-fn decompress(encoding: &str, body: &[u8], max_bytes: usize) -> Result<Bytes, Unreadable> {
+fn decompress(encoding: &str, body: &[u8], max_bytes: usize) -> Result<Bytes, UnreadableBody> {
     let read_all = |decoder: &mut dyn Read| read_up_to(decoder, max_bytes);
 
     match encoding {
         "gzip" | "x-gzip" => read_all(&mut flate2::read::MultiGzDecoder::new(body)),
         // HTTP's `deflate` means the zlib format, but some senders omit the zlib header.
         "deflate" => match read_all(&mut flate2::read::ZlibDecoder::new(body)) {
-            Err(Unreadable::BrokenEncoding) => {
+            Err(UnreadableBody::BrokenEncoding) => {
                 read_all(&mut flate2::read::DeflateDecoder::new(body))
             }
             result => result,
@@ -339,22 +343,22 @@ fn decompress(encoding: &str, body: &[u8], max_bytes: usize) -> Result<Bytes, Un
         )),
         "zstd" => read_all(
             &mut ruzstd::decoding::StreamingDecoder::new(body)
-                .map_err(|_| Unreadable::BrokenEncoding)?,
+                .map_err(|_| UnreadableBody::BrokenEncoding)?,
         ),
-        _ => Err(Unreadable::OtherEncoding),
+        _ => Err(UnreadableBody::OtherEncoding),
     }
 }
 
 /// Reads a decoder to its end, but not beyond `max_bytes`.
-fn read_up_to(decoder: impl Read, max_bytes: usize) -> Result<Bytes, Unreadable> {
+fn read_up_to(decoder: impl Read, max_bytes: usize) -> Result<Bytes, UnreadableBody> {
     let mut body = Vec::new();
     let length = decoder
         .take(max_bytes as u64 + 1)
         .read_to_end(&mut body)
-        .map_err(|_| Unreadable::BrokenEncoding)?;
+        .map_err(|_| UnreadableBody::BrokenEncoding)?;
 
     if length > max_bytes {
-        return Err(Unreadable::TooLarge);
+        return Err(UnreadableBody::TooLarge);
     }
     Ok(body.into())
 }

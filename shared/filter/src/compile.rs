@@ -1,6 +1,6 @@
 //! Compiles a filter from JSON, and reports everything that is wrong with it.
 
-use crate::condition::{Condition, Literal, Member, Test};
+use crate::condition::{Condition, Literal, Member, ValueTest};
 use crate::error::{FilterError, FilterErrors};
 use crate::json::{Json, Node};
 use crate::scalar::Scalar;
@@ -120,7 +120,7 @@ impl Compiler {
         }
 
         self.conditions += 1;
-        Condition::Value(vec![Test::Equals(Literal::read(node))])
+        Condition::Value(vec![ValueTest::Equals(Literal::read(node))])
     }
 
     fn list(&mut self, node: Node<'_>, path: &str, subject: Subject) -> Vec<Condition> {
@@ -242,19 +242,19 @@ impl Compiler {
     }
 
     /// Compiles an operator that tests a single value.
-    fn comparison(&mut self, name: &str, operand: Node<'_>, path: &str) -> Option<Test> {
+    fn comparison(&mut self, name: &str, operand: Node<'_>, path: &str) -> Option<ValueTest> {
         match name {
             "$eq" => {
                 self.reject_operators(operand, path);
-                Some(Test::Equals(Literal::read(operand)))
+                Some(ValueTest::Equals(Literal::read(operand)))
             }
             "$gt" => self.order(Ordering::is_gt, operand, path),
             "$gte" => self.order(Ordering::is_ge, operand, path),
             "$lt" => self.order(Ordering::is_lt, operand, path),
             "$lte" => self.order(Ordering::is_le, operand, path),
             "$in" => self.one_of(operand, path),
-            "$startsWith" => self.texts(operand, path).map(Test::StartsWith),
-            "$endsWith" => self.texts(operand, path).map(Test::EndsWith),
+            "$startsWith" => self.texts(operand, path).map(ValueTest::StartsWith),
+            "$endsWith" => self.texts(operand, path).map(ValueTest::EndsWith),
             _ => {
                 self.error(
                     path,
@@ -276,19 +276,21 @@ impl Compiler {
         accepts: fn(Ordering) -> bool,
         operand: Node<'_>,
         path: &str,
-    ) -> Option<Test> {
+    ) -> Option<ValueTest> {
         match operand.scalar() {
             Some(scalar @ (Scalar::Number(_) | Scalar::String(_))) => {
-                Some(Test::Order(accepts, scalar.into_owned()))
+                Some(ValueTest::Order(accepts, scalar.into_owned()))
             }
             _ => self.report_expected(path, "a number or a string"),
         }
     }
 
     /// Compiles `$in`, which takes a substring or a list of values.
-    fn one_of(&mut self, operand: Node<'_>, path: &str) -> Option<Test> {
+    fn one_of(&mut self, operand: Node<'_>, path: &str) -> Option<ValueTest> {
         if let Some(Scalar::String(part)) = operand.scalar() {
-            return Some(Test::Contains(String::from_utf8_lossy(&part).into_owned()));
+            return Some(ValueTest::Contains(
+                String::from_utf8_lossy(&part).into_owned(),
+            ));
         }
 
         let list: Option<Vec<_>> = operand
@@ -298,7 +300,7 @@ impl Compiler {
         match list {
             Some(mut list) if operand.is_array() => {
                 list.sort();
-                Some(Test::OneOf(list))
+                Some(ValueTest::OneOf(list))
             }
             _ => self.report_expected(
                 path,
@@ -355,15 +357,18 @@ impl Compiler {
 }
 
 /// The condition that no value passes the test, for `$neq` and `$nin`.
-fn negate(test: Test) -> Condition {
-    let is_substring_test = matches!(test, Test::Contains(_));
+fn negate(test: ValueTest) -> Condition {
+    let is_substring_test = matches!(test, ValueTest::Contains(_));
     let negation = Condition::Not(Box::new(Condition::Value(vec![test])));
     if !is_substring_test {
         return negation;
     }
 
     // "Doesn't contain this substring" must match only strings and arrays, not numbers or objects.
-    Condition::All(vec![Condition::Value(vec![Test::StringOrArray]), negation])
+    Condition::All(vec![
+        Condition::Value(vec![ValueTest::StringOrArray]),
+        negation,
+    ])
 }
 
 fn string_value(node: Node<'_>) -> Option<String> {
@@ -396,7 +401,7 @@ fn pattern_advice(text: &str) -> Option<String> {
 /// What one operator of an object compiles to.
 enum CompiledOperator {
     /// A test that one value must pass together with the object's other tests.
-    Test(Test),
+    Test(ValueTest),
     /// A condition that is evaluated by itself.
     Condition(Condition),
 }

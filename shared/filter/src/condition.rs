@@ -10,7 +10,7 @@ use std::cmp::Ordering;
 #[derive(Debug, Clone)]
 pub enum Condition {
     /// The value, or one element if the value is an array, passes all these tests.
-    Value(Vec<Test>),
+    Value(Vec<ValueTest>),
     /// The value is an object whose members match, and that also meets the other conditions. An
     /// array matches if it contains such an object.
     Object(Vec<Member>, Vec<Condition>),
@@ -31,7 +31,7 @@ pub struct Member {
 
 /// A comparison that is applied to a single value.
 #[derive(Debug, Clone)]
-pub enum Test {
+pub enum ValueTest {
     Equals(Literal),
     /// Compares the value with the operand, and passes the result to the function, such as
     /// `Ordering::is_gt` for `$gt`.
@@ -111,7 +111,7 @@ impl Member {
     }
 }
 
-impl Test {
+impl ValueTest {
     fn passes(&self, value: Value<'_>) -> bool {
         let Value::Json(node) = value else {
             return false;

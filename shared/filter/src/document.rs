@@ -3,7 +3,7 @@
 //! Some providers, such as HubSpot, send a *batch*: one event whose body is a list of items, each
 //! with its own type. A filter matches a batch if it matches one of the items.
 
-use crate::body::{BodyFormat, FieldValue, Fields, Unreadable, add, to_json};
+use crate::body::{BodyFormat, FieldValue, Fields, UnreadableBody, add, to_json};
 use crate::json::{Json, Node};
 use crate::scalar::Scalar;
 use bytes::Bytes;
@@ -36,10 +36,10 @@ pub struct EventParts<'a> {
 /// What filters are applied to. It can be shared by threads, and one document serves any number of
 /// filters: the body is parsed when the first filter needs it.
 #[derive(Debug)]
-pub struct Document(Content);
+pub struct Document(DocumentContent);
 
 #[derive(Debug)]
-enum Content {
+enum DocumentContent {
     Event(Box<EventObject>),
     Json(Json),
 }
@@ -74,7 +74,7 @@ impl WalkLimits {
 impl Document {
     /// The document for an event. Does not parse the body yet.
     pub fn event(event: &EventParts<'_>) -> Self {
-        Self(Content::Event(Box::new(EventObject::new(event))))
+        Self(DocumentContent::Event(Box::new(EventObject::new(event))))
     }
 
     /// Any JSON value, for [`Filter::for_json`](crate::Filter::for_json).
@@ -82,7 +82,7 @@ impl Document {
     /// # Errors
     /// When the text is not valid JSON.
     pub fn json(text: impl Into<Bytes>) -> Result<Self, NotJson> {
-        Ok(Self(Content::Json(Json::parse(text.into())?)))
+        Ok(Self(DocumentContent::Json(Json::parse(text.into())?)))
     }
 
     /// Visits the values of the body, within `limits` and [`crate::MAX_PATH_BYTES`].
@@ -147,8 +147,8 @@ impl Document {
     /// Why the body cannot be read. None if it can, or if no filter has needed it yet.
     ///
     /// For filters, an event with an unreadable body has no `body`.
-    pub fn unreadable(&self) -> Option<Unreadable> {
-        let Content::Event(root) = &self.0 else {
+    pub fn unreadable(&self) -> Option<UnreadableBody> {
+        let DocumentContent::Event(root) = &self.0 else {
             return None;
         };
         root.body.get()?.as_ref().err().copied()
@@ -158,12 +158,12 @@ impl Document {
     /// format that filters don't read, such as XML, doesn't count as broken.
     pub fn has_broken_body(&self) -> bool {
         self.unreadable()
-            .is_some_and(|reason| reason != Unreadable::OtherType)
+            .is_some_and(|reason| reason != UnreadableBody::OtherType)
     }
 
     /// The size of the body in memory, in bytes. Decompresses it if necessary.
     pub fn body_bytes(&self) -> usize {
-        let Content::Event(root) = &self.0 else {
+        let DocumentContent::Event(root) = &self.0 else {
             return 0;
         };
 
@@ -174,12 +174,12 @@ impl Document {
     /// The document as a whole. The type of a batch is a list.
     pub(crate) fn root(&self) -> Value<'_> {
         match &self.0 {
-            Content::Event(root) => Value::Event(EventView {
+            DocumentContent::Event(root) => Value::Event(EventView {
                 root,
-                event_type: root.head.root().member("type"),
+                event_type: root.metadata.root().member("type"),
                 item: None,
             }),
-            Content::Json(json) => Value::Json(json.root()),
+            DocumentContent::Json(json) => Value::Json(json.root()),
         }
     }
 
@@ -251,16 +251,16 @@ const MAX_CANDIDATES: usize = 4;
 #[derive(Debug)]
 pub struct EventObject {
     /// All members except the body.
-    head: Json,
+    metadata: Json,
     format: BodyFormat,
     raw_body: Bytes,
-    decompressed: OnceLock<Result<Bytes, Unreadable>>,
-    body: OnceLock<Result<Option<Json>, Unreadable>>,
+    decompressed: OnceLock<Result<Bytes, UnreadableBody>>,
+    body: OnceLock<Result<Option<Json>, UnreadableBody>>,
 }
 
 /// The members of an event other than its body.
 #[derive(Serialize)]
-struct Head<'a> {
+struct EventMetadata<'a> {
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     event_type: Option<FieldValue<'a>>,
     method: &'a str,
@@ -296,7 +296,7 @@ impl EventObject {
             add(&mut types, "type".into(), FieldValue::Text(name.into()));
         }
 
-        let head = Head {
+        let metadata = EventMetadata {
             event_type: types.remove("type"),
             method: event.method,
             path,
@@ -304,7 +304,7 @@ impl EventObject {
             headers,
         };
         Self {
-            head: to_json(&head).expect("an object of strings"),
+            metadata: to_json(&metadata).expect("an object of strings"),
             format: BodyFormat::from_headers(event.headers),
             raw_body: event.body.clone(),
             decompressed: OnceLock::new(),
@@ -312,7 +312,7 @@ impl EventObject {
         }
     }
 
-    fn decompressed(&self) -> &Result<Bytes, Unreadable> {
+    fn decompressed(&self) -> &Result<Bytes, UnreadableBody> {
         self.decompressed
             .get_or_init(|| self.format.decompress(&self.raw_body))
     }
@@ -385,7 +385,7 @@ impl<'a> Value<'a> {
         match (self, name) {
             (Value::Event(event), "type") => event.event_type,
             (Value::Event(event), "body") => event.item.or_else(|| event.root.body()),
-            (Value::Event(event), _) => event.root.head.root().member(name),
+            (Value::Event(event), _) => event.root.metadata.root().member(name),
             (Value::Json(node), _) => node.member(name),
         }
         .map(Value::Json)

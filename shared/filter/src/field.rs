@@ -2,7 +2,7 @@
 
 use crate::document::{Document, Value};
 use crate::scalar::Scalar;
-use crate::short::{Search, Term, Test};
+use crate::short::{FieldTest, ShortForm, Term};
 use std::borrow::Cow;
 
 /// A field of an event, named as in the short form of filters, such as `data.object.id` or
@@ -14,14 +14,14 @@ impl Field {
     /// Parses the name of one field. Returns None for any other text.
     pub fn parse(text: &str) -> Option<Self> {
         // Reuse the parser of the short form: `name?` is the simplest condition that names a field.
-        let Search(terms) = Search::parse(&format!("{text}?")).ok()?;
+        let ShortForm(terms) = ShortForm::parse(&format!("{text}?")).ok()?;
 
         match terms.as_slice() {
             [
                 Term::Field {
                     name,
                     path,
-                    test: Test::Exists(true),
+                    test: FieldTest::Exists(true),
                 },
             ] if name == text => Some(Self(path.clone())),
             _ => None,

@@ -1,13 +1,13 @@
 //! A filter for events: parsing it, applying it, and explaining why it excludes an event.
 
-use crate::body::Unreadable;
+use crate::body::UnreadableBody;
 use crate::compile::{Subject, compile};
 use crate::condition::Condition;
 use crate::document::{Document, Value};
 use crate::error::FilterErrors;
 use crate::json::{Json, Node};
 use crate::shadow::shadowed_field;
-use crate::short::Search;
+use crate::short::ShortForm;
 use crate::types;
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -44,7 +44,7 @@ impl Filter {
             return Self::parse(text);
         }
 
-        let search = Search::parse(text)
+        let search = ShortForm::parse(text)
             .map_err(|error| FilterErrors::single("where", error.to_string()))?;
         let mut filter = Self::parse(&search.to_json()?)?;
         filter.short_form = Some(text.into());
@@ -132,7 +132,7 @@ pub struct Exclusion {
     /// Whether the document has nothing at `path`.
     pub is_missing: bool,
     /// Set if the condition fails only because the body cannot be read.
-    pub unreadable: Option<Unreadable>,
+    pub unreadable: Option<UnreadableBody>,
     /// The body field that the user may have meant instead, such as `body.method` for `method`.
     pub shadowed_field: Option<String>,
 }

@@ -1,6 +1,6 @@
 //! Narrows down the documents that a filter must be applied to.
 
-use crate::condition::{Condition, Literal, Test};
+use crate::condition::{Condition, Literal, ValueTest};
 use crate::document::{Document, Value};
 use crate::filter::Filter;
 use crate::scalar::Scalar;
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashMap};
 /// certain path, such as `type`. The index reads each such path once for all filters, and then
 /// tells each filter which documents it can possibly match.
 #[derive(Debug, Default)]
-pub struct Index(Mutex<HashMap<Vec<String>, PathIndex>>);
+pub struct DocumentIndex(Mutex<HashMap<Vec<String>, PathIndex>>);
 
 /// The values that the documents have at one path. A document is identified by its list position.
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ struct PathIndex {
 /// The most values that are indexed per document and path. Lists can have millions of elements.
 const MAX_VALUES: usize = 100;
 
-impl Index {
+impl DocumentIndex {
     /// The positions of the documents that the filter may match. `documents` must be the same in
     /// every call.
     pub fn candidates<'a>(
@@ -61,10 +61,10 @@ impl Index {
 
 impl PathIndex {
     /// The documents that may have a value that passes the test.
-    fn passing(&self, test: &Test) -> Vec<usize> {
+    fn passing(&self, test: &ValueTest) -> Vec<usize> {
         let mut candidates = self.unindexed.clone();
         match test {
-            Test::Equals(Literal::Scalar(value)) => {
+            ValueTest::Equals(Literal::Scalar(value)) => {
                 candidates.extend(self.by_value.get(value).into_iter().flatten())
             }
             _ => candidates.extend(
@@ -115,7 +115,7 @@ impl PathIndex {
 fn visit_required_tests(
     condition: &Condition,
     path: &[String],
-    visit: &mut impl FnMut(&[String], &Test),
+    visit: &mut impl FnMut(&[String], &ValueTest),
 ) {
     match condition {
         Condition::Value(tests) => tests

@@ -21,7 +21,7 @@ pub const MAX_PATH_BYTES: usize = 300;
 pub struct Json {
     text: Bytes,
     /// The values in the order of the text. The name of a member comes before its value.
-    entries: Vec<Entry>,
+    entries: Vec<JsonEntry>,
     /// The largest number of nested arrays and objects.
     pub depth: usize,
 }
@@ -30,7 +30,7 @@ pub struct Json {
 ///
 /// An entry has eight bytes, so the index needs at most four times the memory of the text.
 #[derive(Debug, Clone, Copy)]
-struct Entry {
+struct JsonEntry {
     /// The offset of the value's first byte.
     start: u32,
     /// For an array or object, the index of the first entry after its contents. For a scalar, the
@@ -51,7 +51,7 @@ impl Json {
         // Validate first. `serde_json` does this without recursion, so any depth is accepted.
         serde_json::from_slice::<&RawValue>(&text)?;
 
-        let mut entries: Vec<Entry> = Vec::new();
+        let mut entries: Vec<JsonEntry> = Vec::new();
         // Until an array or object is closed, its `end` holds the index of its parent's entry. That
         // saves a separate stack, which would double the memory.
         let mut innermost = 0;
@@ -63,7 +63,7 @@ impl Json {
             let start = at as u32;
             match byte {
                 b'{' | b'[' => {
-                    entries.push(Entry {
+                    entries.push(JsonEntry {
                         start,
                         end: innermost,
                     });
@@ -81,7 +81,7 @@ impl Json {
                 b',' | b':' | b' ' | b'\t' | b'\r' | b'\n' => at += 1,
                 _ => {
                     at = scalar_end(&text, at);
-                    entries.push(Entry {
+                    entries.push(JsonEntry {
                         start,
                         end: at as u32,
                     });
@@ -140,7 +140,7 @@ pub struct Node<'a> {
 }
 
 impl<'a> Node<'a> {
-    fn entry(self) -> Entry {
+    fn entry(self) -> JsonEntry {
         self.json.entries[self.at]
     }
 
@@ -150,7 +150,7 @@ impl<'a> Node<'a> {
 
     /// The text of a scalar as it is written, including the quotes of a string.
     fn raw_text(self) -> &'a [u8] {
-        let Entry { start, end } = self.entry();
+        let JsonEntry { start, end } = self.entry();
         &self.json.text[start as usize..end as usize]
     }
 

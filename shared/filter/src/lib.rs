@@ -19,17 +19,17 @@ mod shadow;
 mod short;
 mod types;
 
-pub use body::{BodyContent, BodyFormat, Unreadable};
+pub use body::{BodyContent, BodyFormat, UnreadableBody};
 pub use document::{Document, EventParts, NotJson, WalkLimits, split_types};
 pub use error::{FilterError, FilterErrors};
 pub use field::Field;
 pub use filter::{Exclusion, Filter};
-pub use hints::{Hint, RecentEvents, Sample};
-pub use index::Index;
+pub use hints::{Hint, RecentEvents, SampleEvent};
+pub use index::DocumentIndex;
 pub use json::{Json, MAX_PATH_BYTES, Node};
 pub use search::{EventSearch, SearchableEvent, fold_case};
-pub use setting::{check, setting};
-pub use short::{Operator, Search, SyntaxError, Term, Test, Value, write_value};
+pub use setting::{check_setting, setting};
+pub use short::{FieldTest, Operator, ShortForm, SyntaxError, Term, TermValue, write_value};
 
 #[cfg(test)]
 mod tests;

@@ -10,7 +10,7 @@ impl Filter {
     /// The same filter with its negations moved to the top. None if no field has a negation.
     pub fn allowing_missing_fields(&self) -> Option<Self> {
         let json = Json::parse(self.to_string().into()).ok()?;
-        let Split { kept, negated } = split(json.root(), false);
+        let SplitCondition { kept, negated } = split(json.root(), false);
 
         let unwanted = match negated.as_slice() {
             [] => return None,
@@ -28,7 +28,7 @@ impl Filter {
 }
 
 /// A condition split into its negations and the rest, each as JSON.
-struct Split {
+struct SplitCondition {
     /// What remains without the negations, if anything.
     kept: Option<String>,
     /// What each negation rules out.
@@ -37,7 +37,7 @@ struct Split {
 
 /// Takes the negations out of a condition on a field, or on the event as a whole. The filter's
 /// limit of 16 levels bounds the recursion.
-fn split(condition: Node<'_>, is_field: bool) -> Split {
+fn split(condition: Node<'_>, is_field: bool) -> SplitCondition {
     let mut kept = Vec::new();
     let mut negated = Vec::new();
 
@@ -59,7 +59,7 @@ fn split(condition: Node<'_>, is_field: bool) -> Split {
     }
 
     let has_rest = !kept.is_empty() || negated.is_empty();
-    Split {
+    SplitCondition {
         kept: has_rest.then(|| format!("{{{}}}", kept.join(","))),
         negated,
     }

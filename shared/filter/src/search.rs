@@ -3,7 +3,7 @@
 use crate::document::Document;
 use crate::error::FilterErrors;
 use crate::filter::Filter;
-use crate::short::{Search, Term};
+use crate::short::{ShortForm, Term};
 use std::str::FromStr;
 
 /// What a user searches for, such as `cus_123 type=invoice.paid`. All parts must match.
@@ -54,7 +54,7 @@ impl EventSearch {
             });
         }
 
-        let (terms, mistake) = Search::parse_leniently(text)
+        let (terms, mistake) = ShortForm::parse_leniently(text)
             .map_err(|error| FilterErrors::single("search", error.to_string()))?;
 
         let mut search = Self {
@@ -70,7 +70,7 @@ impl EventSearch {
         }
 
         if !search.conditions.is_empty() {
-            let json = Search(search.conditions.clone()).to_json()?;
+            let json = ShortForm(search.conditions.clone()).to_json()?;
             search.filter = Some(Filter::parse(&json)?);
         }
         Ok(search)

@@ -30,7 +30,7 @@ fn is_lossless_object(value: &Value, text: &str) -> bool {
 }
 
 /// What is wrong with a filter from a configuration file or a request, as paths and problems.
-pub fn check(filter: &Value) -> Vec<(String, String)> {
+pub fn check_setting(filter: &Value) -> Vec<(String, String)> {
     let json = match Filter::try_from(filter) {
         Ok(filter) => serde_json::from_str(filter.as_str()).unwrap_or_default(),
         Err(errors) => {
@@ -130,10 +130,10 @@ mod tests {
 
             let typed = setting(&text);
             assert_eq!(typed.is_object(), fits, "{text}");
-            assert_eq!(check(&typed), Vec::new(), "{text}");
+            assert_eq!(check_setting(&typed), Vec::new(), "{text}");
             assert_eq!(Filter::try_from(&typed).expect("a filter").as_str(), text);
 
-            let errors = check(&serde_json::from_str(&text).expect("JSON"));
+            let errors = check_setting(&serde_json::from_str(&text).expect("JSON"));
             assert_eq!(
                 errors.iter().any(|(path, _)| path == "where.body[0]"),
                 !fits,
@@ -152,7 +152,9 @@ mod tests {
         ] {
             for filter in [setting(text), text.into()] {
                 assert_eq!(
-                    check(&filter).first().map(|(path, _)| path.as_str()),
+                    check_setting(&filter)
+                        .first()
+                        .map(|(path, _)| path.as_str()),
                     path,
                     "{filter}"
                 );
@@ -163,7 +165,7 @@ mod tests {
     #[test]
     fn duplicate_name_is_reported() {
         assert_eq!(
-            check(&setting(r#"{"type": "a", "type": "b"}"#))[0].0,
+            check_setting(&setting(r#"{"type": "a", "type": "b"}"#))[0].0,
             "where.type"
         );
     }

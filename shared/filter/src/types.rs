@@ -1,6 +1,6 @@
 //! Finds the event types that a filter asks for, to point out those that can never arrive.
 
-use crate::condition::{Condition, Literal, Test};
+use crate::condition::{Condition, Literal, ValueTest};
 use crate::scalar::Scalar;
 
 /// A type that a filter asks for.
@@ -49,11 +49,11 @@ fn values(condition: &Condition) -> Vec<WantedType<'_>> {
     }
 }
 
-fn values_of_test(test: &Test) -> Vec<WantedType<'_>> {
+fn values_of_test(test: &ValueTest) -> Vec<WantedType<'_>> {
     match test {
-        Test::Equals(Literal::Scalar(scalar)) => Vec::from_iter(exact(scalar)),
-        Test::OneOf(scalars) => scalars.iter().filter_map(exact).collect(),
-        Test::StartsWith(prefixes) => prefixes
+        ValueTest::Equals(Literal::Scalar(scalar)) => Vec::from_iter(exact(scalar)),
+        ValueTest::OneOf(scalars) => scalars.iter().filter_map(exact).collect(),
+        ValueTest::StartsWith(prefixes) => prefixes
             .iter()
             .map(|text| WantedType::Prefix(text))
             .collect(),

@@ -117,10 +117,10 @@ fn covers_form(table: &Table) -> bool {
 
 fn has_time_in_body(table: &Table) -> bool {
     let timestamp = table.map.get("timestamp");
-    let Some(place) = timestamp.and_then(|timestamp| timestamp["from"].as_str()) else {
+    let Some(location) = timestamp.and_then(|timestamp| timestamp["from"].as_str()) else {
         return false;
     };
-    Selector::parse(place).is_ok_and(|selector| selector.in_body())
+    Selector::parse(location).is_ok_and(|selector| selector.in_body())
 }
 
 #[cfg(test)]

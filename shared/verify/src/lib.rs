@@ -50,7 +50,7 @@ pub use schemes::expiry::{ExpiredSignature, USUAL_TOLERANCE, signature_lifetime}
 pub use schemes::renewable::{NotRenewable, Renewable, RenewedSignature};
 pub use secrecy::{ExposeSecret, SecretString as Secret};
 pub use setup::mistaken_secrets;
-pub use signer::{Signer, can_sign, carries_several, sends_secret};
+pub use signer::{Signer, allows_several_signatures, can_sign, sends_secret};
 pub use summary::{EventSummary, SummaryFields};
 pub use verdict::{
     ChallengeResponse, Dedupe, DuplicatePolicy, Reason, Rejection, SchemeSummary, Verdict,

@@ -95,7 +95,7 @@ impl SigningChanges {
     /// Adds a default value for the first header among the selectors, if there is one.
     pub(super) fn add_default(&mut self, selectors: &[Selector], value: &str) {
         if let Some(name) = selectors.iter().find_map(Selector::header) {
-            let name = classic_spelling(name, selectors).unwrap_or(name);
+            let name = x_prefixed_header(name, selectors).unwrap_or(name);
             self.defaults.push((name.to_owned(), value.to_owned()));
         }
     }
@@ -142,7 +142,7 @@ impl SigningChanges {
             .filter(|selector| selector.is_in(&view))
             .collect();
         if targets.is_empty() {
-            targets = usual_places(selectors);
+            targets = default_locations(selectors);
         }
 
         targets
@@ -198,7 +198,7 @@ impl SigningChanges {
 
     /// Replaces the body with a URL-encoded form. Also sets the content type, because a receiver
     /// reads no fields without it.
-    pub(super) fn set_form(&mut self, pairs: &[form::Pair]) {
+    pub(super) fn set_form(&mut self, pairs: &[form::FormPair]) {
         let pieces: Vec<String> = pairs
             .iter()
             .map(|(name, value)| form::encode_pair(name, value))
@@ -212,20 +212,20 @@ impl SigningChanges {
 /// Where to write a value that the request doesn't have yet: to every listed header, because a
 /// receiver may read any of them. If both `Name` and `X-Name` are listed, only `X-Name` is used. If
 /// no header is listed, the first selector is used.
-fn usual_places(selectors: &[Selector]) -> Vec<&Selector> {
-    let mut places = Vec::new();
+fn default_locations(selectors: &[Selector]) -> Vec<&Selector> {
+    let mut locations = Vec::new();
     for selector in selectors {
         if let Some(name) = selector.header()
-            && classic_spelling(name, selectors).is_none()
+            && x_prefixed_header(name, selectors).is_none()
         {
-            places.push(selector);
+            locations.push(selector);
         }
     }
 
-    if places.is_empty() {
-        places.extend(selectors.first());
+    if locations.is_empty() {
+        locations.extend(selectors.first());
     }
-    places
+    locations
 }
 
 /// The header `X-<name>`, if the selectors include it.
@@ -233,7 +233,7 @@ fn usual_places(selectors: &[Selector]) -> Vec<&Selector> {
 /// Signing prefers that spelling, because the two spellings belong to different generations of a
 /// provider's events. If Shopify's library finds a signature without the prefix, it requires all
 /// other headers of the newer generation.
-fn classic_spelling<'s>(name: &str, selectors: &'s [Selector]) -> Option<&'s str> {
+fn x_prefixed_header<'s>(name: &str, selectors: &'s [Selector]) -> Option<&'s str> {
     let prefixed = format!("x-{name}");
     selectors
         .iter()

@@ -11,7 +11,7 @@ use std::time::Duration;
 /// One entry of `presets.json`. [`Preset`] documents the fields.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Entry {
+struct PresetEntry {
     title: String,
     alias: Option<String>,
     duplicates_reference: Option<String>,
@@ -23,7 +23,7 @@ struct Entry {
     summary: Option<SummaryFields>,
 }
 
-static ENTRIES: LazyLock<BTreeMap<String, Entry>> = LazyLock::new(|| {
+static ENTRIES: LazyLock<BTreeMap<String, PresetEntry>> = LazyLock::new(|| {
     serde_json::from_str(include_str!("presets.json")).unwrap_or_else(|error| {
         unreachable!("presets.json is part of the build and tested: {error}")
     })

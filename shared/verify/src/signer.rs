@@ -62,7 +62,7 @@ impl Signer {
     /// # Errors
     /// As [`Self::new`].
     pub fn rotating(verifier: &Value, secrets: &[Secret]) -> Result<Self, Vec<SettingsError>> {
-        let first_used = if carries_several(verifier) {
+        let first_used = if allows_several_signatures(verifier) {
             0
         } else {
             secrets.len().saturating_sub(1)
@@ -293,7 +293,7 @@ pub fn sends_secret(verifier: &Value) -> bool {
 }
 
 /// Whether a request can have signatures from several secrets in this scheme.
-pub fn carries_several(verifier: &Value) -> bool {
+pub fn allows_several_signatures(verifier: &Value) -> bool {
     let Ok(table) = signing_table(verifier) else {
         return false;
     };

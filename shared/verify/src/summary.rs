@@ -23,12 +23,12 @@ pub struct SummaryFields {
     action: Option<String>,
     /// The values to show. Each has a list of alternatives, and the first alternative whose fields
     /// are all present is used.
-    facts: Vec<Vec<Fact>>,
+    facts: Vec<Vec<FactTemplate>>,
     /// For event types that concern only part of their object's amount, such as a refund, these
     /// alternatives replace the last entry of `facts`. If none of them is present, no amount is
     /// shown.
     #[serde(default)]
-    amount_by_type: BTreeMap<String, Vec<Fact>>,
+    amount_by_type: BTreeMap<String, Vec<FactTemplate>>,
     /// The currencies for which the provider differs from ISO 4217, each with its number of
     /// decimals.
     #[serde(default)]
@@ -37,7 +37,7 @@ pub struct SummaryFields {
 
 #[derive(Debug, Deserialize)]
 #[serde(untagged)]
-enum Fact {
+enum FactTemplate {
     /// Text with pointers in braces: `{/repository/full_name} #{/issue/number}`.
     Text(String),
     /// A whole number in the currency's smallest unit, and the currency's code.
@@ -66,7 +66,7 @@ impl SummaryFields {
             .as_ref()
             .and_then(|pointer| text_at(body, pointer));
 
-        let mut wanted: Vec<&Vec<Fact>> = self.facts.iter().collect();
+        let mut wanted: Vec<&Vec<FactTemplate>> = self.facts.iter().collect();
         if let Some(amount) = event_type.and_then(|name| self.amount_by_type.get(name)) {
             wanted.pop();
             wanted.push(amount);
@@ -80,10 +80,10 @@ impl SummaryFields {
         EventSummary { action, facts }
     }
 
-    fn fact(&self, fact: &Fact, body: &Value) -> Option<String> {
+    fn fact(&self, fact: &FactTemplate, body: &Value) -> Option<String> {
         match fact {
-            Fact::Text(template) => fill(template, body),
-            Fact::Money {
+            FactTemplate::Text(template) => fill(template, body),
+            FactTemplate::Money {
                 amount,
                 currency,
                 previous,
@@ -241,10 +241,10 @@ mod tests {
         assert_eq!(summary.action, Some("é".repeat(MAX_CHARACTERS) + "…"));
     }
 
-    fn pointers(fact: &Fact) -> Vec<&str> {
+    fn pointers(fact: &FactTemplate) -> Vec<&str> {
         match fact {
-            Fact::Text(template) => template.split(['{', '}']).skip(1).step_by(2).collect(),
-            Fact::Money {
+            FactTemplate::Text(template) => template.split(['{', '}']).skip(1).step_by(2).collect(),
+            FactTemplate::Money {
                 amount,
                 currency,
                 previous,

@@ -6,7 +6,7 @@
 use crate::SettingsError;
 use crate::config::fields::{Fields, ValidationReport};
 use crate::config::plan::{self, SchemeTree, Table};
-use crate::config::responses::{self, Ack, Reject};
+use crate::config::responses::{self, Ack, RejectionResponse};
 use crate::config::settings::VerifierSettings;
 use crate::handshake::OpenTexts;
 use crate::keys::store::KeyRequest;
@@ -26,7 +26,7 @@ use time::OffsetDateTime;
 pub struct Verifier {
     schemes: SchemeTree<Scheme>,
     ack: Ack,
-    reject: Reject,
+    reject: RejectionResponse,
     body_size_limit: Option<u64>,
     preset: Option<&'static str>,
     needs_secret: bool,
@@ -56,7 +56,7 @@ impl Verifier {
         let ack = response_tables("ack", &tables, settings.ack.as_ref(), &report)
             .fold(Ack::default_for(preset), Ack::read);
         let reject = response_tables("reject", &tables, settings.reject.as_ref(), &report)
-            .fold(Reject::DEFAULT, Reject::read);
+            .fold(RejectionResponse::DEFAULT, RejectionResponse::read);
         let body_size_limit = read_body_size_limit(&tables, &report);
         let schemes = tree.convert(&|table| Scheme::compile(table.fields(&report), settings));
 

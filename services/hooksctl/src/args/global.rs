@@ -28,11 +28,11 @@ pub struct Global {
     pub profile: Option<String>,
     /// The saved profile that the command uses. Set by [`Self::select_profile`].
     #[arg(skip)]
-    pub saved: Option<Profile>,
+    pub saved_profile: Option<Profile>,
     /// A service whose given address is not that of the local relay. Set by
     /// [`Self::select_profile`].
     #[arg(skip)]
-    pub elsewhere: Option<ServiceKind>,
+    pub other_relay_service: Option<ServiceKind>,
     #[arg(
         long,
         global = true,
@@ -74,7 +74,7 @@ pub struct Global {
 impl Global {
     /// Whether the subscribe service and the inspector may belong to different relays, because the
     /// user gave `--server` but not `--inspector`.
-    pub fn may_name_other_relays(&self) -> bool {
+    pub fn may_mix_relays(&self) -> bool {
         self.server.is_some() && self.inspector.is_none()
     }
 
@@ -122,18 +122,18 @@ impl Global {
     ///
     /// This runs once, so that `profiles use` does not move a running command to another relay.
     pub fn select_profile(&mut self) -> Result<()> {
-        self.saved = match self.profile_name() {
+        self.saved_profile = match self.profile_name() {
             None => self.implied_profile(),
             Some(name) => self.named_profile(name)?,
         };
 
-        self.elsewhere = ServiceKind::ALL
+        self.other_relay_service = ServiceKind::ALL
             .into_iter()
-            .find(|service| self.is_elsewhere(*service));
-        if self.elsewhere.is_some() && DevFolder::find().is_some() {
+            .find(|service| self.points_to_other_relay(*service));
+        if self.other_relay_service.is_some() && DevFolder::find().is_some() {
             crate::discovery::ignore_folder();
-            if let Some(saved) = &self.saved {
-                output::profile::keep_in_hints(&saved.name);
+            if let Some(saved_profile) = &self.saved_profile {
+                output::profile::keep_in_hints(&saved_profile.name);
             }
         }
 
@@ -142,7 +142,7 @@ impl Global {
 
     /// Whether the user gave an address for this service that is not the local relay's. The local
     /// address is that of `dev` in this folder, or else the default.
-    fn is_elsewhere(&self, service: ServiceKind) -> bool {
+    fn points_to_other_relay(&self, service: ServiceKind) -> bool {
         let Ok(Some(given)) = self.given_url(service) else {
             return false;
         };
@@ -216,7 +216,7 @@ impl Global {
     fn endpoint(&self, service: ServiceKind) -> Result<Endpoint> {
         let given_token = self.given_token();
         let folder = DevFolder::find();
-        let profile = self.saved.as_ref();
+        let profile = self.saved_profile.as_ref();
 
         let base = if let Some(base) = self.given_url(service)? {
             base
@@ -224,8 +224,8 @@ impl Global {
             return folder_endpoint(service, folder, given_token.as_ref());
         } else if let Some(profile) = profile {
             base_url(service, profile.address(service))?
-        } else if self.elsewhere.is_some() {
-            return self.unnamed_endpoint(service);
+        } else if self.other_relay_service.is_some() {
+            return self.endpoint_without_address(service);
         } else {
             base_url(service, service.default_url())?
         };
@@ -252,10 +252,10 @@ impl Global {
     /// Returns the endpoint for a service whose address is missing, although the user has pointed
     /// another service at a different relay. It has the default address and no token, because that
     /// address doesn't belong to the relay that the user means.
-    fn unnamed_endpoint(&self, service: ServiceKind) -> Result<Endpoint> {
+    fn endpoint_without_address(&self, service: ServiceKind) -> Result<Endpoint> {
         let base = base_url(service, service.default_url())?;
         let mut endpoint = Endpoint::without_token(service, base)?;
-        endpoint.named_instead = self.elsewhere;
+        endpoint.named_instead = self.other_relay_service;
         Ok(endpoint)
     }
 }

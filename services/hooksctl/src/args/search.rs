@@ -29,7 +29,7 @@ pub struct SearchArgs {
 }
 
 /// The events that [`SearchArgs`] select.
-pub struct Selection {
+pub struct EventSelection {
     /// The source to search, or `None` for all sources.
     pub source: Option<String>,
     /// The search as a single string, or `None` if it selects every event.
@@ -46,7 +46,7 @@ impl SearchArgs {
     /// # Errors
     /// If the search is invalid, or if more than one of search words, `--search` and `--containing`
     /// is given.
-    pub fn read(&self) -> anyhow::Result<Selection> {
+    pub fn read(&self) -> anyhow::Result<EventSelection> {
         let mut source = None;
         let mut words = Vec::new();
         match self.source.as_deref() {
@@ -71,7 +71,7 @@ impl SearchArgs {
         let search =
             EventSearch::parse(&text).map_err(|errors| CommandError::usage(errors.to_string()))?;
 
-        Ok(Selection {
+        Ok(EventSelection {
             source,
             text: if search.is_empty() { None } else { Some(text) },
             search,
@@ -85,7 +85,7 @@ fn could_be_source_name(word: &str) -> bool {
         .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
 }
 
-impl Selection {
+impl EventSelection {
     /// Suggests `--search` if the source was not found, because the user may have meant the first
     /// argument as a value to search for.
     pub fn explain(&self, error: anyhow::Error) -> anyhow::Error {

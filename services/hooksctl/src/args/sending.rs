@@ -3,12 +3,12 @@
 use super::{Global, sign_with, value};
 use crate::client::Endpoint;
 use crate::client::definition::Definition;
-use crate::client::receiver::{Client, Target, Trust};
+use crate::client::receiver::{TargetClient, TargetUrl, Trust};
 use crate::client::signing;
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::forwarding::suggestion::{ReplayOptions, SignWith};
 use crate::forwarding::{
-    AttemptPrinter, CheckedScript, Forwarder, Renewal, RetryRule, Sender, unchanged,
+    AttemptPrinter, CheckedScript, Forwarder, Renewal, RetryRule, RetryingSender, unchanged_plan,
 };
 use crate::output::{Screen, printable, quoted, stdout_is_terminal};
 use anyhow::Result;
@@ -98,7 +98,7 @@ impl SendOptions {
         to: &str,
         source: &str,
     ) -> Result<Forwarder> {
-        let target = Target::parse(to)?;
+        let target = TargetUrl::parse(to)?;
         let script = match &self.transform {
             Some(file) => {
                 self.check_secret_for_script(source).await?;
@@ -154,14 +154,14 @@ impl SendOptions {
         global: &Global,
         to: &str,
         signing: Option<Signing>,
-    ) -> Result<Sender> {
-        let target = Target::parse(to)?;
+    ) -> Result<RetryingSender> {
+        let target = TargetUrl::parse(to)?;
         let script = match &self.transform {
             Some(file) => Some(read_script(file).await?),
             None => None,
         };
 
-        Ok(Sender {
+        Ok(RetryingSender {
             forwarder: self.assemble(target, script, signing)?,
             report: AttemptPrinter::without_source(Screen::plain(global.json)),
             // Don't retry by default, because a retry would hide that the handler failed once.
@@ -174,7 +174,7 @@ impl SendOptions {
 
     fn assemble(
         &self,
-        target: Target,
+        target: TargetUrl,
         script: Option<CheckedScript>,
         signing: Option<Signing>,
     ) -> Result<Forwarder> {
@@ -190,14 +190,14 @@ impl SendOptions {
             keep_proxy_headers: self.keep_proxy_headers,
             headers,
             signing,
-            ..unchanged(&target)
+            ..unchanged_plan(&target)
         };
-        let client = Client::new(target, self.attempt_timeout, &trust)?;
+        let client = TargetClient::new(target, self.attempt_timeout, &trust)?;
         Ok(Forwarder::new(client, plan, script))
     }
 
     /// Reads `--header`, and validates the headers by the same rules as a subscription's.
-    fn headers(&self, target: &Target) -> Result<Vec<(String, Secret)>, CommandError> {
+    fn headers(&self, target: &TargetUrl) -> Result<Vec<(String, Secret)>, CommandError> {
         let headers = value::headers(&self.header)?;
 
         let mut settings = NewSubscription::new("forward", "", target.url().as_str()).settings;
@@ -239,7 +239,7 @@ impl SendOptions {
         &self,
         global: &Global,
         source: &str,
-        target: &Target,
+        target: &TargetUrl,
         filter: Option<&Filter>,
     ) -> ReplayOptions {
         // The query may contain a credential, so it is printed only to a terminal, where the

@@ -142,7 +142,7 @@ fn secret(reference: &str) -> Result<Secret, CommandError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::receiver::Target;
+    use crate::client::receiver::TargetUrl;
     use bytes::Bytes;
     use hooks_http1::Request;
     use serde_json::Value;
@@ -174,7 +174,7 @@ mod tests {
             ],
             body: Bytes::from_static(br#"{"test": 2432232314}"#),
         };
-        let target = Target::parse("http://localhost:3000/").expect("a URL");
+        let target = TargetUrl::parse("http://localhost:3000/").expect("a URL");
         let now = OffsetDateTime::from_unix_timestamp(1614265330).expect("a time");
 
         signing
@@ -217,7 +217,7 @@ mod tests {
     #[test]
     fn every_preset_with_a_shared_secret_signs_and_verifies() {
         let now = OffsetDateTime::from_unix_timestamp(1614265330).expect("a time");
-        let target = Target::parse("http://localhost:3000/hook?x=1").expect("a URL");
+        let target = TargetUrl::parse("http://localhost:3000/hook?x=1").expect("a URL");
         let item = serde_json::json!({"NotificationRequestItem": {"pspReference": "p"}});
         let body = serde_json::json!({
             "id": "e",

@@ -24,7 +24,7 @@ pub struct Period {
 }
 
 /// The start and end of a validated [`Period`]. `None` means no limit on that side.
-pub struct Bounds {
+pub struct PeriodBounds {
     /// The start, which is included.
     pub from: Option<Timestamp>,
     /// The end, which is not included.
@@ -40,7 +40,7 @@ impl Period {
     }
 
     /// Returns the start and the end. Fails unless the end is later than the start.
-    pub fn bounds(self) -> Result<Bounds, CommandError> {
+    pub fn bounds(self) -> Result<PeriodBounds, CommandError> {
         if let Some(since) = self.since
             && let Some(until) = self.until
             && since >= until
@@ -48,7 +48,7 @@ impl Period {
             return Err(CommandError::usage("--until must be later than --since"));
         }
 
-        Ok(Bounds {
+        Ok(PeriodBounds {
             from: self.since,
             until: self.until,
         })

@@ -6,7 +6,7 @@ use super::when::Period;
 const MAX_PAGE_ROWS: u32 = 100;
 
 #[derive(Debug, clap::Args)]
-pub struct Window {
+pub struct ListOptions {
     #[command(flatten)]
     pub period: Period,
     /// Maximum number of rows
@@ -19,7 +19,7 @@ pub struct Window {
     pub limit: u32,
 }
 
-impl Window {
+impl ListOptions {
     /// Returns how many rows to request per page, which is the query's `limit`.
     pub fn page_size(&self) -> i64 {
         self.limit.min(MAX_PAGE_ROWS).into()

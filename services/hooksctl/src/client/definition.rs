@@ -8,7 +8,7 @@ use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::output::{Hint, hooksctl, indented_prose, printable, with_commands};
 use anyhow::Result;
 use hooks_core::config::{self, ConfigError, Service, Source};
-use hooks_core::sources::Entry;
+use hooks_core::sources::SourceEntry;
 use hooks_core::{Config, Secret};
 use hooks_inspector_api::sources::{self, ManagedBy, SourceStatus};
 use hooks_verify::VerifierSettings;
@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 /// Where a definition comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Origin {
+pub enum DefinitionOrigin {
     File(PathBuf),
     /// A managed source, with its secrets.
     Database,
@@ -30,7 +30,7 @@ pub enum Origin {
 pub struct Definition {
     pub config: Config,
     pub source: Source,
-    pub origin: Origin,
+    pub origin: DefinitionOrigin,
 }
 
 impl Definition {
@@ -43,7 +43,7 @@ impl Definition {
             return Ok(Some(Self {
                 config,
                 source,
-                origin: Origin::File(path.to_owned()),
+                origin: DefinitionOrigin::File(path.to_owned()),
             }));
         }
 
@@ -51,16 +51,16 @@ impl Definition {
             return Ok(None);
         };
         match snapshot.entry(name) {
-            Some(Entry::Defined(source)) => Ok(Some(Self {
+            Some(SourceEntry::Defined(source)) => Ok(Some(Self {
                 config,
                 source: Source::clone(source),
-                origin: Origin::Database,
+                origin: DefinitionOrigin::Database,
             })),
-            Some(Entry::Invalid { reason, .. }) => {
+            Some(SourceEntry::Invalid { reason, .. }) => {
                 let message = format!("`{name}` is invalid: {}", printable(reason));
                 Err(CommandError::failed(message).into())
             }
-            Some(Entry::Deleted(_)) => {
+            Some(SourceEntry::Deleted(_)) => {
                 Err(CommandError::not_found(format!("`{name}` was deleted")).into())
             }
             None => Ok(None),
@@ -111,7 +111,7 @@ impl Definition {
         {
             // The API never returns the key for recovery. Only ingest uses that key, so a
             // placeholder is enough.
-            let key = hooks_core::config::Recover::credential_name(recover);
+            let key = hooks_core::config::RecoverSettings::credential_name(recover);
             recover[key] = "placeholder".into();
         }
 
@@ -127,7 +127,7 @@ impl Definition {
         Ok(Some(Self {
             config,
             source,
-            origin: Origin::Inspector,
+            origin: DefinitionOrigin::Inspector,
         }))
     }
 
@@ -143,7 +143,7 @@ impl Definition {
     pub fn settings(&self) -> VerifierSettings {
         let settings = verification(&self.source, &self.config);
         VerifierSettings {
-            secret_is_optional: !matches!(self.origin, Origin::File(_)),
+            secret_is_optional: !matches!(self.origin, DefinitionOrigin::File(_)),
             ..settings
         }
     }

@@ -185,7 +185,7 @@ impl Endpoint {
 
     /// Fails if the address comes from `.hooks/urls`. Commands that send or obtain the user's own
     /// token call this, because that file is not trusted with such a token.
-    pub fn expect_named(&self) -> Result<(), CommandError> {
+    pub fn expect_explicit_address(&self) -> Result<(), CommandError> {
         if self.is_from_folder {
             Err(CommandError::usage(folder_address_message(self)))
         } else {

@@ -64,7 +64,12 @@ impl Endpoint {
     }
 
     /// Posts to a route whose response has no content.
-    pub(super) async fn act(&self, url: Url, body: &impl Serialize, about: &str) -> Result<()> {
+    pub(super) async fn post_expecting_no_content(
+        &self,
+        url: Url,
+        body: &impl Serialize,
+        about: &str,
+    ) -> Result<()> {
         let request = self.api_request(Method::POST, url)?.json(body);
         self.send(request, about).await?;
         Ok(())

@@ -1,7 +1,7 @@
 //! Signs requests as a provider does, with the signature scheme and the secret of a source.
 
-use super::definition::{Definition, Origin};
-use super::receiver::Target;
+use super::definition::{Definition, DefinitionOrigin};
+use super::receiver::TargetUrl;
 use crate::error::CommandError;
 use crate::output::{hooksctl, indented_prose, with_commands};
 use crate::whole_config::WholeConfig;
@@ -70,7 +70,7 @@ pub fn compile(definition: &Definition) -> Result<Signing> {
 
     let signer =
         Signer::from_settings(&settings).map_err(|errors| match (errors.as_slice(), origin) {
-            ([error], Origin::File(path)) if error.key == "secrets" => {
+            ([error], DefinitionOrigin::File(path)) if error.key == "secrets" => {
                 CommandError::usage(format!("{}: sources.{name}.{error}", path.display()))
             }
             (errors, _) => invalid_source(origin, name, errors),
@@ -147,11 +147,11 @@ fn field_error(name: &str, error: &hooks_verify::SettingsError) -> FieldError {
 
 /// Returns the error for a source whose verifier does not compile.
 pub fn invalid_source(
-    origin: &Origin,
+    origin: &DefinitionOrigin,
     name: &str,
     errors: &[hooks_verify::SettingsError],
 ) -> CommandError {
-    let Origin::File(path) = origin else {
+    let DefinitionOrigin::File(path) = origin else {
         let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
         return CommandError::failed(format!("source `{name}`: {}", errors.join("; ")));
     };
@@ -206,7 +206,7 @@ impl Signing {
     pub fn sign(
         &self,
         request: &mut Request,
-        target: &Target,
+        target: &TargetUrl,
         id: &str,
         event_type: Option<&str>,
         now: OffsetDateTime,

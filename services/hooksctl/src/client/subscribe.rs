@@ -11,7 +11,7 @@ use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_filter::Filter;
 use hooks_subscribe_api::export::reopen;
-use hooks_subscribe_api::forward::Report;
+use hooks_subscribe_api::forward::ForwardReport;
 use hooks_subscribe_api::{
     CountQuery, EventCount, EventDetail, EventSummary, ListQuery, Order, SourceList,
 };
@@ -55,8 +55,8 @@ impl Endpoint {
     }
 
     /// Reports the responses of a forwarder's target to the service.
-    pub async fn report(&self, source: &str, report: &Report) -> Result<()> {
-        self.act(self.url(&["subscribe", source, "results"]), report, source)
+    pub async fn report(&self, source: &str, report: &ForwardReport) -> Result<()> {
+        self.post_expecting_no_content(self.url(&["subscribe", source, "results"]), report, source)
             .await
     }
 

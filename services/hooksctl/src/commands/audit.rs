@@ -1,8 +1,8 @@
 //! `hooksctl audit`: the audit log, through the inspector's API.
 
 use crate::args::Global;
-use crate::args::when::Bounds;
-use crate::args::window::Window;
+use crate::args::when::PeriodBounds;
+use crate::args::window::ListOptions;
 use crate::output::fields::{List, facts, json_line, optional, time};
 use crate::output::{Colour, Column, Mark, Paint, is_unicode, note, printable, raw};
 use anyhow::Result;
@@ -75,7 +75,7 @@ pub struct Args {
     #[arg(long)]
     outcome: Option<AuditOutcome>,
     #[command(flatten)]
-    window: Window,
+    window: ListOptions,
     /// Print all matching entries as csv or jsonl
     #[arg(long, value_name = "FORMAT", conflicts_with = "limit")]
     export: Option<ExportFormat>,
@@ -91,7 +91,7 @@ async fn list(global: &Global, args: Args) -> Result<()> {
         window,
         export,
     } = args;
-    let Bounds { from, until } = window.period.bounds()?;
+    let PeriodBounds { from, until } = window.period.bounds()?;
 
     if export.is_some() {
         let query = AuditExportQuery {

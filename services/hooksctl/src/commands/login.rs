@@ -76,8 +76,8 @@ pub(crate) async fn login(global: &Global, args: LoginArgs) -> Result<()> {
         ServiceKind::Ingest,
         pairing.ingest_url.as_deref(),
     )?;
-    if !is_beside(&inspector.base, ServiceKind::Subscribe, &subscribe)
-        || !is_beside(&inspector.base, ServiceKind::Ingest, &ingest)
+    if !is_hosted_with_inspector(&inspector.base, ServiceKind::Subscribe, &subscribe)
+        || !is_hosted_with_inspector(&inspector.base, ServiceKind::Ingest, &ingest)
     {
         note(
             "These addresses include another host. It will get your token or the events that you \
@@ -148,7 +148,7 @@ fn relay(global: &Global, url: Option<&str>) -> Result<Inspector> {
     }
 
     let inspector = global.inspector()?;
-    inspector.expect_named()?;
+    inspector.expect_explicit_address()?;
     Ok(inspector)
 }
 
@@ -230,7 +230,7 @@ fn usual_address(inspector: &Url, service: ServiceKind) -> Url {
 }
 
 /// Whether a service is on the inspector's host, or in its Compose project.
-fn is_beside(inspector: &Url, service: ServiceKind, url: &Url) -> bool {
+fn is_hosted_with_inspector(inspector: &Url, service: ServiceKind, url: &Url) -> bool {
     let is_same_host = url.host() == inspector.host();
     let is_same_machine = is_loopback(url) && is_loopback(inspector);
     if is_same_host || is_same_machine {
@@ -263,9 +263,9 @@ pub(crate) async fn logout(global: &Global, _: LogoutArgs) -> Result<()> {
     global.select_profile()?;
 
     let inspector = global.inspector()?;
-    inspector.expect_named()?;
+    inspector.expect_explicit_address()?;
     let base = &inspector.base;
-    let profile = global.saved.as_ref();
+    let profile = global.saved_profile.as_ref();
     let token = profile.and_then(|profile| profile.token_for(inspector.service, base));
     let (Some(profile), Some(token)) = (profile, token) else {
         note(&format!("Not signed in at {base}"));

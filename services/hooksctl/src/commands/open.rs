@@ -10,7 +10,7 @@ use crate::platform::HAS_DEV;
 use anyhow::{Context as _, Result};
 use hooks_core::ExposeSecret as _;
 use hooks_core::service::dev::in_compose;
-use hooks_inspector_api::dev::Dev;
+use hooks_inspector_api::dev::DevSettings;
 use serde_json::json;
 
 /// Print a link that signs you in to the relay's console
@@ -30,7 +30,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         return welcome(global).await;
     }
 
-    if let Some(profile) = &global.saved
+    if let Some(profile) = &global.saved_profile
         && !in_compose()
         && DevFolder::find().is_none()
     {
@@ -87,8 +87,8 @@ fn dev_link() -> Result<String> {
     Ok(link)
 }
 
-fn dev_from_env() -> Option<Dev> {
-    Dev::from_env(&|name| std::env::var(name).ok())
+fn dev_from_env() -> Option<DevSettings> {
+    DevSettings::from_env(&|name| std::env::var(name).ok())
 }
 
 fn compose_link(global: &Global) -> Result<String> {

@@ -67,7 +67,7 @@ struct Receiver {
 pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let status = StatusCode::from_u16(args.status)
         .map_err(|error| CommandError::usage(format!("--status: {error}")))?;
-    let Listeners { sockets, port } = bind(args.port)?;
+    let ListeningSockets { sockets, port } = bind(args.port)?;
 
     let (requests, mut queue) = mpsc::channel(QUEUE_CAPACITY);
     let receiver = web::Data::new(Receiver { requests, status });
@@ -103,13 +103,13 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
 }
 
 /// Sockets that all listen on the same port.
-struct Listeners {
+struct ListeningSockets {
     sockets: Vec<TcpListener>,
     port: u16,
 }
 
 /// Listens on IPv4 and, if possible, on IPv6, because `localhost` can mean either.
-fn bind(port: u16) -> Result<Listeners> {
+fn bind(port: u16) -> Result<ListeningSockets> {
     let address = if in_compose() {
         Ipv4Addr::UNSPECIFIED
     } else {
@@ -127,7 +127,7 @@ fn bind(port: u16) -> Result<Listeners> {
     if let Ok(ipv6) = TcpListener::bind((Ipv6Addr::LOCALHOST, port)) {
         sockets.push(ipv6);
     }
-    Ok(Listeners { sockets, port })
+    Ok(ListeningSockets { sockets, port })
 }
 
 async fn respond(request: HttpRequest, body: Bytes, receiver: web::Data<Receiver>) -> HttpResponse {

@@ -3,7 +3,7 @@
 use crate::args::when::parse_after;
 use crate::args::{Global, Where};
 use crate::client::stream::{
-    Comment, Connected, Message, MessageBody, MissedEvents, Queue, ReaderOptions, StreamItem,
+    Comment, Connected, Message, MessageBody, MissedEvents, ReaderOptions, StreamItem, StreamQueue,
 };
 use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;
@@ -148,7 +148,7 @@ struct SourceItem {
 /// Opens the stream of one source, which reconnects by itself.
 fn follow(options: ReaderOptions, after: StartPosition) -> BoxStream<'static, SourceItem> {
     let source: Arc<str> = options.source.as_str().into();
-    let items = stream::unfold(Queue::start(options, after), move |mut queue| {
+    let items = stream::unfold(StreamQueue::start(options, after), move |mut queue| {
         let source = Arc::clone(&source);
         async move {
             let item = queue.next().await?;

@@ -14,8 +14,8 @@ use crate::output::{Hint, hooksctl, with_commands};
 use anyhow::Result;
 use hooks_core::Secret;
 use hooks_core::db::{
-    Connection, ConnectionOptions, FailureKind, SchemaState, Target, check_schema, connect as open,
-    describe, failure_kind,
+    Connection, ConnectionOptions, DatabaseTarget, FailureKind, SchemaState, check_schema,
+    connect as open, describe, failure_kind,
 };
 use hooks_core::secrets::sealed::{KEYS_FILE_VARIABLE, KEYS_VARIABLE, Keyring};
 use std::path::PathBuf;
@@ -64,7 +64,7 @@ fn non_empty_variable(name: &str) -> Option<String> {
 }
 
 /// Parses the database's URL. If there is none, the error says how to set it.
-pub fn target() -> Result<Target> {
+pub fn target() -> Result<DatabaseTarget> {
     let Some(url) = url() else {
         if DevFolder::find().is_some() {
             return Err(database_not_running().into());
@@ -74,7 +74,7 @@ pub fn target() -> Result<Target> {
         return Err(CommandError::usage(message).into());
     };
 
-    Target::parse(&url)
+    DatabaseTarget::parse(&url)
         .map_err(|error| CommandError::usage(format!("HOOKS_DATABASE_URL: {error}")).into())
 }
 
@@ -82,7 +82,10 @@ pub(crate) async fn connect(options: ConnectionOptions) -> Result<Connection> {
     connect_to(&target()?, options).await
 }
 
-pub(crate) async fn connect_to(target: &Target, options: ConnectionOptions) -> Result<Connection> {
+pub(crate) async fn connect_to(
+    target: &DatabaseTarget,
+    options: ConnectionOptions,
+) -> Result<Connection> {
     let address = target.describe();
     open(target, &options).await.map_err(|error| {
         let message = format!("the database at {address} cannot be used: {error}");

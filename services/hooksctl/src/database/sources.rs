@@ -7,7 +7,7 @@ use hooks_core::Timestamp;
 use hooks_core::config::{self, Config, ReadConfig, SYSTEM_SOURCE, Service, Source};
 use hooks_core::db::{Connection, ConnectionOptions};
 use hooks_core::query;
-use hooks_core::sources::{Entry, Snapshot};
+use hooks_core::sources::{SourceEntry, SourcesSnapshot};
 use hooks_inspector_api::sources::{self, ManagedBy, SourceStatus, TURNED_OFF};
 use hooks_verify::{Verifier, VerifierSettings};
 use serde::Serialize;
@@ -70,7 +70,7 @@ pub fn can_read_secrets() -> bool {
 }
 
 /// All sources with the secrets of the managed ones. `None` without the database's URL or the keys.
-pub(crate) async fn with_secrets(config: &Config) -> Result<Option<Arc<Snapshot>>> {
+pub(crate) async fn with_secrets(config: &Config) -> Result<Option<Arc<SourcesSnapshot>>> {
     let has_url = url().is_some();
     let Ok(keys) = keyring() else {
         return Ok(None);
@@ -82,7 +82,7 @@ pub(crate) async fn with_secrets(config: &Config) -> Result<Option<Arc<Snapshot>
     let connection = connect(ConnectionOptions::service("hooksctl")).await?;
     expect_schema(&connection).await?;
 
-    let snapshot = Snapshot::load(config, &connection, Some(keys))
+    let snapshot = SourcesSnapshot::load(config, &connection, Some(keys))
         .await
         .map_err(unreadable)?;
     Ok(Some(snapshot))
@@ -97,8 +97,8 @@ pub(crate) async fn summaries(
     connection: &Connection,
     config: Option<&Config>,
 ) -> Result<Vec<SourceSummary>> {
-    let defaults = default_config(Service::Reader)?;
-    let snapshot = Snapshot::load(config.unwrap_or(&defaults), connection, None)
+    let defaults = default_config(Service::HooksctlWithoutSecrets)?;
+    let snapshot = SourcesSnapshot::load(config.unwrap_or(&defaults), connection, None)
         .await
         .map_err(unreadable)?;
 
@@ -120,26 +120,26 @@ struct SourceState {
 }
 
 impl SourceState {
-    fn of(row: &tokio_postgres::Row, snapshot: &Snapshot, file: Option<&Config>) -> Self {
+    fn of(row: &tokio_postgres::Row, snapshot: &SourcesSnapshot, file: Option<&Config>) -> Self {
         let name: &str = row.get("source");
         let problem: Option<String> = row.get("problem");
         let is_managed: bool = row.get("is_managed");
 
         match snapshot.entry(name) {
-            Some(Entry::Defined(source)) if source.managed.is_none() => {
+            Some(SourceEntry::Defined(source)) if source.managed.is_none() => {
                 Self::in_file(Some(SourceStatus::Active))
             }
-            Some(Entry::Defined(_)) if problem.is_some() => {
+            Some(SourceEntry::Defined(_)) if problem.is_some() => {
                 Self::managed(SourceStatus::Invalid, problem)
             }
-            Some(Entry::Defined(source)) if needs_secret(source, snapshot.config()) => {
+            Some(SourceEntry::Defined(source)) if needs_secret(source, snapshot.config()) => {
                 Self::managed(SourceStatus::NeedsSecret, None)
             }
-            Some(Entry::Defined(_)) => Self::managed(SourceStatus::Active, None),
-            Some(Entry::Invalid { reason, .. }) => {
+            Some(SourceEntry::Defined(_)) => Self::managed(SourceStatus::Active, None),
+            Some(SourceEntry::Invalid { reason, .. }) => {
                 Self::managed(SourceStatus::Invalid, Some(reason.clone()))
             }
-            Some(Entry::Deleted(_)) => Self::managed(SourceStatus::Deleted, None),
+            Some(SourceEntry::Deleted(_)) => Self::managed(SourceStatus::Deleted, None),
             None if name == SYSTEM_SOURCE => Self::in_file(Some(SourceStatus::Active)),
             None if is_managed && !snapshot.config().managed_sources => {
                 Self::managed(SourceStatus::Deleted, Some(TURNED_OFF.to_owned()))
@@ -166,7 +166,11 @@ impl SourceState {
     }
 }
 
-fn summary(row: &tokio_postgres::Row, snapshot: &Snapshot, file: Option<&Config>) -> SourceSummary {
+fn summary(
+    row: &tokio_postgres::Row,
+    snapshot: &SourcesSnapshot,
+    file: Option<&Config>,
+) -> SourceSummary {
     let name: String = row.get("source");
     let last_received_at: Option<OffsetDateTime> = row.get("last_received_at");
     let SourceState {

@@ -7,7 +7,7 @@ use crate::database::{connect, connect_to, failed, migrations, store};
 use crate::discovery::DevFolder;
 use anyhow::Result;
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::db::{Connection, ConnectionOptions, Target};
+use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget};
 use hooks_core::secrets::token::{self, ADMIN_SCOPE, CREDENTIALS_SCOPE};
 use hooks_core::{ExposeSecret as _, Secret, query};
 use hooks_inspector_api::TokenKind;
@@ -151,7 +151,7 @@ async fn store_token(
     token: &Secret,
 ) -> Result<()> {
     connection
-        .run(query!(store::KEEP_TOKEN {
+        .run(query!(store::UPSERT_DEV_TOKEN {
             id: Uuid::new_v4(),
             name,
             kind: kind.as_str(),
@@ -178,7 +178,7 @@ pub(crate) async fn major_version(url: &Secret) -> Result<u32> {
 
 async fn open(url: &Secret) -> Result<Connection> {
     connect_to(
-        &Target::parse(url)?,
+        &DatabaseTarget::parse(url)?,
         ConnectionOptions::without_limits("hooksctl dev"),
     )
     .await

@@ -35,7 +35,7 @@ pub struct Feed {
     parser: Parser,
     /// The status of the deliveries that existed before this `dev` started. They are printed only
     /// if their status changes.
-    earlier_progress: HashMap<DeliveryId, Progress>,
+    earlier_progress: HashMap<DeliveryId, FeedStatus>,
 }
 
 impl Feed {
@@ -112,7 +112,7 @@ async fn watch_deliveries(
     console: Console,
     inspector: &Inspector,
     received: &Notify,
-    mut last_progress: HashMap<DeliveryId, Progress>,
+    mut last_progress: HashMap<DeliveryId, FeedStatus>,
 ) {
     let mut poll_quickly_until = Instant::now();
 
@@ -149,23 +149,23 @@ async fn newest_deliveries(inspector: &Inspector) -> Result<Option<Vec<Delivery>
     pages.next().await
 }
 
-fn progress_by_id(deliveries: &[Delivery]) -> HashMap<DeliveryId, Progress> {
+fn progress_by_id(deliveries: &[Delivery]) -> HashMap<DeliveryId, FeedStatus> {
     deliveries
         .iter()
-        .map(|delivery| (delivery.id.clone(), Progress::from(delivery)))
+        .map(|delivery| (delivery.id.clone(), FeedStatus::from(delivery)))
         .collect()
 }
 
 fn show_changes(
     console: Console,
     deliveries: &[Delivery],
-    last_progress: &HashMap<DeliveryId, Progress>,
+    last_progress: &HashMap<DeliveryId, FeedStatus>,
     now: OffsetDateTime,
 ) {
     for delivery in deliveries {
-        let progress = Progress::from(delivery);
+        let progress = FeedStatus::from(delivery);
         let previous = last_progress.get(&delivery.id).copied();
-        if progress != previous.unwrap_or(Progress::Nothing) {
+        if progress != previous.unwrap_or(FeedStatus::Nothing) {
             show_delivery(console, delivery, progress, now);
         }
     }
@@ -173,7 +173,7 @@ fn show_changes(
 
 /// A delivery's status as the feed shows it. The feed prints a line whenever this changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Progress {
+enum FeedStatus {
     /// There is nothing to show, for example before the first attempt.
     Nothing,
     /// The delivery waits for its debounce period to end.
@@ -185,20 +185,20 @@ enum Progress {
     Failed,
 }
 
-impl From<&Delivery> for Progress {
+impl From<&Delivery> for FeedStatus {
     fn from(delivery: &Delivery) -> Self {
         match delivery.state {
-            DeliveryState::Delivered => Progress::Delivered,
-            DeliveryState::Failed => Progress::Failed,
-            DeliveryState::Cancelled if delivery.replaced_by.is_some() => Progress::Replaced,
-            DeliveryState::Pending if delivery.waits_for_period => Progress::Waiting,
+            DeliveryState::Delivered => FeedStatus::Delivered,
+            DeliveryState::Failed => FeedStatus::Failed,
+            DeliveryState::Cancelled if delivery.replaced_by.is_some() => FeedStatus::Replaced,
+            DeliveryState::Pending if delivery.waits_for_period => FeedStatus::Waiting,
             DeliveryState::Pending | DeliveryState::Processing
                 if last_problem(delivery).is_some() =>
             {
-                Progress::Retrying
+                FeedStatus::Retrying
             }
             DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Cancelled => {
-                Progress::Nothing
+                FeedStatus::Nothing
             }
         }
     }
@@ -211,7 +211,7 @@ fn time_to_next_attempt(delivery: &Delivery, now: OffsetDateTime) -> Duration {
         .unwrap_or_default()
 }
 
-fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now: OffsetDateTime) {
+fn show_delivery(console: Console, delivery: &Delivery, progress: FeedStatus, now: OffsetDateTime) {
     let event = event_name(delivery);
     let name = printable(&delivery.subscription_name);
     let target = format!("→ {name}");
@@ -221,19 +221,19 @@ fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now:
     };
 
     match progress {
-        Progress::Nothing => {}
-        Progress::Waiting => {
+        FeedStatus::Nothing => {}
+        FeedStatus::Waiting => {
             let seconds = time_to_next_attempt(delivery, now).as_secs_f64().ceil();
             let result = format!("{target}: {} for newer events", time_left(seconds));
             lines::print(console, &event, Outcome::Waiting, &result, None)
         }
-        Progress::Replaced => {
+        FeedStatus::Replaced => {
             let newer = printable(&delivery.replacement().unwrap_or_default());
             let result = format!("{target}: replaced by {newer}");
             lines::print(console, &event, Outcome::Cancelled, &result, None)
         }
-        Progress::Delivered => lines::print(console, &event, Outcome::Delivered, &target, None),
-        Progress::Retrying => {
+        FeedStatus::Delivered => lines::print(console, &event, Outcome::Delivered, &target, None),
+        FeedStatus::Retrying => {
             let seconds = time_to_next_attempt(delivery, now)
                 .as_secs_f64()
                 .ceil()
@@ -244,7 +244,7 @@ fn show_delivery(console: Console, delivery: &Delivery, progress: Progress, now:
             );
             lines::print(console, &event, Outcome::Retrying, &result, None);
         }
-        Progress::Failed => {
+        FeedStatus::Failed => {
             let name = quoted(&name);
             let command = hooksctl!("deliveries retry {event} --subscription {name}").to_string();
             let attempts = counted(delivery.history_length(), "attempt");

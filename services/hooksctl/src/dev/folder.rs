@@ -169,12 +169,12 @@ fn write_process_id(lock_file: &mut File) -> std::io::Result<()> {
 mod tests {
     use super::*;
     use crate::error::{Exit, ExitExt as _};
-    use crate::process::TURN;
+    use crate::process::SPAWN_LOCK;
     use std::os::unix::fs::MetadataExt;
 
     #[test]
     fn folder_is_locked_and_its_files_are_private() {
-        let _permit = TURN.blocking_lock();
+        let _permit = SPAWN_LOCK.blocking_lock();
         let parent = tempfile::tempdir().expect("a folder");
         let folder = Folder::open(parent.path()).expect("open");
 

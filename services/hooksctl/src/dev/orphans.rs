@@ -2,7 +2,7 @@
 
 use super::console::Console;
 use super::folder::Folder;
-use crate::process::{Identity, signal};
+use crate::process::{ProcessIdentity, signal};
 use parking_lot::Mutex;
 use rustix::process::Signal;
 use std::collections::BTreeMap;
@@ -16,12 +16,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The running services by name.
 #[derive(Debug, Clone)]
-pub struct Registry {
+pub struct ProcessRegistry {
     folder: Arc<Folder>,
-    running: Arc<Mutex<BTreeMap<String, Identity>>>,
+    running: Arc<Mutex<BTreeMap<String, ProcessIdentity>>>,
 }
 
-impl Registry {
+impl ProcessRegistry {
     pub fn new(folder: Arc<Folder>) -> Self {
         Self {
             folder,
@@ -30,7 +30,7 @@ impl Registry {
     }
 
     pub fn record_start(&self, service: &str, pid: u32, program: &str) {
-        if let Some(identity) = Identity::from_pid(pid as i32, program) {
+        if let Some(identity) = ProcessIdentity::from_pid(pid as i32, program) {
             let mut running = self.running.lock();
             running.insert(service.to_owned(), identity);
             self.write(&running);
@@ -44,8 +44,8 @@ impl Registry {
     }
 
     /// Saves the list. The caller has locked it, so that writes do not overlap.
-    fn write(&self, running: &BTreeMap<String, Identity>) {
-        let text: String = running.values().map(Identity::to_line).collect();
+    fn write(&self, running: &BTreeMap<String, ProcessIdentity>) {
+        let text: String = running.values().map(ProcessIdentity::to_line).collect();
         // The file only saves the user from stopping leftover services by hand, so a failure to
         // write it is no reason to stop `dev`.
         if let Err(error) = self.folder.write(FILE, &text) {
@@ -59,9 +59,9 @@ impl Registry {
 pub(crate) async fn stop(folder: &Folder, console: Console) {
     let text = folder.read(FILE).ok().flatten().unwrap_or_default();
     let marker = folder.path().display().to_string();
-    let orphans: Vec<Identity> = text
+    let orphans: Vec<ProcessIdentity> = text
         .lines()
-        .filter_map(Identity::from_line)
+        .filter_map(ProcessIdentity::from_line)
         .filter(|process| process.is_still_running(&marker))
         .collect();
 

@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn error_for_a_taken_port_names_the_service_and_a_solution() {
-        let _permit = crate::process::TURN.blocking_lock();
+        let _permit = crate::process::SPAWN_LOCK.blocking_lock();
         let base = (20_000..60_000)
             .find(|base| check(*base).is_ok())
             .expect("four free ports");

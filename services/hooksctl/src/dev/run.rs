@@ -4,7 +4,7 @@ use super::config::ConfigFile;
 use super::console::Console;
 use super::feed::Feed;
 use super::folder::Folder;
-use super::orphans::Registry;
+use super::orphans::ProcessRegistry;
 use super::postgres::{Cluster, Consent};
 use super::rejections::COUNT_INTERVAL;
 use super::secrets::{Passwords, SUPERUSER, Tokens};
@@ -13,7 +13,7 @@ use super::welcome::{Urls, Welcome};
 use super::{database, lines, orphans, ports, secrets, services, welcome};
 use crate::client::{Endpoint, ServiceKind};
 use crate::discovery::{RENEWAL, URLS, sign_in_link};
-use crate::forwarding::Handover;
+use crate::forwarding::RenewalSecrets;
 use crate::output::Hint;
 use anyhow::{Context, Result};
 use hooks_core::Secret;
@@ -99,7 +99,7 @@ impl Dev {
         let admin_url = self.start_database().await?;
         database::store_tokens(&admin_url, &tokens, &file.sources()).await?;
 
-        self.hand_over_secrets(&file);
+        self.share_renewal_secrets(&file);
         self.start_services(&admin_url, &file)?;
         self.welcome(&file, &tokens, &admin_url).await?;
         self.warn_about_secrets(&file);
@@ -168,7 +168,7 @@ impl Dev {
             verbose: self.console.is_verbose(),
         };
 
-        let registry = Registry::new(self.folder.clone());
+        let registry = ProcessRegistry::new(self.folder.clone());
         let services = Services::start(&self.programs, &common, url_for, &registry, self.console)?;
         self.services = Some(services);
         Ok(())
@@ -262,7 +262,7 @@ impl Dev {
             }
         };
 
-        self.hand_over_secrets(file);
+        self.share_renewal_secrets(file);
         if let Err(error) = database::store_tokens(admin_url, tokens, &file.sources()).await {
             self.console
                 .warn(&format!("the listener token keeps its scopes: {error:#}"));
@@ -278,8 +278,8 @@ impl Dev {
     }
 
     /// Saves the sources' secrets in `.hooks`, so that other commands can renew signatures.
-    fn hand_over_secrets(&self, file: &ConfigFile) {
-        if let Err(error) = self.write_handover(file) {
+    fn share_renewal_secrets(&self, file: &ConfigFile) {
+        if let Err(error) = self.write_renewal_secrets(file) {
             // The earlier secrets may no longer be valid.
             self.folder.remove(RENEWAL);
             self.console
@@ -287,9 +287,9 @@ impl Dev {
         }
     }
 
-    fn write_handover(&self, file: &ConfigFile) -> Result<()> {
+    fn write_renewal_secrets(&self, file: &ConfigFile) -> Result<()> {
         let keys = Keyring::parse(&self.secret_keys()?).map_err(anyhow::Error::msg)?;
-        let renewal_secrets = serde_json::to_string(&Handover::new(&file.config, &keys))?;
+        let renewal_secrets = serde_json::to_string(&RenewalSecrets::new(&file.config, &keys))?;
         self.folder.write(RENEWAL, &renewal_secrets)
     }
 

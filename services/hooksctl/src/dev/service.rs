@@ -2,7 +2,7 @@
 
 use super::console::Console;
 use super::logs;
-use super::orphans::Registry;
+use super::orphans::ProcessRegistry;
 use super::ports::Ports;
 use super::program::Program;
 use crate::output::Hint;
@@ -57,7 +57,7 @@ pub struct ServiceAddresses {
 pub struct Supervisor {
     pub plan: LaunchPlan,
     pub console: Console,
-    pub registry: Registry,
+    pub registry: ProcessRegistry,
     pub announced: watch::Sender<Option<ServiceAddresses>>,
     pub reload: mpsc::Receiver<ConfigChange>,
     pub longest_drain: watch::Receiver<Duration>,

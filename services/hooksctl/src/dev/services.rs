@@ -1,7 +1,7 @@
 //! Runs the four services.
 
 use super::console::Console;
-use super::orphans::Registry;
+use super::orphans::ProcessRegistry;
 use super::ports;
 use super::program::Program;
 use super::service::{ConfigChange, LaunchPlan, ServiceAddresses, Supervisor};
@@ -130,7 +130,7 @@ impl Services {
         programs: &Path,
         common: &CommonSettings,
         url_for: impl Fn(&str) -> Result<Secret>,
-        registry: &Registry,
+        registry: &ProcessRegistry,
         console: Console,
     ) -> Result<Self> {
         let shutdown = CancellationToken::new();

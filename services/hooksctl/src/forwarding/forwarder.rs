@@ -1,7 +1,7 @@
 //! Sends one event, byte for byte, to the *target*, which is the receiver that `--to` names.
 
 use super::{AttemptResult, Renewal, redact};
-use crate::client::receiver::{Client, Target, TargetError, TargetResponse};
+use crate::client::receiver::{TargetClient, TargetError, TargetResponse, TargetUrl};
 use crate::client::signing;
 use crate::client::stream::Message;
 use crate::error::CommandError;
@@ -85,7 +85,7 @@ pub fn masked_headers(message: &Message, request: &Request) -> Vec<String> {
 
 /// The plan that applies if no options are given: the target gets the provider's request as it
 /// arrived.
-pub fn unchanged(target: &Target) -> RequestPlan {
+pub fn unchanged_plan(target: &TargetUrl) -> RequestPlan {
     RequestPlan {
         url: target.url().clone(),
         preserve_method: true,
@@ -111,7 +111,7 @@ pub struct CheckedScript {
 /// Sends events to one target.
 #[derive(Debug)]
 pub struct Forwarder {
-    client: Client,
+    client: TargetClient,
     plan: RequestPlan,
     script: Option<CheckedScript>,
     /// Whether requests get the [`SAMPLE_HEADER`], which matters if the target is a relay.
@@ -122,7 +122,7 @@ pub struct Forwarder {
 
 impl Forwarder {
     /// Creates a forwarder. The plan's URL must be that of the client's target.
-    pub fn new(client: Client, plan: RequestPlan, script: Option<CheckedScript>) -> Self {
+    pub fn new(client: TargetClient, plan: RequestPlan, script: Option<CheckedScript>) -> Self {
         Self {
             client,
             plan,
@@ -201,7 +201,7 @@ impl Forwarder {
         signing::event_type(signer, &request)
     }
 
-    pub fn target(&self) -> &Target {
+    pub fn target(&self) -> &TargetUrl {
         self.client.target()
     }
 

@@ -10,12 +10,12 @@ mod rule;
 mod sender;
 pub mod suggestion;
 
-pub use forwarder::{Attempt, CheckedScript, Forwarder, masked_headers, unchanged};
+pub use forwarder::{Attempt, CheckedScript, Forwarder, masked_headers, unchanged_plan};
 pub use redact::ErrorResponse;
-#[cfg(unix)]
-pub use renewal::Handover;
 pub use renewal::Renewal;
+#[cfg(unix)]
+pub use renewal::RenewalSecrets;
 pub use report::AttemptPrinter;
 pub use result::AttemptResult;
 pub use rule::{NextStep, RetryRule};
-pub use sender::{SendOutcome, Sender};
+pub use sender::{RetryingSender, SendOutcome};

@@ -7,7 +7,7 @@ use crate::database;
 use crate::database::sources::{default_config, with_secrets};
 use crate::discovery::{DevFolder, RENEWAL};
 use hooks_core::config::{Service, Source};
-use hooks_core::secrets::sealed::{Keyring, Location};
+use hooks_core::secrets::sealed::{Keyring, SecretLocation};
 use hooks_core::{Config, ExposeSecret as _, Secret};
 use hooks_verify::{Header, Renewable, Renewer, Request};
 use serde::{Deserialize, Serialize};
@@ -25,19 +25,19 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// commands can't read them from `hooks.yaml`, whose variables may be set only in the terminal of
 /// `dev`.
 #[derive(Serialize, Deserialize)]
-pub struct Handover {
+pub struct RenewalSecrets {
     /// The result of [`export`] for each source of `hooks.yaml`, encrypted as for a push-worker.
     file_sources: BTreeMap<String, Option<Vec<u8>>>,
     managed_sources: bool,
     ingest_url: Option<String>,
 }
 
-impl Handover {
+impl RenewalSecrets {
     /// Collects what renewals need from the configuration that `dev` runs with.
     pub fn new(config: &Config, keys: &Keyring) -> Self {
         let mut file_sources = BTreeMap::new();
         for (name, source) in config.file_sources() {
-            let location = Location::for_renewal(name);
+            let location = SecretLocation::for_renewal(name);
             let sealed = export(source, config).map(|text| keys.seal(&text, location));
             file_sources.insert(name.clone(), sealed);
         }
@@ -128,11 +128,12 @@ impl Renewal {
     /// Returns the source's schemes and secrets, as [`export`] formats them. As in ingest, a source
     /// in `hooks.yaml` overrides a managed source with the same name.
     async fn secrets(&mut self) -> Option<Secret> {
-        let mut handover: Handover = serde_json::from_str(&self.folder.read(RENEWAL)?).ok()?;
+        let mut handover: RenewalSecrets =
+            serde_json::from_str(&self.folder.read(RENEWAL)?).ok()?;
         if let Some(sealed) = handover.file_sources.remove(&self.source) {
             let keys = database::keyring().ok()?;
             return keys
-                .open(&sealed?, Location::for_renewal(&self.source))
+                .open(&sealed?, SecretLocation::for_renewal(&self.source))
                 .ok();
         }
 
@@ -148,7 +149,7 @@ impl Renewal {
         secrets
     }
 
-    async fn managed_secrets(&self, handover: Handover) -> Option<Secret> {
+    async fn managed_secrets(&self, handover: RenewalSecrets) -> Option<Secret> {
         // HOOKS_DATABASE_URL may name the database of another relay.
         if !self.folder.uses_database(database::url()?.expose_secret()) {
             return None;

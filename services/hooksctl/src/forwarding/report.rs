@@ -232,7 +232,7 @@ impl AttemptPrinter {
 
     /// Prints a message that is not about a single attempt.
     pub fn message(&self, mark: Mark, text: &str) {
-        let paint = self.screen.paint_note;
+        let paint = self.screen.stderr_paint;
         let time = paint.paint(Colour::Faint, &self.time());
         let start = format!("{time}  {} ", mark.painted(paint, is_unicode()));
         self.screen.note(&hanging(&start, text, stdout_width()));
@@ -245,7 +245,10 @@ impl AttemptPrinter {
 
     /// Prints a command to copy below an attempt.
     fn command(&self, command: &str) {
-        let line = self.lines.borrow().command(self.screen.paint_note, command);
+        let line = self
+            .lines
+            .borrow()
+            .command(self.screen.stderr_paint, command);
         self.screen.note(&line);
     }
 

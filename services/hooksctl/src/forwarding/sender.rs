@@ -21,13 +21,13 @@ pub enum SendOutcome {
 
 /// Sends events to one target, and prints each attempt.
 #[derive(Debug)]
-pub struct Sender {
+pub struct RetryingSender {
     pub forwarder: Forwarder,
     pub report: AttemptPrinter,
     pub rule: RetryRule,
 }
 
-impl Sender {
+impl RetryingSender {
     /// Sends one event, with the retries that the rule allows.
     ///
     /// Returns the last attempt and the outcome.

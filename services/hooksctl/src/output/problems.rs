@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The problems of each source and subscription, if the inspector has listed them.
 #[derive(Debug)]
-pub struct Health {
+pub struct ProblemsBySubject {
     /// The key is the subject's kind and name, or for a subscription its id. `None` if the list of
     /// problems could not be read.
     by_subject: Option<BTreeMap<(SubjectKind, String), Vec<Problem>>>,
@@ -38,7 +38,7 @@ impl<T> WithProblems<'_, T> {
     }
 }
 
-impl Health {
+impl ProblemsBySubject {
     /// Groups the problems by subject. Prints a warning if the list could not be read. Also warns
     /// of each error of the relay itself, because such an error concerns every source and
     /// subscription.

@@ -16,7 +16,7 @@ pub struct Screen {
     /// Takes the place of `bar` in a command that reads input.
     prompt: Option<PromptLine>,
     /// The colours for standard error.
-    pub paint_note: Paint,
+    pub stderr_paint: Paint,
     pub json: bool,
 }
 
@@ -26,7 +26,7 @@ impl Screen {
         Self {
             bar: ProgressBar::hidden(),
             prompt: None,
-            paint_note: Paint::stderr(),
+            stderr_paint: Paint::stderr(),
             json,
         }
     }

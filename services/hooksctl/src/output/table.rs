@@ -66,7 +66,7 @@ impl Column {
 
     /// Sets the width below which the column is not cut, so that less important columns are cut
     /// instead.
-    pub const fn keeping(self, min_cut_width: usize) -> Self {
+    pub const fn never_cut_below(self, min_cut_width: usize) -> Self {
         Self {
             min_cut_width,
             ..self
@@ -84,12 +84,12 @@ impl Column {
 
 /// The columns of a table with their current widths. Cells may contain colours.
 #[derive(Debug, Clone)]
-pub struct Columns {
+pub struct ColumnLayout {
     columns: Vec<Column>,
     widths: Vec<usize>,
 }
 
-impl Columns {
+impl ColumnLayout {
     pub fn new(columns: &[Column]) -> Self {
         Self {
             columns: columns.to_vec(),
@@ -190,14 +190,14 @@ impl Columns {
 /// Rows below the titles of their columns.
 #[derive(Debug)]
 pub struct Table {
-    columns: Columns,
+    columns: ColumnLayout,
     has_printed_titles: bool,
 }
 
 impl Table {
     pub fn new(columns: &[Column]) -> Self {
         Self {
-            columns: Columns::for_stdout(columns),
+            columns: ColumnLayout::for_stdout(columns),
             has_printed_titles: false,
         }
     }
@@ -337,14 +337,14 @@ mod tests {
         texts.iter().map(|text| (*text).to_owned()).collect()
     }
 
-    fn grown_row(columns: &mut Columns, cells: &[String]) -> String {
+    fn grown_row(columns: &mut ColumnLayout, cells: &[String]) -> String {
         columns.grow(cells);
         columns.align_cells(cells)
     }
 
     #[test]
     fn columns_grow_up_to_a_limit() {
-        let mut columns = Columns::new(&[
+        let mut columns = ColumnLayout::new(&[
             Column::left("a").at_least(3),
             Column::right("b"),
             Column::left("c"),
@@ -375,7 +375,8 @@ mod tests {
 
     #[test]
     fn event_keeps_its_number_when_it_is_cut() {
-        let mut columns = Columns::new(&[Column::left("Event").at_most(10), Column::left("b")]);
+        let mut columns =
+            ColumnLayout::new(&[Column::left("Event").at_most(10), Column::left("b")]);
 
         let row = grown_row(
             &mut columns,
@@ -387,7 +388,7 @@ mod tests {
 
     #[test]
     fn widest_columns_are_cut_to_fit() {
-        let mut columns = Columns::new(&[
+        let mut columns = ColumnLayout::new(&[
             Column::left("Id").at_least(20),
             Column::left("Name"),
             Column::left("URL"),
@@ -403,7 +404,7 @@ mod tests {
 
     #[test]
     fn urls_are_cut_before_wider_columns() {
-        let mut columns = Columns::new(&[Column::left("Name"), Column::urls("URL")]);
+        let mut columns = ColumnLayout::new(&[Column::left("Name"), Column::urls("URL")]);
         columns.grow(&cells(&[&"n".repeat(30), "u"]));
 
         assert_eq!(columns.fit(20, 42), 10);

@@ -3,7 +3,7 @@
 
 mod wait;
 
-pub use wait::Wait;
+pub use wait::SubscriptionWait;
 
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _};
@@ -22,7 +22,7 @@ const MAX_ADVISED: usize = 5;
 
 /// The results of the deliveries that a retry or a replay has queued.
 #[derive(Default)]
-pub struct Results {
+pub struct FirstAttemptResults {
     /// How many deliveries were queued.
     queued: i64,
     /// How many of the queued deliveries have their results in `batches`.
@@ -33,7 +33,7 @@ pub struct Results {
     failed: BTreeMap<SubscriptionId, ReplayedEvents>,
 }
 
-impl Results {
+impl FirstAttemptResults {
     /// Counts newly queued deliveries. [`Self::wait_for_attempts`] fetches their results later.
     pub fn add_queued(&mut self, count: i64) {
         self.queued += count;
@@ -43,7 +43,7 @@ impl Results {
     /// batch have failed. After such a batch, it doesn't wait for that subscription's other ones.
     ///
     /// If the wait fails or is interrupted, `self` keeps the results that were last read.
-    pub async fn follow(
+    pub async fn wait_for_attempts(
         &mut self,
         inspector: &Inspector,
         screen: &Screen,
@@ -60,7 +60,7 @@ impl Results {
             let index = self.batches.len();
             self.batches.push(first);
 
-            let mut wait = Wait::begin();
+            let mut wait = SubscriptionWait::begin();
             while !failing.contains(&batch.subscription)
                 && let Some(busy) = self.batches[index].waiting_for()
             {

@@ -17,7 +17,7 @@ const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
 const STALL_LIMIT: Duration = Duration::from_secs(15 * 60);
 
 /// Paces the polling while a subscription attempts a batch, or until it has room for the next one.
-pub struct Wait {
+pub struct SubscriptionWait {
     began_at: Instant,
     /// How long after `began_at` the wait is reported next.
     next_notice: Duration,
@@ -27,7 +27,7 @@ pub struct Wait {
     pending: i64,
 }
 
-impl Wait {
+impl SubscriptionWait {
     pub fn begin() -> Self {
         let now = Instant::now();
         Self {

@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use hooks_core::config::{Config, ReadConfig, Table};
+use hooks_core::config::{Config, ConfigTable, ReadConfig};
 use hooks_ingest_api::config::IngestSettings;
 use hooks_inspector_api::config::InspectorSettings;
 use hooks_push_api::config::PushSettings;
@@ -24,7 +24,7 @@ pub struct WholeConfig {
 }
 
 impl ReadConfig for WholeConfig {
-    fn read(common: Config, root: &Table<'_>) -> Self {
+    fn read(common: Config, root: &ConfigTable<'_>) -> Self {
         Self {
             ingest: IngestSettings::read(root.table("ingest")),
             subscribe: SubscribeSettings::read(root.table("subscribe")),

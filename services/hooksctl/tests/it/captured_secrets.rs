@@ -4,7 +4,7 @@
 use crate::support::relay::assert_says;
 use hooks_core::ExposeSecret as _;
 use hooks_core::secrets::sealed::Keyring;
-use hooks_core::sources::{Binding, SecretField};
+use hooks_core::sources::{SecretBinding, SecretField};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::process::{Output, run};
 use hooks_testkit::relay::{KEYS, Program, Relay};
@@ -238,7 +238,7 @@ async fn secrets_of_managed_sources_are_encrypted_with_a_new_key() {
     let relay = start().await;
     let keys = |text: &str| Keyring::parse(&text.into()).expect("a key");
     let settings = serde_json::json!({"recover": {"with": "stripe", "key": "sha256:0"}});
-    let binding = Binding::new("shop", r#""meta""#).with_recover(settings.get("recover"));
+    let binding = SecretBinding::new("shop", r#""meta""#).with_recover(settings.get("recover"));
     let insert = r#"insert into sources (name, verifier, settings) values ('shop', '"meta"', $1)"#;
     relay.db.execute(insert, &[&settings]).await;
 

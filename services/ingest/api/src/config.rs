@@ -2,7 +2,7 @@
 //! for users.
 
 use hooks_core::FieldError;
-use hooks_core::config::{Env, Table, parse_duration, parse_size};
+use hooks_core::config::{ConfigTable, Env, parse_duration, parse_size};
 use std::time::Duration;
 
 // The defaults and limits that the configuration reference documents.
@@ -40,7 +40,7 @@ pub struct IngestSettings {
 
 impl IngestSettings {
     /// Reads the section. The table collects the errors.
-    pub fn read(table: Table<'_>) -> Self {
+    pub fn read(table: ConfigTable<'_>) -> Self {
         let writers = table.count("writers", 1, 64).unwrap_or(4) as usize;
         let settings = Self {
             writers,

@@ -1,6 +1,6 @@
 //! Divides `ingest.max_connections` among the parts of the service.
 
-use hooks_core::db::{self, ConnectionOptions, Pool, Target};
+use hooks_core::db::{self, ConnectionOptions, DatabaseTarget, Pool};
 use hooks_ingest_api::config::IngestSettings;
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub struct Connections {
 
 impl Connections {
     /// Divides the connections, without opening any.
-    pub fn new(target: &Target, settings: &IngestSettings) -> Self {
+    pub fn new(target: &DatabaseTarget, settings: &IngestSettings) -> Self {
         // Writers may take half of the connections, or all that separate pools do not need.
         let available = settings.max_connections - FIXED_CONNECTIONS;
         let max_writers = (available / 2).max(available.saturating_sub(SEPARATE_POOL_CONNECTIONS));
@@ -56,7 +56,7 @@ impl Connections {
     }
 }
 
-fn pool(target: &Target, application_name: &'static str, size: u32) -> Pool {
+fn pool(target: &DatabaseTarget, application_name: &'static str, size: u32) -> Pool {
     let options = ConnectionOptions::service(application_name);
     db::pool(target, options, size, CONNECTION_WAIT)
 }

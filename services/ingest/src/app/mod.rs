@@ -10,21 +10,21 @@ use crate::dependencies::Dependencies;
 use crate::intake::state::Ingest;
 use crate::metrics::Metrics;
 use crate::outage::Outages;
-use crate::outage::report::Reporter;
+use crate::outage::report::OutageReporter;
 use crate::side_tasks::SideTasks;
 use crate::sources::rows::SourceRows;
 use crate::sources::vault::Vault;
 use crate::sources::{self, CurrentSources};
 use crate::store::notifier::Notifier;
-use crate::store::tokens::Tokens;
+use crate::store::tokens::PublishTokens;
 use crate::writer::{WriterPool, WriterSettings};
 use crate::{publish, recover, webhook};
 use actix_web::{App, Responder, web};
 use hooks_core::config;
-use hooks_core::db::Target;
+use hooks_core::db::DatabaseTarget;
 use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets};
 use hooks_core::secrets::sealed::Keyring;
-use hooks_core::server::budget::Budget;
+use hooks_core::server::budget::MemoryBudget;
 use hooks_core::server::{OnMalformed, Server, ServerOptions};
 use hooks_core::service::dev::is_development;
 use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
@@ -77,20 +77,20 @@ pub struct Running {
 #[derive(Debug)]
 struct WriterTask {
     handle: tokio::task::JoinHandle<()>,
-    holdable: TaskTracker,
+    holdable_webhooks: TaskTracker,
     /// Makes the writers drop what they have not stored.
     abandon: DropGuard,
 }
 
 impl WriterTask {
     fn spawn(settings: WriterSettings, essential: &EssentialTasks) -> (WriterPool, Self) {
-        let holdable = settings.holdable.clone();
+        let holdable_webhooks = settings.holdable_webhooks.clone();
         let abandon = settings.abandon.clone().drop_guard();
 
         let (writers, running) = WriterPool::new(settings);
         let task = Self {
             handle: essential.spawn("writers", running),
-            holdable,
+            holdable_webhooks,
             abandon,
         };
         (writers, task)
@@ -100,7 +100,7 @@ impl WriterTask {
     ///
     /// All clones of [`WriterPool`] must be dropped first.
     async fn stop(mut self, stopping_since: Instant) {
-        wait_for_held_webhooks(&self.holdable, stopping_since).await;
+        wait_for_held_webhooks(&self.holdable_webhooks, stopping_since).await;
 
         let deadline = stopping_since + Duration::from_secs(DRAIN_SECONDS);
         if timeout_at(deadline, &mut self.handle).await.is_err() {
@@ -138,7 +138,7 @@ pub async fn build(
     let max_body_size = config
         .ingest
         .max_body_size(&|name| std::env::var(name).ok())?;
-    let target = Target::primary(&config)?;
+    let target = DatabaseTarget::primary(&config)?;
 
     let connections = Connections::new(&target, &config.ingest);
     let pool = connections.general;
@@ -167,13 +167,13 @@ pub async fn build(
         outages: outages.clone(),
         metrics: metrics.clone(),
         clock: dependencies.clock.clone(),
-        holdable: TaskTracker::new(),
+        holdable_webhooks: TaskTracker::new(),
         abandon: CancellationToken::new(),
     };
     let (writers, writer_task) = WriterTask::spawn(writer_settings, &runtime.essential);
 
-    let direct = Target::for_listening(&config)?.unwrap_or(target);
-    let reporter = Reporter {
+    let direct = DatabaseTarget::for_listening(&config)?.unwrap_or(target);
+    let reporter = OutageReporter {
         outages: outages.clone(),
         readiness: runtime.readiness.clone(),
         pool: pool.clone(),
@@ -199,13 +199,13 @@ pub async fn build(
         writers,
         outages,
         hold_limit: hold_limit(&config.ingest),
-        budget: Budget::new(config.ingest.byte_budget),
+        budget: MemoryBudget::new(config.ingest.byte_budget),
         clock: dependencies.clock,
         metrics,
         spans: dependencies.spans.clone(),
         trusted_proxies: config.trusted_proxies.clone(),
         duplicates_level: duplicates_level(),
-        tokens: Tokens::new(connections.known_tokens, connections.unknown_tokens),
+        tokens: PublishTokens::new(connections.known_tokens, connections.unknown_tokens),
         verification_slots: Arc::new(Semaphore::new(sources::MAX_LARGE_VERIFICATIONS)),
     };
 
@@ -323,16 +323,16 @@ async fn healthz(ingest: web::Data<Ingest>) -> impl Responder {
 
 /// Delays the shutdown while webhooks are held, to give the database time to come back. This is
 /// skipped in development, where nobody wants to wait for it.
-async fn wait_for_held_webhooks(holdable: &TaskTracker, stopping_since: Instant) {
-    if holdable.is_empty() || is_development(&|name| std::env::var(name).ok()) {
+async fn wait_for_held_webhooks(holdable_webhooks: &TaskTracker, stopping_since: Instant) {
+    if holdable_webhooks.is_empty() || is_development(&|name| std::env::var(name).ok()) {
         return;
     }
 
-    log::warn!(webhooks = holdable.len();
+    log::warn!(webhooks = holdable_webhooks.len();
         "trying to store held webhooks for up to {HELD_DRAIN_SECONDS} s before stopping");
     let deadline = stopping_since + Duration::from_secs(HELD_DRAIN_SECONDS);
-    holdable.close();
-    let _ = timeout_at(deadline, holdable.wait()).await;
+    holdable_webhooks.close();
+    let _ = timeout_at(deadline, holdable_webhooks.wait()).await;
 }
 
 impl service::RunningService for Running {
@@ -340,8 +340,8 @@ impl service::RunningService for Running {
 
     fn check(config: &IngestConfig) -> Result<(), StartError> {
         sources::check(config)?;
-        Target::primary(config)?;
-        Target::for_listening(config)?;
+        DatabaseTarget::primary(config)?;
+        DatabaseTarget::for_listening(config)?;
         Ok(())
     }
 

@@ -16,10 +16,10 @@ const FOLLOW_TIME: Duration = Duration::from_millis(500);
 
 /// Tracks whether probes still pass, and when the last one did.
 #[derive(Debug, Default)]
-pub struct ProxyProbes(Mutex<State>);
+pub struct ProxyProbes(Mutex<ProbeState>);
 
 #[derive(Debug, Default)]
-struct State {
+struct ProbeState {
     last_passed_at: Option<Instant>,
     is_closed: bool,
 }

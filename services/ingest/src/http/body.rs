@@ -3,7 +3,7 @@
 
 use actix_web::web::{Bytes, Payload};
 use futures_util::StreamExt;
-use hooks_core::server::budget::{Cut, Reservation};
+use hooks_core::server::budget::{OutOfMemory, Reservation};
 use memmap2::{MmapMut, MmapOptions};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -29,8 +29,8 @@ pub enum BodyError {
     TooSlow,
 }
 
-impl From<Cut> for BodyError {
-    fn from(_: Cut) -> Self {
+impl From<OutOfMemory> for BodyError {
+    fn from(_: OutOfMemory) -> Self {
         Self::Cut
     }
 }
@@ -47,7 +47,7 @@ pub async fn read(
     }
 
     let began = Instant::now();
-    let mut body = Buffer::Heap(Vec::new());
+    let mut body = BodyBuffer::Heap(Vec::new());
     // A smaller limit also makes the buffer smaller.
     let limit = declared_length.unwrap_or(limit);
 
@@ -68,7 +68,7 @@ pub async fn read(
 }
 
 /// A growing body. It never uses more memory than its reservation counts.
-enum Buffer {
+enum BodyBuffer {
     Heap(Vec<u8>),
     /// A mapping of the body's maximum length. Only written pages take memory, and dropping it
     /// frees them.
@@ -78,7 +78,7 @@ enum Buffer {
     },
 }
 
-impl Buffer {
+impl BodyBuffer {
     fn len(&self) -> usize {
         match self {
             Self::Heap(bytes) => bytes.len(),
@@ -87,7 +87,12 @@ impl Buffer {
     }
 
     /// Appends a chunk and reserves the memory for it. The result must not exceed `max_length`.
-    fn append(&mut self, chunk: &[u8], max_length: usize, memory: &Reservation) -> Result<(), Cut> {
+    fn append(
+        &mut self,
+        chunk: &[u8],
+        max_length: usize,
+        memory: &Reservation,
+    ) -> Result<(), OutOfMemory> {
         let new_length = self.len() + chunk.len();
         match self {
             Self::Heap(bytes) if new_length <= MAX_HEAP_BYTES => {
@@ -129,14 +134,14 @@ impl Buffer {
 }
 
 /// Maps `length` bytes of anonymous memory.
-fn map_pages(length: usize) -> Result<MmapMut, Cut> {
+fn map_pages(length: usize) -> Result<MmapMut, OutOfMemory> {
     let pages = MmapOptions::new()
         .len(length)
         .no_reserve_swap()
         .map_anon()
         .map_err(|error| {
             log::warn!("cannot get {length} bytes of memory for a request body: {error}");
-            Cut
+            OutOfMemory
         })?;
 
     // Turn off huge pages, which would take 2 MiB for the first byte. The error is ignored, because

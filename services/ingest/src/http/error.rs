@@ -31,7 +31,10 @@ pub enum IngestError {
     #[error("this source has no secret yet, send it again later")]
     NeedsSecret,
     #[error("method not allowed")]
-    MethodNotAllowed { allow: String, purpose: Purpose },
+    MethodNotAllowed {
+        allow: String,
+        purpose: RequestPurpose,
+    },
     #[error("request body too large: this source takes at most {limit} bytes")]
     TooLarge { limit: u64 },
     #[error("the request body could not be read")]
@@ -71,7 +74,7 @@ pub enum IngestError {
 /// The likely purpose of a request whose method the source doesn't accept. It affects only the
 /// advice for operators, never the response.
 #[derive(Debug, Clone, Copy)]
-pub enum Purpose {
+pub enum RequestPurpose {
     /// A browser asks whether a web page may send a request (CORS).
     Preflight,
     /// A sender may deliver its events with GET, as some SMS gateways do.
@@ -245,26 +248,28 @@ impl IngestError {
     }
 }
 
-fn method_advice(allow: &str, purpose: Purpose) -> String {
+fn method_advice(allow: &str, purpose: RequestPurpose) -> String {
     let general = format!(
         "The source accepts only {allow}. If its provider uses this method, add it to `methods`."
     );
 
     match purpose {
-        Purpose::Preflight => "This is a browser's preflight request. Ingest has no CORS, because \
+        RequestPurpose::Preflight => {
+            "This is a browser's preflight request. Ingest has no CORS, because \
             a web page cannot keep a secret. Send the webhook from a server."
-            .into(),
-        Purpose::EventByGet => format!(
+                .into()
+        }
+        RequestPurpose::EventByGet => format!(
             "The source accepts only {allow}, but this GET request may be an event. If it is from \
              your provider, set `methods: [{allow}, GET]` for the source."
         ),
-        Purpose::UrlTest(method) => format!(
+        RequestPurpose::UrlTest(method) => format!(
             "{general} If it only tests the URL this way, set `challenge: [{{when: {{method: \
              {method}}}, signed: false, respond: {{status: 200}}}}]` in the verifier. Every \
              {method} request then gets 200 and is not stored, so first make sure that no event \
              uses {method}."
         ),
-        Purpose::Unknown => general,
+        RequestPurpose::Unknown => general,
     }
 }
 

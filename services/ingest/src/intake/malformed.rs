@@ -7,7 +7,7 @@ use crate::http::head::CapturedHead;
 use crate::intake::response::REJECTED_LINES;
 use crate::intake::state::Ingest;
 use crate::side_tasks::rejected::{RejectionCause, RequestCopy};
-use crate::sources::senders::Sender;
+use crate::sources::senders::ApparentSender;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
 use hooks_core::server::{HeadError, MAX_HEADERS};
 use hooks_core::telemetry::logging::target;
@@ -33,7 +33,7 @@ impl Ingest {
         let sender = if source.methods.iter().any(|method| method == line.method) {
             source.provider_headers.sender(&header_names(head), None)
         } else {
-            Sender::Stray
+            ApparentSender::Stray
         };
 
         let cause = cause_of(error);

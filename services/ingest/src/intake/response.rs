@@ -6,7 +6,7 @@ use crate::intake::request::{IncomingRequest, content_length};
 use crate::intake::state::Ingest;
 use crate::side_tasks::rejected::RejectionCause;
 use crate::sources::ReadySource;
-use crate::sources::senders::Sender;
+use crate::sources::senders::ApparentSender;
 use actix_web::http::header::{HeaderName, HeaderValue};
 use actix_web::web::Bytes;
 use actix_web::{HttpRequest, HttpResponse};
@@ -68,9 +68,9 @@ impl Ingest {
             Ok(source) => self.record_with_advice(request, &source, raw_head, error),
             Err(IngestError::InvalidSource(name)) => {
                 let sender = if request.headers().contains_key(SAMPLE_HEADER) {
-                    Sender::Stray
+                    ApparentSender::Stray
                 } else {
-                    Sender::Unknown
+                    ApparentSender::Unknown
                 };
                 counts.add_rejected(&name, sender, error.status().as_u16(), error.label());
             }

@@ -6,11 +6,11 @@ use crate::outage::Outages;
 use crate::side_tasks::SideTasks;
 use crate::sources::CurrentSources;
 use crate::store::event::NewEvent;
-use crate::store::tokens::Tokens;
-use crate::writer::{Origin, StoreOutcome, WriterPool};
+use crate::store::tokens::PublishTokens;
+use crate::writer::{EventOrigin, StoreOutcome, WriterPool};
 use actix_web::HttpRequest;
 use hooks_core::server;
-use hooks_core::server::budget::{Budget, Reservation};
+use hooks_core::server::budget::{MemoryBudget, Reservation};
 use hooks_core::telemetry::logging::target;
 use hooks_core::telemetry::spans::Spans;
 use hooks_core::timing::clock::Clock;
@@ -30,12 +30,12 @@ pub struct Ingest {
     pub outages: Outages,
     /// How long after its arrival a webhook may still be held. None if holding is off.
     pub hold_limit: Option<Duration>,
-    pub budget: Budget,
+    pub budget: MemoryBudget,
     pub clock: Clock,
     pub metrics: Metrics,
     pub spans: Spans,
     pub trusted_proxies: Vec<IpNet>,
-    pub tokens: Tokens,
+    pub tokens: PublishTokens,
     /// The log level for duplicates. Developers see each one, but in production retries would fill
     /// the log.
     pub duplicates_level: log::Level,
@@ -54,7 +54,7 @@ impl Ingest {
     pub fn commit(
         &self,
         event: NewEvent,
-        origin: Origin,
+        origin: EventOrigin,
         memory: Reservation,
         began: OffsetDateTime,
         waiting_since: Instant,

@@ -6,11 +6,11 @@
 pub mod report;
 mod summary;
 
-pub use summary::Fate;
+pub use summary::OutageOutcome;
 
 use crate::metrics::{Metrics, OutcomeLabel};
 use hooks_core::Clock;
-use hooks_core::db::{FailureKind, StoreError, Target};
+use hooks_core::db::{DatabaseTarget, FailureKind, StoreError};
 use hooks_ingest_api::store_problems::StoreProblem;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -33,19 +33,19 @@ const REPEAT_LOG_AFTER: Duration = Duration::from_secs(10);
 
 /// The outage state of this process. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Outages(Arc<Shared>);
+pub struct Outages(Arc<OutagesInner>);
 
 #[derive(Debug)]
-struct Shared {
-    state: Mutex<State>,
+struct OutagesInner {
+    state: Mutex<OutageState>,
     test_write_requested: Notify,
-    target: Target,
+    target: DatabaseTarget,
     metrics: Metrics,
     clock: Clock,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct OutageState {
     last_failure: Option<WriterFailure>,
     last_commit: Option<Instant>,
     /// When the first failure after the last commit happened. Lock timeouts do not count, because
@@ -76,7 +76,7 @@ pub struct OutageStatus {
     pub is_total: bool,
 }
 
-impl State {
+impl OutageState {
     /// The newest failure, unless it belongs to an earlier outage.
     fn cause(&self, since: Instant) -> Option<&WriterFailure> {
         let failure = self.last_failure.as_ref()?;
@@ -95,16 +95,16 @@ impl State {
 }
 
 impl Outages {
-    pub fn new(target: Target, metrics: Metrics, clock: Clock) -> Self {
+    pub fn new(target: DatabaseTarget, metrics: Metrics, clock: Clock) -> Self {
         // Start each series at zero, because Prometheus does not count a series' first value as an
         // increase.
-        for fate in Fate::ALL {
+        for outcome in OutageOutcome::ALL {
             drop(metrics.outage_webhooks.get_or_create(&OutcomeLabel {
-                outcome: fate.label(),
+                outcome: outcome.label(),
             }));
         }
 
-        Self(Arc::new(Shared {
+        Self(Arc::new(OutagesInner {
             state: Mutex::default(),
             test_write_requested: Notify::new(),
             target,
@@ -225,12 +225,12 @@ impl Outages {
 
     /// Counts what became of an event whose sender has got a 503. `arrived_at` is None unless it is
     /// a webhook.
-    pub fn record_fate(
+    pub fn record_outcome(
         &self,
         source: &Arc<str>,
         since: Instant,
         arrived_at: Option<OffsetDateTime>,
-        fate: Fate,
+        outcome: OutageOutcome,
     ) {
         self.begin(since);
 
@@ -240,9 +240,9 @@ impl Outages {
 
         outage.until = self.0.clock.now();
         if let Some(arrived_at) = arrived_at {
-            outage.record_fate(source, arrived_at, fate);
+            outage.record_outcome(source, arrived_at, outcome);
             let label = OutcomeLabel {
-                outcome: fate.label(),
+                outcome: outcome.label(),
             };
             self.0.metrics.outage_webhooks.get_or_create(&label).inc();
         }
@@ -252,11 +252,11 @@ impl Outages {
     /// outage, which is then the likely cause.
     pub fn record_unverified(&self, source: &Arc<str>) {
         if self.is_open() || self.0.state.lock().failing_since.is_some() {
-            self.record_fate(
+            self.record_outcome(
                 source,
                 Instant::now(),
                 Some(self.0.clock.now()),
-                Fate::NotHeld,
+                OutageOutcome::NotHeld,
             );
         }
     }
@@ -280,7 +280,7 @@ impl Outages {
         self.close(&mut self.0.state.lock(), 0);
     }
 
-    fn close(&self, state: &mut State, quarantined: usize) {
+    fn close(&self, state: &mut OutageState, quarantined: usize) {
         let Some(mut outage) = state.open.take() else {
             return;
         };

@@ -7,7 +7,7 @@ use crate::sources::CurrentSources;
 use crate::store;
 use crate::store::notifier::Notifier;
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::db::{self, Connection, ConnectionOptions, Pool, StoreError, Target};
+use hooks_core::db::{self, Connection, ConnectionOptions, DatabaseTarget, Pool, StoreError};
 use hooks_core::event::ids;
 use hooks_core::query;
 use hooks_core::tasks::restarting;
@@ -28,19 +28,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const DATABASE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The task that reports outages.
-pub struct Reporter {
+pub struct OutageReporter {
     pub outages: Outages,
     pub readiness: Readiness,
     pub pool: Pool,
     /// The database's address that bypasses any transaction pooler, because a pooler would lend the
     /// named session to other clients.
-    pub direct: Target,
+    pub direct: DatabaseTarget,
     pub notifier: Notifier,
     pub sources: CurrentSources,
     pub instance: Uuid,
 }
 
-impl Reporter {
+impl OutageReporter {
     pub fn start(self, shutdown: CancellationToken) -> JoinHandle<()> {
         tokio::spawn(restarting("outage reports", async move || {
             self.run(&shutdown).await;
@@ -128,8 +128,11 @@ impl Reporter {
         let session = match session {
             Some(session) => session,
             None => {
-                db::connect_to_report(&self.direct, &ConnectionOptions::service("hooks-ingest"))
-                    .await?
+                db::connect_allowing_read_only(
+                    &self.direct,
+                    &ConnectionOptions::service("hooks-ingest"),
+                )
+                .await?
             }
         };
 

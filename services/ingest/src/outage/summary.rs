@@ -12,7 +12,7 @@ const MAX_LISTED_SOURCES: usize = 20;
 
 /// What became of a webhook after its sender had got a 503.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum OutageOutcome {
     /// It was stored after all.
     Stored,
     /// It was in the log already, for example because another process has stored the provider's
@@ -33,7 +33,7 @@ pub enum Fate {
     Stopped,
 }
 
-impl Fate {
+impl OutageOutcome {
     pub const ALL: [Self; 8] = [
         Self::Stored,
         Self::Duplicate,
@@ -110,13 +110,18 @@ impl Outage {
         }
     }
 
-    pub fn record_fate(&mut self, source: &Arc<str>, arrived_at: OffsetDateTime, fate: Fate) {
-        match fate {
-            Fate::Stored | Fate::Duplicate => {
+    pub fn record_outcome(
+        &mut self,
+        source: &Arc<str>,
+        arrived_at: OffsetDateTime,
+        outcome: OutageOutcome,
+    ) {
+        match outcome {
+            OutageOutcome::Stored | OutageOutcome::Duplicate => {
                 self.stored += 1;
                 return;
             }
-            Fate::NotHeld => self.not_held += 1,
+            OutageOutcome::NotHeld => self.not_held += 1,
             _ => self.dropped += 1,
         }
 

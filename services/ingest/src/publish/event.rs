@@ -1,7 +1,7 @@
 //! Turns a published event into one that a writer can store.
 
 use crate::sources::ReadySource;
-use crate::store::event::{DedupeRule, Identity, NewEvent};
+use crate::store::event::{DedupeIdentity, DedupeRule, NewEvent};
 use actix_web::http::header::{HeaderName, HeaderValue};
 use bytes::Bytes;
 use hooks_core::FieldError;
@@ -54,9 +54,9 @@ impl PublishedEvent {
         let mut body_sha256 = Sha256::digest(&self.body).into();
         let rule = self.key.as_ref().map(|key| DedupeRule {
             dedupe: Cow::Owned(Dedupe::Ids(vec![key.clone(), self.event_type.clone()])),
-            window: source.key_window(),
+            window: source.idempotency_key_window(),
         });
-        let identity = Identity::new(
+        let identity = DedupeIdentity::new(
             rule,
             DuplicatePolicy::SameBody,
             &body_sha256,

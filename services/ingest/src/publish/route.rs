@@ -6,7 +6,7 @@ use crate::http::error::IngestError;
 use crate::intake::request::content_length;
 use crate::intake::state::Ingest;
 use crate::sources::ReadySource;
-use crate::writer::{Origin, StoreOutcome};
+use crate::writer::{EventOrigin, StoreOutcome};
 use actix_web::http::header::AUTHORIZATION;
 use actix_web::web::{Bytes, Data, Payload};
 use actix_web::{HttpRequest, HttpResponse};
@@ -166,7 +166,13 @@ impl Ingest {
         for event in new_events {
             // The request's own reservation already covers all bodies.
             let memory = self.budget.reserve(0).map_err(BodyError::from)?;
-            commits.push(self.commit(event, Origin::Retrying, memory, began, waiting_since));
+            commits.push(self.commit(
+                event,
+                EventOrigin::RetryingSender,
+                memory,
+                began,
+                waiting_since,
+            ));
         }
         let outcomes = join_all(commits).await;
 

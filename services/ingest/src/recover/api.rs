@@ -1,7 +1,7 @@
 //! The client with which recovery calls a provider's API. Each recovery run may send only a limited
 //! number of requests.
 
-use hooks_core::config::Recover;
+use hooks_core::config::RecoverSettings;
 use hooks_core::db::StoreError;
 use hooks_core::net::{redirect, retry_after};
 use reqwest::header::{CONTENT_LENGTH, HeaderMap};
@@ -125,7 +125,7 @@ pub struct ApiResponse {
 }
 
 impl ProviderApi {
-    pub fn new(client: reqwest::Client, recover: &Recover, token: String) -> Self {
+    pub fn new(client: reqwest::Client, recover: &RecoverSettings, token: String) -> Self {
         let deadline = Instant::now() + MAX_TIME;
         Self {
             client,

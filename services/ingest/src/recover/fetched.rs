@@ -6,7 +6,7 @@ use crate::intake::request::IncomingRequest;
 use crate::intake::state::Ingest;
 use crate::sources::ReadySource;
 use crate::webhook::verify::{check, rejection_error};
-use crate::writer::{Origin, StoreOutcome};
+use crate::writer::{EventOrigin, StoreOutcome};
 use actix_web::web::Bytes;
 use hooks_verify::{Header, Message, Signer, Verdict};
 use std::time::Instant;
@@ -51,9 +51,9 @@ impl Ingest {
         // provider has the right secret.
         event.is_sample = true;
 
-        let storing = self
-            .writers
-            .store(event, Origin::Retrying, memory, Instant::now());
+        let storing =
+            self.writers
+                .store(event, EventOrigin::RetryingSender, memory, Instant::now());
         match storing.await {
             StoreOutcome::Stored { .. } => Ok(true),
             StoreOutcome::Duplicate { .. } => Ok(false),

@@ -19,15 +19,17 @@ use crate::store::recovery as store;
 use api::{ProviderApi, StopReason, WebhookSettings};
 use futures_util::FutureExt as _;
 use hooks_core::ExposeSecret as _;
-use hooks_core::config::{Provider, Recover, SYSTEM_SOURCE};
-use hooks_core::db::{Connection, ConnectionOptions, StoreError, Target, connect, notify_or_log};
+use hooks_core::config::{RecoverSettings, RecoveryProvider, SYSTEM_SOURCE};
+use hooks_core::db::{
+    Connection, ConnectionOptions, DatabaseTarget, StoreError, connect, notify_or_log,
+};
 use hooks_core::event::ids;
 use hooks_core::net::https;
 use hooks_core::net::remote::is_loopback;
 use hooks_core::query;
 use hooks_core::service::StartError;
 use hooks_ingest_api::recovery::RecoveryReport;
-use run::{Pass, Run};
+use run::{RecoveryPass, RecoveryRun};
 use serde_json::{Value, json};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::panic::AssertUnwindSafe;
@@ -58,7 +60,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// # Errors
 /// The HTTP client cannot be created.
 pub fn start(
-    target: Target,
+    target: DatabaseTarget,
     ingest: Ingest,
     stopping: CancellationToken,
 ) -> Result<(), StartError> {
@@ -92,7 +94,7 @@ fn build_client(builder: reqwest::ClientBuilder) -> Result<reqwest::Client, Stri
 /// The task that starts a run for each source that is due.
 #[derive(Clone)]
 struct Recovery {
-    target: Target,
+    target: DatabaseTarget,
     ingest: Ingest,
     client: reqwest::Client,
     /// The client for an `api_url` on this machine. It uses no proxy.
@@ -104,7 +106,7 @@ struct RecoveryState {
     source: String,
     /// The database's time when the row was read.
     now: OffsetDateTime,
-    pass: Pass,
+    pass: RecoveryPass,
     ran_at: Option<OffsetDateTime>,
     /// The end of the pause after a rate limit or a failure.
     not_before: Option<OffsetDateTime>,
@@ -146,7 +148,7 @@ impl RunOutcome {
 
 /// The runs that share one database connection, and the sources checked since it was opened.
 #[derive(Default)]
-struct Runs {
+struct ActiveRuns {
     tasks: JoinSet<FinishedRun>,
     running_sources: BTreeSet<String>,
     /// The sources that were checked. A managed source maps to its version at that time.
@@ -159,7 +161,7 @@ struct FinishedRun {
     was_checked: Result<bool, StoreError>,
 }
 
-impl Runs {
+impl ActiveRuns {
     /// Records the results of the runs that have ended, without waiting for the others.
     fn collect_finished(&mut self) -> Result<(), StoreError> {
         while let Some(result) = self.tasks.try_join_next() {
@@ -187,7 +189,7 @@ impl RecoveryState {
         Self {
             source: row.get("source"),
             now: row.get("now"),
-            pass: Pass {
+            pass: RecoveryPass {
                 until: row.get("checked_until"),
                 began_at: row.get("began_at"),
                 cursor: row.get("cursor"),
@@ -202,7 +204,7 @@ impl RecoveryState {
     }
 
     /// Whether a run should start now.
-    fn is_due(&self, recover: &Recover, downtime: Downtime) -> bool {
+    fn is_due(&self, recover: &RecoverSettings, downtime: Downtime) -> bool {
         if self.request.is_some() {
             return true;
         }
@@ -268,7 +270,7 @@ impl Recovery {
 
         let options = ConnectionOptions::service("hooks-ingest recover");
         let connection = Arc::new(connect(&self.target, &options).await?);
-        let mut runs = Runs::default();
+        let mut runs = ActiveRuns::default();
 
         loop {
             let sources = self.sources();
@@ -287,7 +289,7 @@ impl Recovery {
     /// Starts a run if the source is due, has no run yet, and there is room for one.
     fn start_if_due(
         &self,
-        runs: &mut Runs,
+        runs: &mut ActiveRuns,
         connection: &Arc<Connection>,
         source: &Arc<ReadySource>,
         state: RecoveryState,
@@ -371,7 +373,7 @@ impl Recovery {
         &self,
         connection: &Connection,
         source: &ReadySource,
-        recover: &Recover,
+        recover: &RecoverSettings,
         mut state: RecoveryState,
     ) -> Result<bool, StoreError> {
         let name = source.name.as_ref();
@@ -444,7 +446,7 @@ impl Recovery {
         &self,
         connection: &Connection,
         source: &ReadySource,
-        recover: &Recover,
+        recover: &RecoverSettings,
         state: &mut RecoveryState,
     ) -> RunOutcome {
         let token = match api_token(recover) {
@@ -460,7 +462,7 @@ impl Recovery {
             &self.client
         };
 
-        let mut run = Run {
+        let mut run = RecoveryRun {
             connection,
             ingest: &self.ingest,
             source,
@@ -576,7 +578,9 @@ async fn load_states(
 ) -> Result<Vec<RecoveryState>, StoreError> {
     let mut rows = connection.rows(query!(store::STATES { names })).await?;
     if rows.len() < names.len() {
-        connection.run(query!(store::ENSURE { names })).await?;
+        connection
+            .run(query!(store::ENSURE_STATES { names }))
+            .await?;
         rows = connection.rows(query!(store::STATES { names })).await?;
     }
     Ok(rows.iter().map(RecoveryState::from_row).collect())
@@ -604,7 +608,7 @@ async fn take_request(
     } else {
         request.since.min(state.pass.until)
     };
-    state.pass = Pass {
+    state.pass = RecoveryPass {
         until,
         began_at: None,
         cursor: None,
@@ -635,7 +639,7 @@ async fn save_progress(
         _ => None,
     };
 
-    let query = query!(store::SAVE {
+    let query = query!(store::SAVE_PROGRESS {
         source: state.source,
         checked_until: pass.until,
         began_at: pass.began_at,
@@ -650,7 +654,7 @@ async fn save_progress(
 }
 
 /// Returns the bearer token for the provider's API.
-fn api_token(recover: &Recover) -> Result<String, StopReason> {
+fn api_token(recover: &RecoverSettings) -> Result<String, StopReason> {
     let credential = &recover.credential;
     if credential.expose_secret().is_empty() {
         let message = "the stored key cannot be read: set `recover` again";
@@ -658,7 +662,7 @@ fn api_token(recover: &Recover) -> Result<String, StopReason> {
     }
 
     match &recover.provider {
-        Provider::GitHub { app: Some(app), .. } => {
+        RecoveryProvider::GitHub { app: Some(app), .. } => {
             github::app_token(app, credential, OffsetDateTime::now_utc())
         }
         _ => Ok(credential.expose_secret().to_owned()),
@@ -667,19 +671,19 @@ fn api_token(recover: &Recover) -> Result<String, StopReason> {
 
 /// Describes why a run has failed and, where possible, what an operator has to change. `None` if
 /// the run has only reached a limit, so that a later run continues.
-fn describe_problem(provider: &Provider, stop: &StopReason) -> Option<String> {
+fn describe_problem(provider: &RecoveryProvider, stop: &StopReason) -> Option<String> {
     let requirement = match provider {
-        Provider::Stripe { .. } => {
+        RecoveryProvider::Stripe { .. } => {
             "a restricted key needs the permissions \"Events\" and \"Webhook Endpoints\" (read)"
         }
-        Provider::GitHub { app: Some(_), .. } => {
+        RecoveryProvider::GitHub { app: Some(_), .. } => {
             "`app` and `key` must be the id and a private key of the same app"
         }
-        Provider::GitHub { hook, .. } if hook.starts_with("orgs/") => {
+        RecoveryProvider::GitHub { hook, .. } if hook.starts_with("orgs/") => {
             "the token needs the organization permission \"Webhooks\" (read and write), \
              and `hook` must exist"
         }
-        Provider::GitHub { .. } => {
+        RecoveryProvider::GitHub { .. } => {
             "the token needs the repository permission \"Webhooks\" (read and write), \
              and `hook` must exist"
         }

@@ -10,7 +10,7 @@ use crate::http::error::IngestError;
 use crate::intake::state::Ingest;
 use crate::sources::ReadySource;
 use crate::store::recovery as store;
-use hooks_core::config::{Provider, Retention};
+use hooks_core::config::{RecoveryProvider, Retention};
 use hooks_core::db::Connection;
 use hooks_core::query;
 use hooks_ingest_api::recovery::RecoveryReport;
@@ -25,9 +25,9 @@ use tokio_postgres::Row;
 const RESERVED_REQUESTS: u32 = MAX_REQUESTS / 2;
 /// How long before a listed delivery its event can have arrived. The delivery may be a redelivery,
 /// which GitHub allows for three days, and GitHub Enterprise Server for seven.
-const ARRIVED_BEFORE: Duration = Duration::days(8);
+const ARRIVAL_LOOKBACK: Duration = Duration::days(8);
 /// GitHub certainly still has a delivery that is younger than this.
-const STILL_LISTED: Duration = Duration::days(2);
+const CERTAINLY_LISTED_FOR: Duration = Duration::days(2);
 /// How far consecutive passes overlap. A delivery may be listed a while after it began, and the
 /// provider's clock may differ.
 const OVERLAP: Duration = Duration::minutes(10);
@@ -35,7 +35,7 @@ const OVERLAP: Duration = Duration::minutes(10);
 /// The part of the provider's list that is being checked, from the newest delivery back to `until`.
 /// It can take several runs.
 #[derive(Debug, Clone)]
-pub struct Pass {
+pub struct RecoveryPass {
     pub until: OffsetDateTime,
     /// When the first run of this pass began. None until then.
     pub began_at: Option<OffsetDateTime>,
@@ -52,7 +52,7 @@ pub struct Pass {
 
 /// A change to the number of times that a delivery was requested.
 #[derive(Clone, Copy)]
-enum RequestCount {
+enum RequestCountChange {
     /// Counts a request that is about to be sent.
     Add,
     /// Undoes the count. The delivery still moves to the end of the queue.
@@ -62,11 +62,11 @@ enum RequestCount {
 }
 
 /// One run for one source, with what it has found so far.
-pub struct Run<'a> {
+pub struct RecoveryRun<'a> {
     pub connection: &'a Connection,
     pub ingest: &'a Ingest,
     pub source: &'a ReadySource,
-    pub provider: &'a Provider,
+    pub provider: &'a RecoveryProvider,
     pub api: ProviderApi,
     pub now: OffsetDateTime,
     /// The webhook's settings at the provider. They are empty until the run has fetched them.
@@ -80,9 +80,9 @@ pub struct Run<'a> {
     pub seen_ids: HashSet<String>,
 }
 
-impl Run<'_> {
+impl RecoveryRun<'_> {
     /// Checks the list up to the request limit, then requests what is missing.
-    pub async fn execute(&mut self, pass: &mut Pass) -> Result<(), StopReason> {
+    pub async fn execute(&mut self, pass: &mut RecoveryPass) -> Result<(), StopReason> {
         let began_at = *pass.began_at.get_or_insert(self.now);
         self.read_webhook().await?;
 
@@ -96,10 +96,14 @@ impl Run<'_> {
 
             if !self.dry_run && !missing.is_empty() {
                 match self.provider {
-                    Provider::GitHub { .. } => self.queue_redeliveries(&missing, pass).await?,
+                    RecoveryProvider::GitHub { .. } => {
+                        self.queue_redeliveries(&missing, pass).await?
+                    }
                     // Stripe's events are stored oldest first, so all but the last page must wait.
-                    Provider::Stripe { .. } if page.next.is_none() => self.store(missing).await?,
-                    Provider::Stripe { .. } => {
+                    RecoveryProvider::Stripe { .. } if page.next.is_none() => {
+                        self.store(missing).await?
+                    }
+                    RecoveryProvider::Stripe { .. } => {
                         // The first page has no cursor, and is saved as an empty one.
                         let cursor = pass.cursor.clone().unwrap_or_default();
                         pass.unstored_pages.push(cursor);
@@ -133,10 +137,10 @@ impl Run<'_> {
 
     async fn read_webhook(&mut self) -> Result<(), StopReason> {
         self.webhook = match self.provider {
-            Provider::Stripe { hook } => {
+            RecoveryProvider::Stripe { hook } => {
                 stripe::webhook(&mut self.api, hook.as_deref(), &self.source.name).await?
             }
-            Provider::GitHub { hook, app } => {
+            RecoveryProvider::GitHub { hook, app } => {
                 let settings = github::webhook(&mut self.api, hook, app.is_some()).await;
                 settings.unwrap_or_default()
             }
@@ -147,13 +151,15 @@ impl Run<'_> {
     /// Fetches the page at a cursor, without the deliveries that are older than the pass.
     async fn fetch_page(
         &mut self,
-        pass: &Pass,
+        pass: &RecoveryPass,
         began_at: OffsetDateTime,
         cursor: Option<&str>,
     ) -> Result<DeliveryPage, StopReason> {
         let mut page = match self.provider {
-            Provider::GitHub { hook, .. } => github::page(&mut self.api, hook, cursor).await?,
-            Provider::Stripe { .. } => {
+            RecoveryProvider::GitHub { hook, .. } => {
+                github::page(&mut self.api, hook, cursor).await?
+            }
+            RecoveryProvider::Stripe { .. } => {
                 let filter = stripe::EventFilter {
                     event_types: self.webhook.event_types.as_deref(),
                     since: pass.until,
@@ -176,7 +182,7 @@ impl Run<'_> {
     async fn find_missing(
         &mut self,
         mut deliveries: Vec<ProviderDelivery>,
-        pass: &Pass,
+        pass: &RecoveryPass,
     ) -> Result<Vec<ProviderDelivery>, StopReason> {
         deliveries.retain(|delivery| self.seen_ids.insert(delivery.id.clone()));
         self.report.sent += deliveries.len();
@@ -222,7 +228,7 @@ impl Run<'_> {
     /// Counts the deliveries that were requested for the last time during the period of the pass,
     /// and are still missing. This reads the database, because the provider's list has no entry for
     /// a redelivery request that the provider has refused.
-    async fn count_abandoned(&self, pass: &Pass) -> Result<usize, StopReason> {
+    async fn count_abandoned(&self, pass: &RecoveryPass) -> Result<usize, StopReason> {
         if pass.is_manual {
             return Ok(0);
         }
@@ -270,7 +276,7 @@ impl Run<'_> {
 
         let source = self.source.name.as_ref();
         let provider_ids = provider_ids(deliveries);
-        let since = earliest - ARRIVED_BEFORE;
+        let since = earliest - ARRIVAL_LOOKBACK;
 
         let query = query!(store::IN_LOG {
             source,
@@ -284,7 +290,7 @@ impl Run<'_> {
     /// Stores the missing events of Stripe's pages, oldest first.
     async fn store_pages(
         &mut self,
-        pass: &mut Pass,
+        pass: &mut RecoveryPass,
         began_at: OffsetDateTime,
     ) -> Result<(), StopReason> {
         while let Some(cursor) = pass.unstored_pages.last() {
@@ -340,7 +346,7 @@ impl Run<'_> {
     async fn queue_redeliveries(
         &self,
         missing: &[ProviderDelivery],
-        pass: &Pass,
+        pass: &RecoveryPass,
     ) -> Result<(), StopReason> {
         let source = self.source.name.as_ref();
         let provider_ids = provider_ids(missing);
@@ -350,7 +356,7 @@ impl Run<'_> {
             .collect();
         let times: Vec<OffsetDateTime> = missing.iter().map(|delivery| delivery.at).collect();
 
-        let query = query!(store::ADD {
+        let query = query!(store::QUEUE_REDELIVERIES {
             source,
             provider_ids,
             attempts,
@@ -364,7 +370,7 @@ impl Run<'_> {
     /// Asks GitHub to send the queued deliveries again, oldest first. The queue includes deliveries
     /// from earlier runs that still haven't arrived.
     async fn request_redeliveries(&mut self) -> Result<(), StopReason> {
-        let Provider::GitHub { hook, .. } = self.provider else {
+        let RecoveryProvider::GitHub { hook, .. } = self.provider else {
             return Ok(());
         };
 
@@ -377,15 +383,16 @@ impl Run<'_> {
             }
 
             for delivery in self.remove_arrived(queued).await? {
-                self.update_count(&delivery, RequestCount::Add).await?;
-                let is_still_listed = self.now - delivery.at < STILL_LISTED;
+                self.update_count(&delivery, RequestCountChange::Add)
+                    .await?;
+                let is_still_listed = self.now - delivery.at < CERTAINLY_LISTED_FOR;
 
                 match github::redeliver(&mut self.api, hook, &delivery.content).await {
                     Ok(()) => self.report.requested += 1,
                     // GitHub also responds with 404 if a token may read deliveries, but not request
                     // them.
                     Err(StopReason::Rejected(StatusCode::NOT_FOUND)) if is_still_listed => {
-                        self.update_count(&delivery, RequestCount::UndoAndPostpone)
+                        self.update_count(&delivery, RequestCountChange::UndoAndPostpone)
                             .await?;
                         permission = Err(StopReason::Denied(StatusCode::NOT_FOUND));
                     }
@@ -396,12 +403,13 @@ impl Run<'_> {
                     }
                     // The request may have reached GitHub, so the event may still arrive.
                     Err(stop @ StopReason::Failed(_)) => {
-                        self.update_count(&delivery, RequestCount::UndoAndPostpone)
+                        self.update_count(&delivery, RequestCountChange::UndoAndPostpone)
                             .await?;
                         return Err(stop);
                     }
                     Err(stop) => {
-                        self.update_count(&delivery, RequestCount::Undo).await?;
+                        self.update_count(&delivery, RequestCountChange::Undo)
+                            .await?;
 
                         // A missing permission matters more to the operator than a used-up budget.
                         if matches!(stop, StopReason::BudgetExhausted) && permission.is_err() {
@@ -418,7 +426,7 @@ impl Run<'_> {
     async fn next_queued(&self) -> Result<Vec<ProviderDelivery>, StopReason> {
         let source = self.source.name.as_ref();
         let retention_cutoff = self.retention_cutoff();
-        let query = query!(store::OPEN {
+        let query = query!(store::NEXT_REDELIVERIES {
             source,
             retention_cutoff,
             is_manual: self.is_manual
@@ -436,7 +444,7 @@ impl Run<'_> {
 
         let source = self.source.name.as_ref();
         let provider_ids: Vec<&String> = stored_ids.iter().collect();
-        let query = query!(store::ARRIVED {
+        let query = query!(store::MARK_ARRIVED {
             source,
             provider_ids
         });
@@ -449,16 +457,16 @@ impl Run<'_> {
     async fn update_count(
         &self,
         delivery: &ProviderDelivery,
-        change: RequestCount,
+        change: RequestCountChange,
     ) -> Result<(), StopReason> {
         let source = self.source.name.as_ref();
         let increment: i32 = match change {
-            RequestCount::Add => 1,
-            RequestCount::UndoAndPostpone | RequestCount::Undo => -1,
+            RequestCountChange::Add => 1,
+            RequestCountChange::UndoAndPostpone | RequestCountChange::Undo => -1,
         };
-        let is_requested = !matches!(change, RequestCount::Undo);
+        let is_requested = !matches!(change, RequestCountChange::Undo);
 
-        let query = query!(store::COUNT {
+        let query = query!(store::COUNT_REDELIVERY_REQUEST {
             source,
             provider_id: delivery.id,
             increment,

@@ -6,7 +6,7 @@
 //! check*) and several wrongly signed ones. Those wrong signatures are *excused*, so that they
 //! raise no problem. A wrong signature is *undecided* while its verified check may still arrive.
 
-use crate::sources::senders::Sender;
+use crate::sources::senders::ApparentSender;
 use crate::store;
 use hooks_core::db::{Connection, Pool, StoreError};
 use hooks_core::query;
@@ -42,29 +42,29 @@ struct PendingCounts {
 /// The rejected requests of one source. `all` includes `suspects`, which includes `from_provider`.
 #[derive(Debug, Default)]
 struct SourceCounts {
-    all: Option<Rejections>,
+    all: Option<RejectionTally>,
     /// The requests that may have come from the provider. Strays, such as requests from scanners,
     /// are left out, because they must not start, change or end a problem.
-    suspects: Option<Rejections>,
-    from_provider: Option<Rejections>,
+    suspects: Option<RejectionTally>,
+    from_provider: Option<RejectionTally>,
     /// Whether ingest couldn't tell who sent at least one of the `suspects`.
     has_unknown_sender: bool,
     /// Wrong signatures that may belong to a [`SignatureCheck`], oldest first. So far, they count
     /// only in `all`.
-    undecided: Vec<Rejections>,
+    undecided: Vec<RejectionTally>,
     verified_checks: usize,
 }
 
 /// A number of rejected requests, with the time, status and reason of the last one.
 #[derive(Debug, Clone, Copy)]
-struct Rejections {
+struct RejectionTally {
     requests: i64,
     at: Instant,
     status: i32,
     reason: &'static str,
 }
 
-impl Rejections {
+impl RejectionTally {
     fn add_to(mut self, group: &mut Option<Self>) {
         if let Some(earlier) = group {
             self.requests += earlier.requests;
@@ -80,7 +80,7 @@ impl Rejections {
 }
 
 impl SourceCounts {
-    fn add_from_provider(&mut self, rejection: Rejections) {
+    fn add_from_provider(&mut self, rejection: RejectionTally) {
         rejection.add_to(&mut self.suspects);
         rejection.add_to(&mut self.from_provider);
     }
@@ -196,11 +196,11 @@ impl RejectionCounts {
     pub fn add_rejected(
         &self,
         source: &Arc<str>,
-        sender: Sender,
+        sender: ApparentSender,
         status: u16,
         reason: &'static str,
     ) {
-        let rejection = Rejections {
+        let rejection = RejectionTally {
             requests: 1,
             at: Instant::now(),
             status: i32::from(status),
@@ -211,15 +211,17 @@ impl RejectionCounts {
         let counts = pending.rejected.entry(source.clone()).or_default();
         rejection.add_to(&mut counts.all);
         match sender {
-            Sender::Stray => {}
-            Sender::Unknown => {
+            ApparentSender::Stray => {}
+            ApparentSender::Unknown => {
                 rejection.add_to(&mut counts.suspects);
                 counts.has_unknown_sender = true;
             }
-            Sender::TestingProvider if counts.undecided.len() < MAX_UNDECIDED => {
+            ApparentSender::TestingProvider if counts.undecided.len() < MAX_UNDECIDED => {
                 counts.undecided.push(rejection);
             }
-            Sender::Provider | Sender::TestingProvider => counts.add_from_provider(rejection),
+            ApparentSender::Provider | ApparentSender::TestingProvider => {
+                counts.add_from_provider(rejection)
+            }
         }
     }
 
@@ -231,7 +233,7 @@ impl RejectionCounts {
     }
 
     /// Keeps rejections for the next write, because their check may still arrive.
-    fn keep_undecided(&self, source: Arc<str>, mut undecided: Vec<Rejections>) {
+    fn keep_undecided(&self, source: Arc<str>, mut undecided: Vec<RejectionTally>) {
         if undecided.is_empty() {
             return;
         }
@@ -285,7 +287,7 @@ mod tests {
     fn single_wrong_signature_counts_once_no_check_has_followed() {
         let at = Instant::now();
         let mut counts = SourceCounts::default();
-        counts.undecided.push(Rejections {
+        counts.undecided.push(RejectionTally {
             requests: 1,
             at,
             status: 401,

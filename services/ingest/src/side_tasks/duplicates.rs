@@ -17,19 +17,19 @@ const QUEUE_CAPACITY: usize = 1_000;
 
 /// The stored event that a duplicate repeats.
 #[derive(Debug)]
-struct Original {
+struct OriginalEvent {
     source: Arc<str>,
     sequence: i64,
 }
 
 /// Records duplicates, and redelivers their events if requested. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Duplicates {
+pub struct DuplicateRecorder {
     pool: Pool,
-    queue: mpsc::Sender<Original>,
+    queue: mpsc::Sender<OriginalEvent>,
 }
 
-impl Duplicates {
+impl DuplicateRecorder {
     pub fn start(pool: Pool) -> Self {
         let (queue, mut receiver) = mpsc::channel(QUEUE_CAPACITY);
         let task_pool = pool.clone();
@@ -41,7 +41,7 @@ impl Duplicates {
 
     /// Queues a duplicate to be recorded. Never waits.
     pub fn enqueue(&self, source: &Arc<str>, sequence: i64) {
-        let _ = self.queue.try_send(Original {
+        let _ = self.queue.try_send(OriginalEvent {
             source: source.clone(),
             sequence,
         });
@@ -91,8 +91,8 @@ impl Duplicates {
     }
 }
 
-async fn record_queued(pool: &Pool, queue: &mut mpsc::Receiver<Original>) {
-    while let Some(Original { source, sequence }) = queue.recv().await {
+async fn record_queued(pool: &Pool, queue: &mut mpsc::Receiver<OriginalEvent>) {
+    while let Some(OriginalEvent { source, sequence }) = queue.recv().await {
         // Without a provider, the duplicate is only recorded, and causes no redelivery.
         let provider = None;
         let provider_id = None;

@@ -11,12 +11,12 @@ pub mod rejected;
 use crate::dependencies::Dependencies;
 use crate::http::error::IngestError;
 use crate::http::fetch::HttpFetch;
-use crate::sources::senders::Sender;
+use crate::sources::senders::ApparentSender;
 use crate::sources::vault::{self, CaptureOutcome, Vault};
 use crate::sources::{CurrentSources, ReadySource};
 use actix_web::http::header::HeaderMap;
 use counts::RejectionCounts;
-use duplicates::Duplicates;
+use duplicates::DuplicateRecorder;
 use handshakes::{Handshake, HandshakeLog, HandshakeOutcome};
 use hooks_core::Secret;
 use hooks_core::db::Pool;
@@ -24,7 +24,7 @@ use hooks_core::event::SAMPLE_HEADER;
 use hooks_core::service::StartError;
 use hooks_core::tasks::restarting;
 use hooks_verify::{ChallengeResponse, Fetch, Reason, Request};
-use rejected::{Recorder, RejectedRequest, RejectionCause, RequestCopy};
+use rejected::{RejectedRequest, RejectionCause, RejectionRecorder, RequestCopy};
 use std::sync::Arc;
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
@@ -36,8 +36,8 @@ pub struct SideTasks {
     fetch: Arc<dyn Fetch>,
     vault: Vault,
     handshakes: HandshakeLog,
-    recorder: Recorder,
-    pub duplicates: Duplicates,
+    recorder: RejectionRecorder,
+    pub duplicates: DuplicateRecorder,
     pub counts: RejectionCounts,
 }
 
@@ -60,9 +60,9 @@ impl SideTasks {
             fetch: fetch.clone(),
             vault: vault.clone(),
             handshakes: HandshakeLog::start(pool.clone(), fetch),
-            duplicates: Duplicates::start(pool.clone()),
+            duplicates: DuplicateRecorder::start(pool.clone()),
             counts: RejectionCounts::start(pool.clone(), stopping.clone()),
-            recorder: Recorder::start(
+            recorder: RejectionRecorder::start(
                 pool,
                 sources.clone(),
                 dependencies.clock.clone(),
@@ -193,9 +193,9 @@ impl SideTasks {
         };
         // Scanners try passwords with methods that no provider uses.
         let sender = if cause.status(source) == 405 || headers.contains_key(SAMPLE_HEADER) {
-            Sender::Stray
+            ApparentSender::Stray
         } else if source.signature_check.is_some() && reason == Some(Reason::BadSignature) {
-            Sender::TestingProvider
+            ApparentSender::TestingProvider
         } else {
             source.provider_headers.sender(headers, reason)
         };

@@ -133,12 +133,12 @@ impl RejectedRequest {
 
 /// Queues rejected requests. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Recorder {
+pub struct RejectionRecorder {
     queue: mpsc::Sender<RejectedRequest>,
     last_stored: Arc<Mutex<LastStored>>,
 }
 
-impl Recorder {
+impl RejectionRecorder {
     /// Starts the task that examines and stores the requests.
     pub fn start(
         pool: Pool,

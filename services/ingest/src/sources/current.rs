@@ -5,7 +5,7 @@ use super::{CapturedSecret, ReadySource};
 use crate::http::error::IngestError;
 use hooks_core::config::Source;
 use hooks_core::db::{Connection, StoreError};
-use hooks_core::sources::{Entry, LiveSources, Snapshot};
+use hooks_core::sources::{LiveSources, SourceEntry, SourcesSnapshot};
 use hooks_core::telemetry::logging::{printable, target};
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_verify::KeyStore;
@@ -85,14 +85,14 @@ impl InvalidSource {
 #[derive(Debug)]
 pub struct Sources {
     served: HashMap<String, ServedSource>,
-    pub snapshot: Arc<Snapshot>,
+    pub snapshot: Arc<SourcesSnapshot>,
     /// When this process began to use the current `hooks.yaml`.
     pub configured_at: Instant,
 }
 
 impl Sources {
     /// Creates a set in which nothing is compiled yet.
-    pub(super) fn empty(snapshot: Arc<Snapshot>) -> Self {
+    pub(super) fn empty(snapshot: Arc<SourcesSnapshot>) -> Self {
         Self {
             served: HashMap::new(),
             snapshot,
@@ -159,10 +159,10 @@ impl Sources {
 
 /// The sources in use. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct CurrentSources(Arc<Shared>);
+pub struct CurrentSources(Arc<CurrentSourcesInner>);
 
 #[derive(Debug)]
-struct Shared {
+struct CurrentSourcesInner {
     sources: RwLock<Arc<Sources>>,
     live: LiveSources,
     keys: Arc<KeyStore>,
@@ -178,7 +178,7 @@ impl CurrentSources {
     /// limit.
     pub fn new(live: LiveSources, max_body_size: u64) -> Self {
         let sources = RwLock::new(Arc::new(Sources::empty(live.current())));
-        let current = Self(Arc::new(Shared {
+        let current = Self(Arc::new(CurrentSourcesInner {
             sources,
             live,
             keys: Arc::default(),
@@ -263,22 +263,22 @@ impl CurrentSources {
     fn rebuild(&self, captured: &mut BTreeMap<String, CapturedSecret>) {
         let before = self.all();
         let snapshot = self.0.live.current();
-        captured.retain(|name, _| !matches!(snapshot.entry(name), Some(Entry::Deleted(_))));
+        captured.retain(|name, _| !matches!(snapshot.entry(name), Some(SourceEntry::Deleted(_))));
 
         let mut served = HashMap::with_capacity(before.served.len());
         for (name, entry) in snapshot.entries() {
             let previous = before.served(name);
             let current = match entry {
-                Entry::Defined(source) => {
+                SourceEntry::Defined(source) => {
                     self.compile(source, captured.get(name), previous, &snapshot)
                 }
-                Entry::Invalid { version, reason } => match previous {
+                SourceEntry::Invalid { version, reason } => match previous {
                     Some(ServedSource::Invalid(source)) if source.version == Some(*version) => {
                         ServedSource::Invalid(source.clone())
                     }
                     _ => InvalidSource::report(name, Some(*version), reason, None),
                 },
-                Entry::Deleted(_) => ServedSource::Deleted,
+                SourceEntry::Deleted(_) => ServedSource::Deleted,
             };
             served.insert(name.to_owned(), current);
         }
@@ -303,7 +303,7 @@ impl CurrentSources {
         source: &Arc<Source>,
         captured: Option<&CapturedSecret>,
         previous: Option<&ServedSource>,
-        snapshot: &Snapshot,
+        snapshot: &SourcesSnapshot,
     ) -> ServedSource {
         // A secret that was captured for an earlier verifier must not be used.
         let usable_secret = captured.filter(|captured| captured.belongs_to(source));

@@ -9,7 +9,7 @@ pub mod vault;
 pub use current::{CurrentSources, ServedSource, Sources};
 
 use crate::store::event::Redelivery;
-use hooks_core::config::{DEFAULT_BODY_LIMIT, DedupeWindow, Recover, Source};
+use hooks_core::config::{DEFAULT_BODY_LIMIT, DedupeWindow, RecoverSettings, Source};
 use hooks_core::service::StartError;
 use hooks_core::{Config, ExposeSecret as _, Secret};
 use hooks_verify::{
@@ -50,7 +50,7 @@ pub struct ReadySource {
     pub methods: Vec<String>,
     /// Whether published data is wrapped in the envelope of Standard Webhooks.
     pub envelope: bool,
-    pub recover: Option<Recover>,
+    pub recover: Option<RecoverSettings>,
     pub dedupe_window: DedupeWindow,
     /// An event whose signed timestamp is older than this is stale, so listeners skip it.
     pub stale_after: Option<Duration>,
@@ -128,7 +128,7 @@ impl ReadySource {
 
     /// The deduplication window for events with an idempotency key. The sender has asked for
     /// deduplication by sending a key, so `dedupe_window: off` doesn't apply.
-    pub fn key_window(&self) -> DedupeWindow {
+    pub fn idempotency_key_window(&self) -> DedupeWindow {
         match self.dedupe_window {
             DedupeWindow::Off => DedupeWindow::DEFAULT,
             window => window,

@@ -70,19 +70,19 @@ async fn write_changes(
     last_write: Option<&Sources>,
     sources: &Sources,
 ) -> Result<(), tokio_postgres::Error> {
-    let Changes {
+    let SourceChanges {
         names,
         file,
         managed,
         with_new_secrets,
-    } = Changes::since(last_write, sources);
+    } = SourceChanges::since(last_write, sources);
 
     let config = sources.snapshot.config();
     let is_same_file =
         last_write.is_some_and(|last_write| Arc::ptr_eq(last_write.snapshot.config(), config));
     if !is_same_file {
         let file_sources: Vec<&String> = config.file_sources().keys().collect();
-        let query = query!(store::EXPECT_NO_OTHERS {
+        let query = query!(store::STOP_EXPECTING_EVENTS {
             file_sources,
             allows_managed: config.managed_sources
         });
@@ -154,7 +154,7 @@ pub async fn record_credentials(
 
 /// The sources that have changed since the last write.
 #[derive(Default)]
-struct Changes<'a> {
+struct SourceChanges<'a> {
     names: Vec<&'a str>,
     /// The rules of the changed sources in hooks.yaml.
     file: Vec<Value>,
@@ -165,7 +165,7 @@ struct Changes<'a> {
     with_new_secrets: Vec<&'a ReadySource>,
 }
 
-impl<'a> Changes<'a> {
+impl<'a> SourceChanges<'a> {
     fn since(last_write: Option<&Sources>, sources: &'a Sources) -> Self {
         let mut changes = Self::default();
 

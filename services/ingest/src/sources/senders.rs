@@ -19,7 +19,7 @@ const COMMON_HEADERS: [&str; 6] = [
 
 /// Who seems to have sent a rejected request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Sender {
+pub enum ApparentSender {
     /// The request has the scheme's signature or credential, or one of the provider's headers.
     Provider,
     /// The request has a wrong signature, but this provider sends such requests on purpose to test
@@ -59,7 +59,7 @@ impl ProviderHeaders {
     }
 
     /// Classifies a rejected request. `reason` is set if its verification has failed.
-    pub fn sender(&self, headers: &HeaderMap, reason: Option<Reason>) -> Sender {
+    pub fn sender(&self, headers: &HeaderMap, reason: Option<Reason>) -> ApparentSender {
         // A signature or a credential can also be in the query or the body.
         let has_signature = matches!(
             reason,
@@ -68,11 +68,11 @@ impl ProviderHeaders {
         let mut names = self.credentials.iter().chain(&self.others);
 
         if has_signature || names.any(|name| headers.contains_key(name.as_str())) {
-            Sender::Provider
+            ApparentSender::Provider
         } else if self.others.is_empty() {
-            Sender::Unknown
+            ApparentSender::Unknown
         } else {
-            Sender::Stray
+            ApparentSender::Stray
         }
     }
 }
@@ -85,18 +85,28 @@ mod tests {
     #[test]
     fn provider_is_recognised_by_its_signature_credential_or_headers() {
         for (preset, header, reason, expected) in [
-            ("github", "host", Some(Reason::MissingHeader), Sender::Stray),
-            ("github", "authorization", None, Sender::Stray),
-            ("github", "x-github-delivery", None, Sender::Provider),
-            ("stripe", "stripe-signature", None, Sender::Provider),
+            (
+                "github",
+                "host",
+                Some(Reason::MissingHeader),
+                ApparentSender::Stray,
+            ),
+            ("github", "authorization", None, ApparentSender::Stray),
+            (
+                "github",
+                "x-github-delivery",
+                None,
+                ApparentSender::Provider,
+            ),
+            ("stripe", "stripe-signature", None, ApparentSender::Provider),
             (
                 "adyen",
                 "host",
                 Some(Reason::BadSignature),
-                Sender::Provider,
+                ApparentSender::Provider,
             ),
-            ("bearer", "authorization", None, Sender::Provider),
-            ("bearer", "host", None, Sender::Unknown),
+            ("bearer", "authorization", None, ApparentSender::Provider),
+            ("bearer", "host", None, ApparentSender::Unknown),
         ] {
             let mut headers = HeaderMap::new();
             headers.insert(

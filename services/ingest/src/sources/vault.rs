@@ -7,7 +7,7 @@ use crate::sources::{CapturedSecret, CurrentSources, ReadySource, ServedSource, 
 use crate::store;
 use hooks_core::db::{Connection, FromRow, Pool, StoreError};
 use hooks_core::secrets::key_check::{ACCEPT_VARIABLE, KeyCheck};
-use hooks_core::secrets::sealed::{Keyring, Location};
+use hooks_core::secrets::sealed::{Keyring, SecretLocation};
 use hooks_core::{ExposeSecret as _, Secret, query};
 use hooks_ingest_api::HANDSHAKE_WINDOW;
 use hooks_verify::Renewer;
@@ -24,7 +24,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// After a handshake came too late, further handshakes for its source are rejected without a query
 /// for this long, because anybody can send them.
-const LATE_FOR: Duration = Duration::from_secs(1);
+const REJECT_AS_LATE_FOR: Duration = Duration::from_secs(1);
 
 /// Stores secrets. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -80,11 +80,11 @@ impl Vault {
         }
 
         let last_late_at = self.late_at.lock().get(source).copied();
-        if last_late_at.is_some_and(|at| at.elapsed() < LATE_FOR) {
+        if last_late_at.is_some_and(|at| at.elapsed() < REJECT_AS_LATE_FOR) {
             return Ok(CaptureOutcome::TooLate);
         }
 
-        let sealed_secret = keys.seal(secret, Location::captured(source));
+        let sealed_secret = keys.seal(secret, SecretLocation::captured(source));
         let window_seconds = HANDSHAKE_WINDOW.as_secs_f64();
         let query = query!(store::CAPTURE_SECRET {
             source,
@@ -161,7 +161,7 @@ impl Handover {
 }
 
 /// Keeps the secrets of this process and those in the database in step.
-struct Watcher {
+struct SecretSync {
     pool: Pool,
     keys: Keyring,
     sources: CurrentSources,
@@ -170,7 +170,7 @@ struct Watcher {
     has_warned_of_keys: bool,
 }
 
-impl Watcher {
+impl SecretSync {
     async fn run(mut self, shutdown: CancellationToken) {
         loop {
             if let Err(reason) = self.refresh().await {
@@ -227,7 +227,10 @@ impl Watcher {
             let Some(sealed) = &row.for_renewal else {
                 continue;
             };
-            match self.keys.open(sealed, Location::for_renewal(&row.source)) {
+            match self
+                .keys
+                .open(sealed, SecretLocation::for_renewal(&row.source))
+            {
                 Ok(_) => return true,
                 Err(reason) => error = Some(reason),
             }
@@ -286,7 +289,7 @@ impl Watcher {
         };
 
         self.keys
-            .open(sealed, Location::for_renewal(&row.source))
+            .open(sealed, SecretLocation::for_renewal(&row.source))
             .is_ok_and(|stored| stored.expose_secret() == secrets.expose_secret())
     }
 
@@ -301,7 +304,7 @@ impl Watcher {
             return Ok(());
         }
 
-        let location = Location::for_renewal(&row.source);
+        let location = SecretLocation::for_renewal(&row.source);
         let sealed_secrets = handover
             .secrets
             .map(|secrets| self.keys.seal(&secrets, location));
@@ -319,7 +322,7 @@ impl Watcher {
     fn decrypt_captured(&self, row: &SecretsRow) -> Option<CapturedSecret> {
         let source = row.source.as_str();
         let sealed = row.captured.as_ref()?;
-        let secret = match self.keys.open(sealed, Location::captured(source)) {
+        let secret = match self.keys.open(sealed, SecretLocation::captured(source)) {
             Ok(secret) => secret,
             Err(error) => {
                 log::error!(source; "cannot decrypt the captured secret: {error}");
@@ -342,7 +345,7 @@ impl Watcher {
 /// Loads and hands over secrets until shutdown. Without the right keys there is nothing to do.
 pub async fn watch(vault: Vault, sources: CurrentSources, shutdown: CancellationToken) {
     let Some(keys) = vault.keys else { return };
-    let watcher = Watcher {
+    let watcher = SecretSync {
         pool: vault.pool,
         keys,
         sources,

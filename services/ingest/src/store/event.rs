@@ -112,12 +112,12 @@ pub struct DedupeRule<'a> {
 }
 
 /// The fields of a [`NewEvent`] that the log uses to recognise duplicates.
-pub struct Identity {
+pub struct DedupeIdentity {
     pub dedupe_key: [u8; 32],
     pub window_seconds: i64,
 }
 
-impl Identity {
+impl DedupeIdentity {
     pub fn new(
         rule: Option<DedupeRule<'_>>,
         policy: DuplicatePolicy,

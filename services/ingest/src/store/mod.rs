@@ -143,7 +143,7 @@ hooks_core::statements! {
 
     /// Clears `expect_every` of the sources that are no longer served, so that their silence raises
     /// no alarm.
-    pub EXPECT_NO_OTHERS =
+    pub STOP_EXPECTING_EVENTS =
         "update hooks_relay.sources set expect_every = null
          where expect_every is not null
              and name <> all($file_sources::text[])

@@ -2,7 +2,9 @@
 //! connection, because a transaction with a NOTIFY holds a cluster-wide lock until its commit is
 //! flushed, which would make the writers wait for one another.
 
-use hooks_core::db::{ConnectionOptions, ReconnectingConnection, StoreError, Target, notify};
+use hooks_core::db::{
+    ConnectionOptions, DatabaseTarget, ReconnectingConnection, StoreError, notify,
+};
 use hooks_core::tasks::restarting;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use parking_lot::Mutex;
@@ -34,7 +36,7 @@ struct PendingSources {
 
 impl Notifier {
     /// Starts the background task. It ends when the last clone of the notifier is dropped.
-    pub fn start(target: Target, application_name: &'static str) -> Self {
+    pub fn start(target: DatabaseTarget, application_name: &'static str) -> Self {
         let notifier = Notifier::default();
         let options = ConnectionOptions::service(application_name);
 

@@ -9,7 +9,7 @@ hooks_core::statements! {
 
     /// Creates the missing rows of the sources `$names`. Recovery starts from now, because before
     /// `recover` was configured, the provider may have sent its events somewhere else.
-    pub ENSURE =
+    pub ENSURE_STATES =
         "insert into hooks_relay.recoveries (source)
          select source
          from unnest($names::text[]) source
@@ -36,7 +36,7 @@ hooks_core::statements! {
          where source = $source";
 
     /// Saves where the next run continues, and how long it must wait.
-    pub SAVE =
+    pub SAVE_PROGRESS =
         "update hooks_relay.recoveries
          set checked_until = $checked_until,
              began_at = $began_at,
@@ -77,7 +77,7 @@ hooks_core::statements! {
 
     /// Queues missing deliveries to be requested again. In a manual pass, a delivery that is
     /// already queued starts again with a request count of 0.
-    pub ADD =
+    pub QUEUE_REDELIVERIES =
         "insert into hooks_relay.redelivery_requests (source, provider_id, attempt, delivered_at)
          select $source, missing.provider_id, missing.attempt, missing.delivered_at
          from unnest($provider_ids::text[], $attempts::text[], $delivery_times::timestamptz[])
@@ -87,10 +87,10 @@ hooks_core::statements! {
              requested_at = null, arrived = false
          where $is_manual::bool";
 
-    pub OPEN = include_str!("recovery_open.sql");
+    pub NEXT_REDELIVERIES = include_str!("recovery_open.sql");
 
     /// Marks the queued deliveries whose events are in the log by now.
-    pub ARRIVED =
+    pub MARK_ARRIVED =
         "update hooks_relay.redelivery_requests
          set arrived = true
          where source = $source and provider_id = any($provider_ids::text[])";
@@ -99,7 +99,7 @@ hooks_core::statements! {
     /// when the event arrives. `$increment` is -1 to undo the count after a failure. With
     /// `$is_requested`, the delivery moves to the end of the queue, and if it arrives, ingest knows
     /// that it has asked for it.
-    pub COUNT =
+    pub COUNT_REDELIVERY_REQUEST =
         "update hooks_relay.redelivery_requests
          set request_count = request_count + $increment,
              requested_at = case when $is_requested then clock_timestamp() end

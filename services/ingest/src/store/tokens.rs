@@ -13,7 +13,7 @@ use tokio::sync::Mutex;
 /// Tokens that were valid before are checked on their own connections, so that a flood of invalid
 /// tokens doesn't delay them.
 #[derive(Debug, Clone)]
-pub struct Tokens {
+pub struct PublishTokens {
     /// Hashes of the tokens that were valid when they were last used. This only selects the pool,
     /// and never authorises a request.
     known_hashes: Arc<Mutex<HashSet<Vec<u8>>>>,
@@ -21,7 +21,7 @@ pub struct Tokens {
     unknown_token_pool: Pool,
 }
 
-impl Tokens {
+impl PublishTokens {
     pub fn new(known_token_pool: Pool, unknown_token_pool: Pool) -> Self {
         Self {
             known_hashes: Arc::default(),

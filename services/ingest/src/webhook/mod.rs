@@ -4,13 +4,13 @@ mod holding;
 pub mod verify;
 
 use crate::http::body::{self, BodyError};
-use crate::http::error::{IngestError, Purpose};
+use crate::http::error::{IngestError, RequestPurpose};
 use crate::intake::request::{IncomingRequest, content_length};
 use crate::intake::state::Ingest;
 use crate::side_tasks::rejected::RejectionCause;
 use crate::sources::ReadySource;
 use crate::store::event::Redelivery;
-use crate::writer::{Origin, StoreOutcome, Webhook};
+use crate::writer::{EventOrigin, StoreOutcome, Webhook};
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderName;
 use actix_web::web::{Data, Payload};
@@ -133,7 +133,7 @@ impl Ingest {
             }
         }
 
-        if checked.is_verified_check(source) {
+        if checked.is_verified_signature_check(source) {
             self.side_tasks.counts.add_verified_check(&source.name);
         }
 
@@ -227,7 +227,7 @@ impl Ingest {
         let hold_until = self
             .hold_limit
             .and_then(|limit| holding::deadline(limit, source, &checked, &verified));
-        let origin = Origin::Webhook(Webhook {
+        let origin = EventOrigin::Webhook(Webhook {
             source: source.clone(),
             verified_at: checked.at,
             hold_until,
@@ -313,7 +313,7 @@ fn check_method(source: &ReadySource, checked: &CheckedRequest) -> Result<(), In
 
 /// Guesses why a request has used a method that the source doesn't accept, so that the operator
 /// gets suitable advice.
-fn guess_purpose(source: &ReadySource, checked: &CheckedRequest) -> Purpose {
+fn guess_purpose(source: &ReadySource, checked: &CheckedRequest) -> RequestPurpose {
     let incoming = &checked.incoming;
     let asks_for_cors = incoming
         .headers
@@ -321,15 +321,15 @@ fn guess_purpose(source: &ReadySource, checked: &CheckedRequest) -> Purpose {
         .any(|(name, _)| name.eq_ignore_ascii_case(b"access-control-request-method"));
 
     match incoming.method.as_str() {
-        "OPTIONS" if asks_for_cors => Purpose::Preflight,
+        "OPTIONS" if asks_for_cors => RequestPurpose::Preflight,
         // Don't advise configuring a `challenge`, because it would replace the handshakes of the
         // source's preset.
-        _ if source.verifier.has_handshakes() => Purpose::Unknown,
-        "GET" if may_be_event(checked) => Purpose::EventByGet,
-        "GET" => Purpose::UrlTest("GET"),
-        "HEAD" => Purpose::UrlTest("HEAD"),
-        "OPTIONS" => Purpose::UrlTest("OPTIONS"),
-        _ => Purpose::Unknown,
+        _ if source.verifier.has_handshakes() => RequestPurpose::Unknown,
+        "GET" if may_be_event(checked) => RequestPurpose::EventByGet,
+        "GET" => RequestPurpose::UrlTest("GET"),
+        "HEAD" => RequestPurpose::UrlTest("HEAD"),
+        "OPTIONS" => RequestPurpose::UrlTest("OPTIONS"),
+        _ => RequestPurpose::Unknown,
     }
 }
 

@@ -5,7 +5,7 @@ use crate::http::head::capture;
 use crate::intake::request::IncomingRequest;
 use crate::intake::state::Ingest;
 use crate::sources::ReadySource;
-use crate::store::event::{DedupeRule, Identity, NewEvent};
+use crate::store::event::{DedupeIdentity, DedupeRule, NewEvent};
 use hooks_core::config::DedupeWindow;
 use hooks_core::event::{SAMPLE_HEADER, encode_headers, header, ids};
 use hooks_core::server::budget::Reservation;
@@ -56,7 +56,7 @@ impl CheckedRequest {
 
     /// Some providers, such as Xero, test a URL with one correctly signed request and several
     /// wrongly signed ones. Returns whether this is the correctly signed request of such a test.
-    pub fn is_verified_check(&self, source: &ReadySource) -> bool {
+    pub fn is_verified_signature_check(&self, source: &ReadySource) -> bool {
         let is_check = match (source.signature_check, &self.verdict) {
             (Some(SignatureCheck::Handshake), Verdict::Challenge(challenge)) => challenge.is_signed,
             (Some(SignatureCheck::EventType(name)), Verdict::Ok(verified)) => {
@@ -133,7 +133,7 @@ pub fn dedupe_rule<'a>(
     let key = header(&incoming.headers, "idempotency-key").filter(|key| !key.is_empty())?;
     Some(DedupeRule {
         dedupe: Cow::Owned(Dedupe::Key(key.to_vec())),
-        window: source.key_window(),
+        window: source.idempotency_key_window(),
     })
 }
 
@@ -239,7 +239,8 @@ impl Ingest {
 
         let event_id = ids::event_id(self.clock.now());
         let rule = dedupe_rule(source, &verified, &incoming);
-        let identity = Identity::new(rule, verified.duplicate_policy, &body_sha256, &event_id);
+        let identity =
+            DedupeIdentity::new(rule, verified.duplicate_policy, &body_sha256, &event_id);
 
         NewEvent {
             source: source.name.clone(),

@@ -1,6 +1,6 @@
 //! A batch of events as the array parameters of `append.sql` and `append_once.sql`.
 
-use super::Job;
+use super::StoreJob;
 use crate::store::event::NewEvent;
 use crate::store::{APPEND, APPEND_ONCE};
 use hooks_core::db::named::Parameter;
@@ -38,7 +38,7 @@ macro_rules! bind {
 
 /// The events of a batch, column by column. Each vector has one element per event.
 #[derive(Debug, Default)]
-pub struct Columns<'a> {
+pub struct BatchColumns<'a> {
     /// The size of all events.
     pub bytes: usize,
     pub sources: Vec<&'a str>,
@@ -59,8 +59,8 @@ pub struct Columns<'a> {
     is_sample: Vec<bool>,
 }
 
-impl<'a> Columns<'a> {
-    pub fn new(jobs: &'a [Job]) -> Self {
+impl<'a> BatchColumns<'a> {
+    pub fn new(jobs: &'a [StoreJob]) -> Self {
         let mut columns = Self::default();
         for job in jobs {
             columns.push(&job.event, job.window_seconds());

@@ -7,9 +7,9 @@
 //! could miss them while the first commit is still being flushed.
 
 use super::burst::{self, LogPosition, burst};
-use super::direct::DirectWriter;
-use super::{Job, StoreOutcome, WriterSettings, quarantine};
-use crate::outage::Fate;
+use super::direct::SingleStatementStore;
+use super::{StoreJob, StoreOutcome, WriterSettings, quarantine};
+use crate::outage::OutageOutcome;
 use crate::sources::rows::record_credentials;
 use crate::store::event::NewEvent;
 use crate::store::{self, partitions};
@@ -31,7 +31,7 @@ const CONNECTION_OPTIONS: ConnectionOptions = ConnectionOptions {
 
 /// After a promotion or a restore, the database stores nothing until the heads are raised. This is
 /// how often a writer raises them and resends a batch before it returns the batch to the queue.
-const MAX_REPAIRS: usize = 4;
+const MAX_HEAD_RAISES: usize = 4;
 /// The longest time from the start of one failed attempt to the next. Within this time, ingest
 /// notices that the database is back.
 const MAX_PAUSE: Duration = Duration::from_secs(1);
@@ -50,7 +50,7 @@ pub struct BatchWriter {
     number: usize,
     settings: WriterSettings,
     database: ReconnectingConnection,
-    direct: DirectWriter,
+    direct: SingleStatementStore,
     pause: ReconnectBackoff,
     last_used_at: Instant,
 }
@@ -61,7 +61,7 @@ impl BatchWriter {
             number,
             database: ReconnectingConnection::new(settings.target.clone(), CONNECTION_OPTIONS),
             settings,
-            direct: DirectWriter::default(),
+            direct: SingleStatementStore::default(),
             pause: ReconnectBackoff::default(),
             last_used_at: Instant::now(),
         }
@@ -105,7 +105,7 @@ impl BatchWriter {
     }
 
     /// Stores a batch and finishes its jobs. The jobs that must be retried remain in `jobs`.
-    pub async fn store(&mut self, jobs: &mut Vec<Job>) {
+    pub async fn store(&mut self, jobs: &mut Vec<StoreJob>) {
         self.last_used_at = Instant::now();
         if let Err(error) = self.store_all(jobs).await {
             self.settings.metrics.batches_retried.inc();
@@ -119,7 +119,7 @@ impl BatchWriter {
     }
 
     /// Runs a test write: checks that an event could be stored, without keeping one.
-    pub async fn try_storing(&mut self) {
+    pub async fn run_test_write(&mut self) {
         self.last_used_at = Instant::now();
         let event = NewEvent::for_test_write(self.settings.clock.now());
         let trying = async {
@@ -139,10 +139,10 @@ impl BatchWriter {
         }
     }
 
-    async fn store_all(&mut self, jobs: &mut Vec<Job>) -> Result<(), StoreError> {
+    async fn store_all(&mut self, jobs: &mut Vec<StoreJob>) -> Result<(), StoreError> {
         let connection = self.database.connection().await?;
         self.drop_withdrawn(&connection, jobs).await?;
-        for webhook in jobs.iter().filter_map(Job::webhook) {
+        for webhook in jobs.iter().filter_map(StoreJob::webhook) {
             record_credentials(&connection, &webhook.source).await?;
         }
 
@@ -151,7 +151,8 @@ impl BatchWriter {
         if let Some(first) = jobs.first_mut()
             && first.failed_commits >= SUSPECT_AFTER
         {
-            self.try_source(&connection, &first.event.source).await?;
+            self.test_write_for_source(&connection, &first.event.source)
+                .await?;
             if first.failed_commits >= QUARANTINE_AFTER {
                 self.quarantine(first);
                 return Ok(());
@@ -168,16 +169,16 @@ impl BatchWriter {
     async fn drop_withdrawn(
         &self,
         connection: &Connection,
-        jobs: &mut Vec<Job>,
+        jobs: &mut Vec<StoreJob>,
     ) -> Result<(), StoreError> {
-        if !jobs.iter().any(Job::is_held) {
+        if !jobs.iter().any(StoreJob::is_held) {
             return Ok(());
         }
 
         let sources = &self.settings.sources;
         sources.refresh(connection).await?;
         for job in jobs.extract_if(.., |job| job.is_held() && !job.is_still_genuine(sources)) {
-            job.record_fate(&self.settings.outages, Fate::Withdrawn);
+            job.record_outcome(&self.settings.outages, OutageOutcome::Withdrawn);
         }
         Ok(())
     }
@@ -186,7 +187,7 @@ impl BatchWriter {
     async fn commit_all(
         &mut self,
         connection: &Arc<Connection>,
-        jobs: &mut Vec<Job>,
+        jobs: &mut Vec<StoreJob>,
         mut batch_size: usize,
     ) -> Result<(), StoreError> {
         while !jobs.is_empty() {
@@ -218,14 +219,22 @@ impl BatchWriter {
     }
 
     /// Finishes a job whose event the database will never accept.
-    fn reject(&self, job: Job, reason: String) {
+    fn reject(&self, job: StoreJob, reason: String) {
         log::error!(source = job.event.source.as_ref(), event_id = job.event.event_id.as_str();
             "the database rejects an event: {reason}");
-        self.finish(job, StoreOutcome::NotStorable { reason }, Fate::NotStorable);
+        self.finish(
+            job,
+            StoreOutcome::NotStorable { reason },
+            OutageOutcome::NotStorable,
+        );
     }
 
     /// Checks that the database would store another event of this source.
-    async fn try_source(&self, connection: &Connection, source: &Arc<str>) -> Result<(), Error> {
+    async fn test_write_for_source(
+        &self,
+        connection: &Connection,
+        source: &Arc<str>,
+    ) -> Result<(), Error> {
         let event = NewEvent {
             source: source.clone(),
             ..NewEvent::for_test_write(self.settings.clock.now())
@@ -234,7 +243,7 @@ impl BatchWriter {
     }
 
     /// Marks the job as quarantined, so that the queue lets newer events overtake it.
-    fn quarantine(&mut self, job: &mut Job) {
+    fn quarantine(&mut self, job: &mut StoreJob) {
         log::error!(source = job.event.source.as_ref(), event_id = job.event.event_id.as_str(),
             bytes = job.event.body.len();
             "the database fails to store this webhook but stores others, so newer ones pass it; \
@@ -251,9 +260,9 @@ impl BatchWriter {
     async fn commit(
         &mut self,
         connection: &Arc<Connection>,
-        jobs: &[Job],
+        jobs: &[StoreJob],
     ) -> Result<Vec<LogPosition>, StoreError> {
-        for _ in 0..=MAX_REPAIRS {
+        for _ in 0..=MAX_HEAD_RAISES {
             let started = Instant::now();
             let positions = self.send(connection, jobs).await?;
             self.settings
@@ -277,7 +286,7 @@ impl BatchWriter {
     async fn send(
         &mut self,
         connection: &Arc<Connection>,
-        batch: &[Job],
+        batch: &[StoreJob],
     ) -> Result<Option<Vec<LogPosition>>, Error> {
         match self.direct.store(connection, batch).await {
             Ok(Some(positions)) => Ok(Some(positions)),
@@ -348,7 +357,7 @@ impl BatchWriter {
     }
 
     /// Finishes the jobs of a committed batch, and notifies the readers of their sources.
-    fn finish_stored(&mut self, jobs: impl Iterator<Item = Job>, positions: &[LogPosition]) {
+    fn finish_stored(&mut self, jobs: impl Iterator<Item = StoreJob>, positions: &[LogPosition]) {
         let metrics = &self.settings.metrics;
         metrics.batches.inc();
         metrics.batch_rows.observe(positions.len() as f64);
@@ -357,10 +366,18 @@ impl BatchWriter {
         for (job, &LogPosition { sequence, is_new }) in jobs.zip(positions) {
             if is_new {
                 changed_sources.insert(job.event.source.clone());
-                self.finish(job, StoreOutcome::Stored { sequence }, Fate::Stored);
+                self.finish(
+                    job,
+                    StoreOutcome::Stored { sequence },
+                    OutageOutcome::Stored,
+                );
             } else {
                 // Redelivery is up to the request's handler, so a held duplicate causes none.
-                self.finish(job, StoreOutcome::Duplicate { sequence }, Fate::Duplicate);
+                self.finish(
+                    job,
+                    StoreOutcome::Duplicate { sequence },
+                    OutageOutcome::Duplicate,
+                );
             }
         }
 
@@ -373,9 +390,9 @@ impl BatchWriter {
     }
 
     /// Finishes a job. If its sender has already got 503, also records `outage_outcome`.
-    fn finish(&self, job: Job, outcome: StoreOutcome, fate: Fate) {
+    fn finish(&self, job: StoreJob, outcome: StoreOutcome, outage_outcome: OutageOutcome) {
         if job.is_held() || job.waiting_since.elapsed() >= self.settings.deadline {
-            job.record_fate(&self.settings.outages, fate);
+            job.record_outcome(&self.settings.outages, outage_outcome);
         }
         job.finish(outcome);
     }
@@ -383,7 +400,7 @@ impl BatchWriter {
 
 /// Counts a failed commit against each webhook of the batch. Failures that no event can have
 /// caused, such as a lock timeout or a read-only server, don't count.
-fn count_failure(jobs: &mut [Job], error: &StoreError) {
+fn count_failure(jobs: &mut [StoreJob], error: &StoreError) {
     let is_from_statement = matches!(error, StoreError::Query(_));
     if !is_from_statement
         || matches!(
@@ -399,7 +416,7 @@ fn count_failure(jobs: &mut [Job], error: &StoreError) {
     }
 }
 
-fn has_several_sources(batch: &[Job]) -> bool {
+fn has_several_sources(batch: &[StoreJob]) -> bool {
     batch
         .iter()
         .any(|job| job.event.source != batch[0].event.source)

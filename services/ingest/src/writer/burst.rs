@@ -2,8 +2,8 @@
 //! append, commit. All four are sent without waiting for responses, so the heads stay locked only
 //! briefly. Writers use a burst if the single statement in `direct.rs` can't store a batch.
 
-use super::Job;
-use super::batch::{AppendParameters, Columns};
+use super::StoreJob;
+use super::batch::{AppendParameters, BatchColumns};
 use crate::store;
 use crate::store::event::NewEvent;
 use futures_util::join;
@@ -23,10 +23,10 @@ pub struct LogPosition {
 /// returned no row for some job, so no job may be acknowledged.
 pub async fn burst(
     connection: &Connection,
-    jobs: &[Job],
+    jobs: &[StoreJob],
 ) -> Result<Option<Vec<LogPosition>>, Error> {
     let append = connection.statement(store::APPEND).await?;
-    let columns = Columns::new(jobs);
+    let columns = BatchColumns::new(jobs);
 
     let rows =
         append_with_locks(connection, &append, &columns.append_parameters(), &columns).await?;
@@ -39,7 +39,7 @@ pub async fn append_with_locks(
     connection: &Connection,
     append: &Statement,
     parameters: &AppendParameters<'_>,
-    columns: &Columns<'_>,
+    columns: &BatchColumns<'_>,
 ) -> Result<Vec<Row>, Error> {
     connection.statement(store::LOCK_HEADS).await?;
     let lock = query!(store::LOCK_HEADS {
@@ -62,7 +62,7 @@ pub async fn test_write(connection: &Connection, event: &NewEvent) -> Result<(),
     connection.statement(store::LOCK_HEADS).await?;
     let append = connection.statement(store::APPEND).await?;
 
-    let mut columns = Columns::default();
+    let mut columns = BatchColumns::default();
     columns.push(event, event.window_seconds);
     let lock = query!(store::LOCK_HEADS {
         sources: columns.sources

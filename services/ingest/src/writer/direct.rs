@@ -1,8 +1,8 @@
 //! The fast way to store an ordinary batch: the single statement in `append_once.sql` (ADR 11).
 //! Other batches need a *burst*, the transaction in `burst.rs` that first locks the sources' heads.
 
-use super::Job;
-use super::batch::Columns;
+use super::StoreJob;
+use super::batch::BatchColumns;
 use super::burst::{LogPosition, append_with_locks};
 use crate::store;
 use hooks_core::db::{BYTES_PER_SECOND, Connection, pipeline};
@@ -16,14 +16,14 @@ use tokio_postgres::{Error, Row, Statement};
 const DAY_SECONDS: i64 = 86_400;
 /// If another process has moved a head while the statement ran, the writer locks the heads before
 /// each statement for this long, because the conflict is likely to recur.
-const LOCK_FOR: Duration = Duration::from_secs(1);
+const LOCK_HEADS_AFTER_CONFLICT_FOR: Duration = Duration::from_secs(1);
 /// How long a prepared statement is reused. It names the partitions of fixed days, so an old
 /// statement would lock partitions that maintenance may be compacting.
 const MAX_STATEMENT_AGE: Duration = Duration::from_secs(3600);
 
 /// Stores batches with `append_once.sql`, and caches its prepared statements for one connection.
 #[derive(Debug, Default)]
-pub struct DirectWriter {
+pub struct SingleStatementStore {
     connection: Weak<Connection>,
     /// The statements, by the number of days before today that they search for duplicates. This
     /// way, a long deduplication window slows down only the batches that need it.
@@ -40,7 +40,7 @@ struct PreparedAppend {
     prepared_at: Instant,
 }
 
-impl DirectWriter {
+impl SingleStatementStore {
     /// Stores a batch, and returns one position per job.
     ///
     /// Returns `None` if the batch needs a burst. Some of its events may already be stored, but the
@@ -48,7 +48,7 @@ impl DirectWriter {
     pub async fn store(
         &mut self,
         connection: &Arc<Connection>,
-        jobs: &[Job],
+        jobs: &[StoreJob],
     ) -> Result<Option<Vec<LogPosition>>, Error> {
         let is_same_connection = std::ptr::eq(self.connection.as_ptr(), Arc::as_ptr(connection));
         if !is_same_connection {
@@ -91,12 +91,14 @@ impl DirectWriter {
         &self,
         connection: &Connection,
         statement: &Statement,
-        jobs: &[Job],
+        jobs: &[StoreJob],
     ) -> Result<Vec<Row>, Error> {
-        let columns = Columns::new(jobs);
+        let columns = BatchColumns::new(jobs);
         let parameters = columns.append_once_parameters();
 
-        let is_contended = self.overtaken_at.is_some_and(|at| at.elapsed() < LOCK_FOR);
+        let is_contended = self
+            .overtaken_at
+            .is_some_and(|at| at.elapsed() < LOCK_HEADS_AFTER_CONFLICT_FOR);
         if is_contended {
             return append_with_locks(connection, statement, &parameters, &columns).await;
         }
@@ -122,8 +124,8 @@ impl PreparedAppend {
 }
 
 /// How many days before today can contain a duplicate of one of the jobs. At least one.
-fn days_to_search(jobs: &[Job]) -> i64 {
-    let windows = jobs.iter().map(Job::window_seconds);
+fn days_to_search(jobs: &[StoreJob]) -> i64 {
+    let windows = jobs.iter().map(StoreJob::window_seconds);
     let max_seconds = windows.max().unwrap_or_default();
     (max_seconds + DAY_SECONDS - 1)
         .div_euclid(DAY_SECONDS)
@@ -143,9 +145,9 @@ fn was_overtaken(row: &Row) -> bool {
     row.get::<_, Option<i64>>("before").is_none()
 }
 
-fn has_duplicates(jobs: &[Job]) -> bool {
+fn has_duplicates(jobs: &[StoreJob]) -> bool {
     let mut keys = HashSet::with_capacity(jobs.len());
-    for Job { event, .. } in jobs {
+    for StoreJob { event, .. } in jobs {
         let is_new = keys.insert((&event.source, &event.dedupe_key));
         if !is_new {
             return true;

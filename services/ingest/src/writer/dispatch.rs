@@ -3,8 +3,8 @@
 //! gets a batch, so no event waits for one particular writer to connect.
 
 use super::batch_writer::BatchWriter;
-use super::queue::{Batch, Queue};
-use super::{Job, WriterSettings};
+use super::queue::{JobBatch, JobQueue};
+use super::{StoreJob, WriterSettings};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use hooks_core::db::IDLE_LIMIT;
@@ -24,7 +24,7 @@ const REVIEW_EVERY: Duration = Duration::from_millis(250);
 /// What a writer does next.
 enum Work {
     Connect,
-    Store(Batch),
+    Store(JobBatch),
     /// Finds out whether events can be stored, when no real event is waiting that would show it.
     TestWrite,
 }
@@ -32,7 +32,7 @@ enum Work {
 /// Decides which writer does what, and when.
 struct Dispatcher {
     settings: WriterSettings,
-    queue: Queue,
+    queue: JobQueue,
     idle_writers: Vec<BatchWriter>,
     /// When each busy writer began its transaction, by the writer's number.
     writing_since: BTreeMap<usize, Instant>,
@@ -47,7 +47,7 @@ struct Dispatcher {
 
 /// Runs until all clones of the `WriterPool` are dropped and all jobs are finished, or until
 /// `settings.abandon` is cancelled.
-pub async fn run(settings: WriterSettings, mut new_jobs: UnboundedReceiver<Job>) {
+pub async fn run(settings: WriterSettings, mut new_jobs: UnboundedReceiver<StoreJob>) {
     let abandon = settings.abandon.clone();
     let outages = settings.outages.clone();
 
@@ -109,7 +109,7 @@ async fn perform(
         match &mut work {
             Work::Connect => writer.connect().await,
             Work::Store(batch) => writer.store(&mut batch.jobs).await,
-            Work::TestWrite => writer.try_storing().await,
+            Work::TestWrite => writer.run_test_write().await,
         }
     };
 
@@ -120,7 +120,7 @@ async fn perform(
 impl Dispatcher {
     fn new(settings: WriterSettings) -> Self {
         Self {
-            queue: Queue::new(&settings),
+            queue: JobQueue::new(&settings),
             idle_writers: (0..settings.writers)
                 .map(|number| BatchWriter::new(number, settings.clone()))
                 .collect(),
@@ -206,7 +206,7 @@ impl Dispatcher {
     }
 
     fn tick(&mut self) {
-        self.queue.settle_overdue();
+        self.queue.hold_or_drop_overdue();
 
         if let Some(writer) = self.awaited_writer
             && self.writing_since[&writer].elapsed() >= SLOW_AFTER

@@ -1,14 +1,14 @@
 //! The held webhooks of one source: their senders have got a 503, but ingest still tries to store
 //! them.
 
-use super::Job;
+use super::StoreJob;
 use std::collections::{BTreeMap, HashMap};
 
 /// The held jobs of one source, in their order of arrival and without duplicates.
 #[derive(Debug, Default)]
 pub struct HeldJobs {
     /// The jobs by their number, which is their order of arrival.
-    jobs: BTreeMap<u64, Job>,
+    jobs: BTreeMap<u64, StoreJob>,
     /// The number of the job with each merge key.
     numbers: HashMap<[u8; 32], u64>,
     bytes: usize,
@@ -24,7 +24,7 @@ impl HeldJobs {
     }
 
     /// Adds a job. If a held job has the same merge key, the two are duplicates and are merged.
-    pub fn insert(&mut self, mut job: Job) {
+    pub fn insert(&mut self, mut job: StoreJob) {
         if let Some(&number) = self.numbers.get(&job.merge_key)
             && let Some(duplicate) = self.remove(number)
         {
@@ -36,19 +36,19 @@ impl HeldJobs {
         self.jobs.insert(job.number, job);
     }
 
-    pub fn oldest(&self) -> Option<&Job> {
+    pub fn oldest(&self) -> Option<&StoreJob> {
         self.jobs.values().next()
     }
 
-    pub fn pop_oldest(&mut self) -> Option<Job> {
+    pub fn pop_oldest(&mut self) -> Option<StoreJob> {
         self.remove(*self.jobs.keys().next()?)
     }
 
-    pub fn pop_newest(&mut self) -> Option<Job> {
+    pub fn pop_newest(&mut self) -> Option<StoreJob> {
         self.remove(*self.jobs.keys().next_back()?)
     }
 
-    pub fn remove_where(&mut self, select: impl Fn(&Job) -> bool) -> Vec<Job> {
+    pub fn remove_where(&mut self, select: impl Fn(&StoreJob) -> bool) -> Vec<StoreJob> {
         let numbers: Vec<u64> = self
             .jobs
             .values()
@@ -61,7 +61,7 @@ impl HeldJobs {
             .collect()
     }
 
-    fn remove(&mut self, number: u64) -> Option<Job> {
+    fn remove(&mut self, number: u64) -> Option<StoreJob> {
         let job = self.jobs.remove(&number)?;
         self.numbers.remove(&job.merge_key);
         self.bytes -= job.event.size();
@@ -73,7 +73,7 @@ impl HeldJobs {
 ///
 /// If the retry has a newer signed timestamp, it replaces the earlier job at that job's position,
 /// because it can be held for longer.
-fn merge(mut first: Job, mut retry: Job) -> Job {
+fn merge(mut first: StoreJob, mut retry: StoreJob) -> StoreJob {
     if retry.number < first.number {
         std::mem::swap(&mut first, &mut retry);
     }

@@ -1,7 +1,7 @@
 //! A *job* is an event that waits for a writer to store it. If its sender gets 503 before that, the
 //! job is either dropped or *held*, which means that ingest still tries to store it.
 
-use crate::outage::{Fate, Outages};
+use crate::outage::{OutageOutcome, Outages};
 use crate::sources::{CurrentSources, ReadySource};
 use crate::store::event::NewEvent;
 use hooks_core::event::decode_headers;
@@ -40,15 +40,15 @@ impl StoreOutcome {
 
 /// Who has sent an event, which decides whether it may be held after `ingest.commit_deadline`.
 #[derive(Debug)]
-pub enum Origin {
+pub enum EventOrigin {
     /// A publishing application, or recovery. Both retry after a failure, so their events are never
     /// held.
-    Retrying,
+    RetryingSender,
     /// A provider, which may never retry.
     Webhook(Webhook),
 }
 
-impl Origin {
+impl EventOrigin {
     pub fn may_be_held(&self) -> bool {
         matches!(self, Self::Webhook(webhook) if webhook.hold_until.is_some())
     }
@@ -66,9 +66,9 @@ pub struct Webhook {
 
 /// An event that waits to be stored, with the state of its attempts.
 #[derive(Debug)]
-pub struct Job {
+pub struct StoreJob {
     pub event: NewEvent,
-    pub origin: Origin,
+    pub origin: EventOrigin,
     /// Releases the memory when the job is dropped.
     pub memory: Reservation,
     /// Makes a stopping process wait for this job. Set if the job may be held.
@@ -98,7 +98,7 @@ pub struct Job {
     pub held_seconds: Option<i64>,
 }
 
-impl Job {
+impl StoreJob {
     /// Sends the outcome to the sender, if it still waits.
     ///
     /// The memory is released first, so that the sender can use it for its next request.
@@ -119,19 +119,24 @@ impl Job {
 
     pub fn webhook(&self) -> Option<&Webhook> {
         match &self.origin {
-            Origin::Webhook(webhook) => Some(webhook),
-            Origin::Retrying => None,
+            EventOrigin::Webhook(webhook) => Some(webhook),
+            EventOrigin::RetryingSender => None,
         }
     }
 
     /// Records what became of a job whose sender has got 503, for the report about the outage.
-    pub fn record_fate(&self, outages: &Outages, fate: Fate) {
+    pub fn record_outcome(&self, outages: &Outages, outage_outcome: OutageOutcome) {
         if self.was_quarantined {
             outages.begin_partial(self.waiting_since);
         }
 
         let arrived_at = self.webhook().map(|webhook| webhook.verified_at);
-        outages.record_fate(&self.event.source, self.waiting_since, arrived_at, fate);
+        outages.record_outcome(
+            &self.event.source,
+            self.waiting_since,
+            arrived_at,
+            outage_outcome,
+        );
     }
 
     pub fn is_held(&self) -> bool {

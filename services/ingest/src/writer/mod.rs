@@ -16,7 +16,7 @@ mod job;
 mod quarantine;
 mod queue;
 
-pub use job::{Origin, StoreOutcome, Webhook};
+pub use job::{EventOrigin, StoreOutcome, Webhook};
 
 use crate::metrics::Metrics;
 use crate::outage::Outages;
@@ -24,9 +24,9 @@ use crate::sources::CurrentSources;
 use crate::store::event::NewEvent;
 use crate::store::notifier::Notifier;
 use hooks_core::Clock;
-use hooks_core::db::Target;
+use hooks_core::db::DatabaseTarget;
 use hooks_core::server::budget::Reservation;
-use job::Job;
+use job::StoreJob;
 use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout_at;
@@ -36,16 +36,16 @@ use tokio_util::task::TaskTracker;
 /// Handle to the writers of a process. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct WriterPool {
-    queue: mpsc::UnboundedSender<Job>,
+    queue: mpsc::UnboundedSender<StoreJob>,
     deadline: Duration,
     outages: Outages,
-    holdable: TaskTracker,
+    holdable_webhooks: TaskTracker,
 }
 
 /// What all writers share.
 #[derive(Debug, Clone)]
 pub struct WriterSettings {
-    pub target: Target,
+    pub target: DatabaseTarget,
     /// The number of writers.
     pub writers: usize,
     /// How long a sender waits for its commit before it gets 503 (`ingest.commit_deadline`).
@@ -59,7 +59,7 @@ pub struct WriterSettings {
     pub clock: Clock,
     /// Tracks every unfinished webhook that is held or may still be held, even while its batch
     /// hangs, so that a stopping process can wait for them.
-    pub holdable: TaskTracker,
+    pub holdable_webhooks: TaskTracker,
     /// Tells the writers to drop what they have not stored.
     pub abandon: CancellationToken,
 }
@@ -74,7 +74,7 @@ impl WriterPool {
             queue,
             deadline: settings.deadline,
             outages: settings.outages.clone(),
-            holdable: settings.holdable.clone(),
+            holdable_webhooks: settings.holdable_webhooks.clone(),
         };
         (writers, dispatch::run(settings, new_jobs))
     }
@@ -88,17 +88,17 @@ impl WriterPool {
     pub fn store(
         &self,
         event: NewEvent,
-        origin: Origin,
+        origin: EventOrigin,
         memory: Reservation,
         waiting_since: Instant,
     ) -> impl Future<Output = StoreOutcome> + use<'_> {
         let delays_stop = if origin.may_be_held() {
-            Some(self.holdable.token())
+            Some(self.holdable_webhooks.token())
         } else {
             None
         };
         let (reply, result) = oneshot::channel();
-        let job = Job {
+        let job = StoreJob {
             fingerprint: event.fingerprint(),
             merge_key: event.dedupe_key,
             _delays_stop: delays_stop,

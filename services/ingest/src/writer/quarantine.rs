@@ -1,7 +1,7 @@
 //! The quarantine is for held webhooks that keep failing while the database stores other events.
 //! They wait outside their source's queue, so that newer events can overtake them.
 
-use super::Job;
+use super::StoreJob;
 use super::held::HeldJobs;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ impl Quarantine {
     }
 
     /// Removes the newest job of the source that uses the most bytes.
-    pub fn pop_newest(&mut self) -> Option<Job> {
+    pub fn pop_newest(&mut self) -> Option<StoreJob> {
         let largest = self
             .by_source
             .values_mut()
@@ -41,7 +41,7 @@ impl Quarantine {
         largest.pop_newest()
     }
 
-    pub fn remove_where(&mut self, select: impl Fn(&Job) -> bool) -> Vec<Job> {
+    pub fn remove_where(&mut self, select: impl Fn(&StoreJob) -> bool) -> Vec<StoreJob> {
         let mut removed = Vec::new();
         for held in self.by_source.values_mut() {
             removed.extend(held.remove_where(&select));
@@ -54,7 +54,7 @@ impl Quarantine {
 
 /// When to try a job again. The pause is as long as the job has waited so far, so it doubles each
 /// time. The last attempt comes shortly before the job would expire.
-pub fn next_attempt(job: &Job, now: OffsetDateTime) -> Instant {
+pub fn next_attempt(job: &StoreJob, now: OffsetDateTime) -> Instant {
     let mut pause = job.waiting_since.elapsed().clamp(MIN_PAUSE, MAX_PAUSE);
 
     if let Some(hold_until) = job.webhook().and_then(|webhook| webhook.hold_until)

@@ -7,8 +7,8 @@
 
 use super::held::HeldJobs;
 use super::quarantine::Quarantine;
-use super::{Job, WriterSettings};
-use crate::outage::{Fate, Outages};
+use super::{StoreJob, WriterSettings};
+use crate::outage::{OutageOutcome, Outages};
 use hooks_core::Clock;
 use hooks_core::db::MAX_KEPT_BUFFER_BYTES;
 use std::collections::{HashMap, VecDeque};
@@ -26,7 +26,7 @@ const MAX_BYTES: usize = MAX_KEPT_BUFFER_BYTES;
 
 /// The jobs of all sources, from which the writers take their batches.
 #[derive(Debug)]
-pub struct Queue {
+pub struct JobQueue {
     /// The queue of each source that is in `ready`, in `behind_large` or in a batch.
     by_source: HashMap<Arc<str>, SourceQueue>,
     /// Sources that have jobs and are in no batch. The first one has waited longest.
@@ -38,7 +38,7 @@ pub struct Queue {
     quarantine: Quarantine,
     is_stopping: bool,
     last_number: u64,
-    holding: Holding,
+    holding: HoldTracker,
 }
 
 /// The jobs of one source.
@@ -46,7 +46,7 @@ pub struct Queue {
 struct SourceQueue {
     held: HeldJobs,
     /// The jobs whose senders are still waiting.
-    waiting: VecDeque<Job>,
+    waiting: VecDeque<StoreJob>,
     /// The fingerprint and the merge key of the job that arrived last.
     last_fingerprint: Option<[u8; 32]>,
     last_merge_key: [u8; 32],
@@ -54,7 +54,7 @@ struct SourceQueue {
 
 /// Applies the limits on held jobs, and tracks how much is held now.
 #[derive(Debug)]
-struct Holding {
+struct HoldTracker {
     deadline: Duration,
     max_bytes: usize,
     /// All held jobs: those in source queues, in batches and quarantined.
@@ -73,18 +73,18 @@ pub struct HeldAmount {
 /// The jobs for one transaction. Their sources can't join another batch until
 /// [`JobQueue::release`].
 #[derive(Debug, Default)]
-pub struct Batch {
+pub struct JobBatch {
     sources: Vec<Arc<str>>,
     /// The amount of held jobs that the batch had when it was taken from the queue.
     held: HeldAmount,
     /// The size of the batch's events when it was taken from the queue.
     bytes: usize,
-    pub jobs: Vec<Job>,
+    pub jobs: Vec<StoreJob>,
 }
 
-impl Queue {
+impl JobQueue {
     pub fn new(settings: &WriterSettings) -> Self {
-        let holding = Holding {
+        let holding = HoldTracker {
             deadline: settings.deadline,
             max_bytes: settings.max_held_bytes,
             total: HeldAmount::default(),
@@ -103,7 +103,7 @@ impl Queue {
         }
     }
 
-    pub fn push(&mut self, mut job: Job) {
+    pub fn push(&mut self, mut job: StoreJob) {
         self.last_number += 1;
         job.number = self.last_number;
 
@@ -166,8 +166,8 @@ impl Queue {
 
     /// Builds a batch from the jobs of one source after another, until it is full. The batch is
     /// empty if all jobs have expired, or must wait for a large batch to end.
-    pub fn take_batch(&mut self) -> Batch {
-        let mut batch = Batch::default();
+    pub fn take_batch(&mut self) -> JobBatch {
+        let mut batch = JobBatch::default();
         let now = Instant::now();
 
         while let Some(source) = self.ready.front()
@@ -175,7 +175,7 @@ impl Queue {
         {
             // An overdue job that isn't held must not be stored, because the job before it may
             // already have been dropped, and the sender's retries would then be out of order.
-            self.holding.settle_overdue(queue, now);
+            self.holding.hold_or_drop_overdue(queue, now);
 
             if self.is_storing_large && queue.next().is_some_and(is_large) {
                 self.behind_large.extend(self.ready.pop_front());
@@ -207,7 +207,7 @@ impl Queue {
 
     /// Ends a batch. Any jobs that it failed to store return to the front of their sources' queues,
     /// and won't share a batch with other sources again.
-    pub fn release(&mut self, batch: Batch) {
+    pub fn release(&mut self, batch: JobBatch) {
         if batch.is_large() {
             self.is_storing_large = false;
             self.ready.extend(self.behind_large.drain(..));
@@ -230,13 +230,13 @@ impl Queue {
     }
 
     /// Takes back a job whose batch has failed.
-    fn requeue(&mut self, mut job: Job, now: Instant) {
+    fn requeue(&mut self, mut job: StoreJob, now: Instant) {
         job.has_failed = true;
         let queue = self.by_source.entry(job.event.source.clone()).or_default();
         let is_quarantined = job.quarantined_until.is_some();
 
         if is_quarantined && self.is_stopping {
-            job.record_fate(&self.holding.outages, Fate::Stopped);
+            job.record_outcome(&self.holding.outages, OutageOutcome::Stopped);
         } else if is_quarantined {
             let quarantine = self.quarantine.of_source(&job.event.source);
             self.holding.hold_or_drop(quarantine, job);
@@ -249,10 +249,10 @@ impl Queue {
 
     /// Holds or drops the jobs whose senders have stopped waiting, so that an outage does not fill
     /// the memory.
-    pub fn settle_overdue(&mut self) {
+    pub fn hold_or_drop_overdue(&mut self) {
         let now = Instant::now();
         for queue in self.by_source.values_mut() {
-            self.holding.settle_overdue(queue, now);
+            self.holding.hold_or_drop_overdue(queue, now);
         }
 
         self.make_room();
@@ -263,11 +263,11 @@ impl Queue {
     pub fn drop_expired(&mut self) {
         let now = self.holding.clock.now();
         for job in self.quarantine.remove_where(|job| has_expired(job, now)) {
-            self.holding.drop_held(&job, Fate::Expired);
+            self.holding.drop_held(&job, OutageOutcome::Expired);
         }
         for queue in self.by_source.values_mut() {
             for job in queue.held.remove_where(|job| has_expired(job, now)) {
-                self.holding.drop_held(&job, Fate::Expired);
+                self.holding.drop_held(&job, OutageOutcome::Expired);
             }
         }
 
@@ -277,7 +277,7 @@ impl Queue {
     /// Drops everything, because the process stops.
     pub fn abandon(mut self) {
         for job in self.quarantine.remove_where(|_| true) {
-            job.record_fate(&self.holding.outages, Fate::Stopped);
+            job.record_outcome(&self.holding.outages, OutageOutcome::Stopped);
         }
         for queue in self.by_source.values_mut() {
             for job in queue
@@ -286,7 +286,7 @@ impl Queue {
                 .iter()
                 .chain(&queue.waiting)
             {
-                job.record_fate(&self.holding.outages, Fate::Stopped);
+                job.record_outcome(&self.holding.outages, OutageOutcome::Stopped);
             }
         }
     }
@@ -300,7 +300,7 @@ impl Queue {
         while self.holding.total.bytes > self.holding.max_bytes
             && let Some(job) = self.quarantine.pop_newest()
         {
-            self.holding.drop_held(&job, Fate::NoCapacity);
+            self.holding.drop_held(&job, OutageOutcome::NoCapacity);
         }
 
         while self.holding.total.bytes > self.holding.max_bytes
@@ -310,7 +310,7 @@ impl Queue {
                 .max_by_key(|queue| queue.held.bytes())
             && let Some(job) = queue.held.pop_newest()
         {
-            self.holding.drop_held(&job, Fate::NoCapacity);
+            self.holding.drop_held(&job, OutageOutcome::NoCapacity);
         }
     }
 
@@ -326,11 +326,11 @@ impl Queue {
 }
 
 impl SourceQueue {
-    fn next(&self) -> Option<&Job> {
+    fn next(&self) -> Option<&StoreJob> {
         self.held.oldest().or(self.waiting.front())
     }
 
-    fn pop(&mut self) -> Option<Job> {
+    fn pop(&mut self) -> Option<StoreJob> {
         self.held.pop_oldest().or_else(|| self.waiting.pop_front())
     }
 
@@ -339,21 +339,21 @@ impl SourceQueue {
     }
 }
 
-impl Holding {
+impl HoldTracker {
     /// Whether the job's sender has stopped waiting.
-    fn is_overdue(&self, job: &Job, now: Instant) -> bool {
+    fn is_overdue(&self, job: &StoreJob, now: Instant) -> bool {
         now >= job.waiting_since + self.deadline
     }
 
     /// Adds a job to a batch, or drops it if it was held for too long.
-    fn add_unless_expired(&self, batch: &mut Batch, mut job: Job) {
+    fn add_unless_expired(&self, batch: &mut JobBatch, mut job: StoreJob) {
         if job.is_held() {
             // Expired jobs count too, because releasing the batch subtracts them from the total.
             batch.held.add(&job);
 
             let now = self.clock.now();
             if has_expired(&job, now) {
-                job.record_fate(&self.outages, Fate::Expired);
+                job.record_outcome(&self.outages, OutageOutcome::Expired);
                 return;
             }
             job.held_seconds = job
@@ -365,7 +365,7 @@ impl Holding {
         batch.jobs.push(job);
     }
 
-    fn settle_overdue(&mut self, queue: &mut SourceQueue, now: Instant) {
+    fn hold_or_drop_overdue(&mut self, queue: &mut SourceQueue, now: Instant) {
         while let Some(oldest) = queue.waiting.front()
             && self.is_overdue(oldest, now)
             && let Some(job) = queue.waiting.pop_front()
@@ -375,9 +375,9 @@ impl Holding {
     }
 
     /// Holds or drops a job whose sender has stopped waiting.
-    fn hold_or_drop(&mut self, held: &mut HeldJobs, mut job: Job) {
+    fn hold_or_drop(&mut self, held: &mut HeldJobs, mut job: StoreJob) {
         if !job.origin.may_be_held() {
-            job.record_fate(&self.outages, Fate::NotHeld);
+            job.record_outcome(&self.outages, OutageOutcome::NotHeld);
             return;
         }
 
@@ -389,7 +389,7 @@ impl Holding {
     }
 
     /// Adds a job to `held` and to the total. It may be merged with another one.
-    fn insert(&mut self, held: &mut HeldJobs, job: Job) {
+    fn insert(&mut self, held: &mut HeldJobs, job: StoreJob) {
         self.total.subtract(HeldAmount {
             events: held.len(),
             bytes: held.bytes(),
@@ -399,9 +399,9 @@ impl Holding {
         self.total.bytes += held.bytes();
     }
 
-    fn drop_held(&mut self, job: &Job, fate: Fate) {
+    fn drop_held(&mut self, job: &StoreJob, outage_outcome: OutageOutcome) {
         self.total.subtract(HeldAmount::of(job));
-        job.record_fate(&self.outages, fate);
+        job.record_outcome(&self.outages, outage_outcome);
     }
 }
 
@@ -410,7 +410,7 @@ impl Holding {
 fn queue_for<'a>(
     by_source: &'a mut HashMap<Arc<str>, SourceQueue>,
     ready: &mut VecDeque<Arc<str>>,
-    job: &Job,
+    job: &StoreJob,
 ) -> &'a mut SourceQueue {
     by_source
         .entry(job.event.source.clone())
@@ -420,11 +420,11 @@ fn queue_for<'a>(
         })
 }
 
-fn is_large(job: &Job) -> bool {
+fn is_large(job: &StoreJob) -> bool {
     job.event.size() > MAX_BYTES
 }
 
-fn has_expired(job: &Job, now: OffsetDateTime) -> bool {
+fn has_expired(job: &StoreJob, now: OffsetDateTime) -> bool {
     match job.webhook().and_then(|webhook| webhook.hold_until) {
         Some(hold_until) => now >= hold_until,
         None => true,
@@ -432,14 +432,14 @@ fn has_expired(job: &Job, now: OffsetDateTime) -> bool {
 }
 
 impl HeldAmount {
-    fn of(job: &Job) -> Self {
+    fn of(job: &StoreJob) -> Self {
         Self {
             events: 1,
             bytes: job.event.size(),
         }
     }
 
-    fn add(&mut self, job: &Job) {
+    fn add(&mut self, job: &StoreJob) {
         self.events += 1;
         self.bytes += job.event.size();
     }
@@ -450,13 +450,13 @@ impl HeldAmount {
     }
 }
 
-impl Batch {
+impl JobBatch {
     fn is_large(&self) -> bool {
         self.bytes > MAX_BYTES
     }
 
     /// Whether the job may join this batch. An empty batch accepts any job.
-    fn accepts(&self, job: &Job) -> bool {
+    fn accepts(&self, job: &StoreJob) -> bool {
         let Some(first) = self.jobs.first() else {
             return true;
         };

@@ -4,7 +4,7 @@
 use crate::support::commits::{CUTS, behind_a_proxy};
 use crate::support::{event_count, hub, post, start_ingest, store_plain};
 use futures_util::future::join_all;
-use hooks_core::db::{ConnectionOptions, Target, connect, pipeline, transaction};
+use hooks_core::db::{ConnectionOptions, DatabaseTarget, connect, pipeline, transaction};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{RawResponse, exchange};
@@ -262,7 +262,7 @@ async fn event_is_stored_if_another_transaction_opens_its_day() {
 #[tokio::test]
 async fn commits_are_flushed_whatever_the_servers_default_is() {
     let db = TestDb::create().await;
-    let target = Target::parse(&db.url().into()).expect("a target");
+    let target = DatabaseTarget::parse(&db.url().into()).expect("a target");
 
     for (default, expected) in [("off", "on"), ("remote_apply", "remote_apply")] {
         db.execute(
@@ -293,7 +293,7 @@ async fn transactions_do_not_need_the_settings_that_a_pooler_loses() {
     let default = format!("alter database {name} set default_transaction_isolation = serializable");
     db.execute(&default, &[]).await;
 
-    let target = Target::parse(&db.url().into()).expect("a target");
+    let target = DatabaseTarget::parse(&db.url().into()).expect("a target");
     let options = ConnectionOptions::service("test");
     let connection = connect(&target, &options).await.expect("a connection");
     let sql = "select current_setting('transaction_isolation') as isolation,

@@ -2,7 +2,7 @@
 //! the reason.
 
 use crate::support::{SOURCES, launch, plain, post, start_ingest, store_plain};
-use hooks_core::db::{ConnectionOptions, StoreError, Target, connect};
+use hooks_core::db::{ConnectionOptions, DatabaseTarget, StoreError, connect};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{exchange, get};
@@ -382,7 +382,7 @@ async fn port_0_selects_free_ports() {
 #[tokio::test]
 async fn lost_prepared_statement_is_blamed_on_a_pooler() {
     let db = TestDb::create().await;
-    let target = Target::parse(&db.url().into()).expect("a target");
+    let target = DatabaseTarget::parse(&db.url().into()).expect("a target");
     let options = ConnectionOptions::service("test");
     let connection = connect(&target, &options).await.expect("a connection");
     let statement = connection.prepare("select 1").await.expect("a statement");

@@ -7,8 +7,8 @@ use crate::support::managed::{
 };
 use crate::support::{SECRET, event_count};
 use hooks_core::ExposeSecret as _;
-use hooks_core::secrets::sealed::Location;
-use hooks_core::sources::{Binding, SecretField, fingerprint};
+use hooks_core::secrets::sealed::SecretLocation;
+use hooks_core::sources::{SecretBinding, SecretField, fingerprint};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::process::Signal;
 use hooks_testkit::proxy::Proxy;
@@ -203,7 +203,7 @@ async fn renewal_secrets(db: &TestDb) -> Option<String> {
     let sealed: Vec<u8> = db.query(sql, &[]).await.first()?.get(0);
 
     let secrets = keys()
-        .open(&sealed, Location::for_renewal("billing"))
+        .open(&sealed, SecretLocation::for_renewal("billing"))
         .ok()?;
     Some(secrets.expose_secret().to_owned())
 }
@@ -349,7 +349,7 @@ async fn swapped_key_stops_recovery_but_not_webhooks() {
     let relay = start().await;
     let token = fingerprint(&"own".into());
     let recover = json!({"with": "github", "organization": "a", "hook": 1, "token": token});
-    let binding = Binding::new("repo", r#""github""#).with_recover(Some(&recover));
+    let binding = SecretBinding::new("repo", r#""github""#).with_recover(Some(&recover));
     create(
         &relay.db,
         "repo",

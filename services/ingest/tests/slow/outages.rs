@@ -6,7 +6,7 @@ use crate::support::outages::{
     wait_for_readyz,
 };
 use crate::support::{SOURCES, event_count, hub, ingest_on, post, store_plain};
-use hooks_core::db::{ConnectionOptions, Target, connect};
+use hooks_core::db::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_core::service::{Addresses, RunningService as _};
 use hooks_ingest::dependencies::Dependencies;
 use hooks_testkit::config::ConfigFile;
@@ -332,8 +332,9 @@ async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_a
 #[tokio::test]
 async fn frozen_server_ends_a_short_statement_and_a_long_one_has_no_limit() {
     let cluster = Cluster::start(ClusterOptions::default()).await;
-    let target =
-        |url: &str| Target::parse(&format!("{url}?connect_timeout=1").into()).expect("a URL");
+    let target = |url: &str| {
+        DatabaseTarget::parse(&format!("{url}?connect_timeout=1").into()).expect("a URL")
+    };
     let frozen = target(&cluster.url("postgres"));
     let healthy = target(&Cluster::shared().await.url("postgres"));
     let short = connect(&frozen, &ConnectionOptions::service("test"))

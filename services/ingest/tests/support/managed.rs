@@ -3,7 +3,7 @@
 use super::SOURCES;
 use hooks_core::Secret;
 use hooks_core::secrets::sealed::Keyring;
-use hooks_core::sources::{Binding, SecretField};
+use hooks_core::sources::{SecretBinding, SecretField};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::RawResponse;
 use hooks_testkit::relay::{KEYS, Program, Relay};
@@ -47,7 +47,7 @@ pub async fn seal(db: &TestDb, name: &str, field: SecretField, secret: &str) -> 
     let row = db
         .query_one("select verifier from sources where name = $1", &[&name])
         .await;
-    Binding::new(name, row.get(0)).seal(&keys(), field, &Secret::from(secret))
+    SecretBinding::new(name, row.get(0)).seal(&keys(), field, &Secret::from(secret))
 }
 
 pub async fn set_secret(db: &TestDb, name: &str, secret: &str, overlap_seconds: f64) {

@@ -24,7 +24,7 @@ const LIFETIME: Duration = Duration::from_secs(600);
 
 /// The settings of a service that `hooksctl dev` or Compose has started for development.
 #[derive(Debug, Clone)]
-pub struct Dev {
+pub struct DevSettings {
     /// The links that sign in without a password.
     pub links: SignInLinks,
     /// The value of [`INGEST_URL`].
@@ -35,7 +35,7 @@ pub struct Dev {
     pub in_compose: bool,
 }
 
-impl Dev {
+impl DevSettings {
     /// Reads the variables for development.
     ///
     /// Returns `None` in production, no matter what started the service. Also returns `None` if
@@ -127,7 +127,8 @@ mod tests {
 
     fn enables_links(variables: &[(&str, &str)]) -> bool {
         let variables: HashMap<_, _> = variables.iter().copied().collect();
-        Dev::from_env(&|name| variables.get(name).map(|value| (*value).to_owned())).is_some()
+        DevSettings::from_env(&|name| variables.get(name).map(|value| (*value).to_owned()))
+            .is_some()
     }
 
     #[test]

@@ -6,10 +6,10 @@ use super::store::pairings::{NewPairing, Pairing};
 use super::store::tokens::TokenRecord;
 use super::tokens::may_grant_scope;
 use super::{password, random_text, rate_limit, store};
-use crate::http::Incoming;
+use crate::http::IncomingRequest;
 use crate::http::caller::Caller;
 use crate::http::error::Error;
-use crate::state::State;
+use crate::state::AppState;
 use hooks_core::ExposeSecret as _;
 use hooks_core::db::{Connection, transaction};
 use hooks_core::secrets::token::{self, ACCOUNT_SCOPE, ADMIN_SCOPE};
@@ -68,8 +68,8 @@ pub fn normalize_code(text: &str) -> String {
 
 /// Stores a new pairing that requests these scopes.
 pub(crate) async fn start(
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
     scopes: Vec<String>,
 ) -> Result<NewCodes, Error> {
     let db = state.connection().await?;
@@ -113,8 +113,8 @@ pub enum PollOutcome {
 
 /// Returns the token of an approved pairing, once.
 pub(crate) async fn poll(
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
     device_code: &str,
 ) -> Result<PollOutcome, Error> {
     let db = state.connection().await?;
@@ -151,7 +151,7 @@ pub(crate) async fn poll(
 /// Creates the token, in the transaction that marks the pairing as done.
 async fn issue_token(
     db: &Connection,
-    incoming: &Incoming,
+    incoming: &IncomingRequest,
     pairing: &Pairing,
 ) -> Result<PollOutcome, Error> {
     let owner_id = pairing.user_id.ok_or(Error::Internal)?;
@@ -201,8 +201,8 @@ async fn issue_token(
 /// Approves a pairing for the signed-in user, who must enter their password again unless they use
 /// single sign-on.
 pub(crate) async fn approve(
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
     caller: &Caller,
     code: &str,
     password: &str,
@@ -240,9 +240,9 @@ pub(crate) async fn approve(
 
 /// Whether the user has entered the correct password, or needs none because they use single
 /// sign-on. Each call counts against a rate limit.
-async fn confirm_identity(state: &State, user: &User, password: &str) -> Result<bool, Error> {
+async fn confirm_identity(state: &AppState, user: &User, password: &str) -> Result<bool, Error> {
     let db = state.connection().await?;
-    rate_limit::take(&db, rate_limit::DEVICE_APPROVE, &user.id.to_string()).await?;
+    rate_limit::take(&db, rate_limit::PASSWORD_CONFIRMATION, &user.id.to_string()).await?;
 
     let credentials = store::users::by_email(&db, &user.email).await?;
     let uses_single_sign_on = store::oidc::issuer(&db, user.id).await?.is_some();
@@ -290,8 +290,8 @@ fn check_granted_scopes(user: &User, pairing: &Pairing, scopes: &[String]) -> Re
 
 /// Denies the pending pairing that has this user code.
 pub(crate) async fn deny(
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
     caller: &Caller,
     code: &str,
 ) -> Result<(), Error> {

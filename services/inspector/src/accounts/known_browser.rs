@@ -6,8 +6,8 @@
 use super::random_text;
 use super::store::known_browsers;
 use crate::http::error::Error;
-use crate::http::{Incoming, set_cookie};
-use crate::state::State;
+use crate::http::{IncomingRequest, set_cookie};
+use crate::state::AppState;
 use hooks_core::db::Connection;
 use hooks_core::secrets::token::hash;
 use std::time::Duration;
@@ -30,7 +30,7 @@ fn cookie_name(user_id: Uuid) -> String {
 /// The secret of the browser that sent the request, if it has signed in as this user before.
 pub(crate) async fn find<'a>(
     db: &Connection,
-    incoming: &'a Incoming,
+    incoming: &'a IncomingRequest,
     user_id: Uuid,
 ) -> Result<Option<&'a str>, Error> {
     let Some(secret) = incoming.cookies.get(&cookie_name(user_id)) else {
@@ -46,7 +46,7 @@ pub(crate) async fn find<'a>(
 /// As [`find`], for a sign-in whose user is not known yet.
 pub(crate) async fn find_for_any_user<'a>(
     db: &Connection,
-    incoming: &'a Incoming,
+    incoming: &'a IncomingRequest,
 ) -> Result<Option<&'a str>, Error> {
     let user_ids: Vec<Uuid> = incoming
         .cookies
@@ -66,9 +66,9 @@ pub(crate) async fn find_for_any_user<'a>(
 /// Records a sign-in. Returns the cookie to set. An unknown cookie is replaced, because somebody
 /// may have planted it.
 pub(crate) async fn remember(
-    state: &State,
+    state: &AppState,
     db: &Connection,
-    incoming: &Incoming,
+    incoming: &IncomingRequest,
     user_id: Uuid,
 ) -> Result<String, Error> {
     let secret = match find(db, incoming, user_id).await? {
@@ -88,7 +88,7 @@ pub(crate) async fn remember(
 /// Forgets all browsers of a user, except the one that sent the request.
 pub(crate) async fn forget_others(
     db: &Connection,
-    incoming: &Incoming,
+    incoming: &IncomingRequest,
     user_id: Uuid,
 ) -> Result<(), Error> {
     let current_hash = incoming.cookies.get(&cookie_name(user_id)).map(hash);

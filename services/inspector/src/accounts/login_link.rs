@@ -2,10 +2,10 @@
 
 use super::session::{self, SignedIn};
 use super::{password, rate_limit, signup, store};
-use crate::http::Incoming;
+use crate::http::IncomingRequest;
 use crate::http::caller::Caller;
 use crate::http::error::Error;
-use crate::state::State;
+use crate::state::AppState;
 use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::audit::AuditAction;
@@ -15,7 +15,7 @@ use hooks_inspector_api::{ErrorCode, Role};
 use uuid::Uuid;
 
 /// The sign-in links that `hooksctl dev` has issued. Fails if this request may not use them.
-fn links<'a>(state: &'a State, incoming: &Incoming) -> Result<&'a SignInLinks, Error> {
+fn links<'a>(state: &'a AppState, incoming: &IncomingRequest) -> Result<&'a SignInLinks, Error> {
     let dev = state.dev.as_ref().ok_or(Error::NotFound("page"))?;
     password::expect_enabled(&state.config)?;
 
@@ -29,14 +29,14 @@ fn links<'a>(state: &'a State, incoming: &Incoming) -> Result<&'a SignInLinks, E
 }
 
 /// Whether the link can still be used.
-pub fn is_open(state: &State, incoming: &Incoming, code: &str) -> Result<bool, Error> {
+pub fn is_open(state: &AppState, incoming: &IncomingRequest, code: &str) -> Result<bool, Error> {
     Ok(links(state, incoming)?.is_open(code))
 }
 
 /// Uses the link and signs in as the first administrator. None if the link is no longer valid.
 pub(crate) async fn sign_in(
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
     previous_session: Option<Uuid>,
     code: &str,
 ) -> Result<Option<SignedIn>, Error> {
@@ -58,7 +58,7 @@ pub(crate) async fn sign_in(
 }
 
 /// The first administrator. If nobody has an account, creates one without a password.
-async fn administrator(db: &Connection, incoming: &Incoming) -> Result<User, Error> {
+async fn administrator(db: &Connection, incoming: &IncomingRequest) -> Result<User, Error> {
     if !store::users::any(db).await? {
         transaction(db, create_administrator(db, incoming)).await?;
     }
@@ -71,7 +71,7 @@ async fn administrator(db: &Connection, incoming: &Incoming) -> Result<User, Err
     })
 }
 
-async fn create_administrator(db: &Connection, incoming: &Incoming) -> Result<(), Error> {
+async fn create_administrator(db: &Connection, incoming: &IncomingRequest) -> Result<(), Error> {
     let user = store::users::new_user("developer@localhost", "Developer", Role::Admin, &[]);
     if !store::users::create(db, &user, password::NONE).await? {
         // Another link has created the account in the meantime.

@@ -15,11 +15,11 @@ pub mod store;
 pub mod tokens;
 pub mod users;
 
-use crate::http::Incoming;
+use crate::http::IncomingRequest;
 use crate::http::caller::{Caller, Identification};
 use crate::http::error::Error;
 use crate::sources;
-use crate::state::State;
+use crate::state::AppState;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hooks_core::db::Connection;
@@ -40,8 +40,8 @@ pub fn random_text() -> String {
 /// Identifies the caller. A bearer token takes precedence over a cookie. A token that is unknown,
 /// revoked or expired, or whose owner is deactivated, is rejected instead of treated as anonymous.
 pub(crate) async fn identify(
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
     cookie: Option<&str>,
 ) -> Result<Identification, Error> {
     state.store_oidc_policy().await?;
@@ -65,7 +65,7 @@ pub(crate) async fn identify(
 }
 
 /// Loads what a signed-in caller needs to know about the sources, unless it is loaded already.
-async fn load_sources(state: &State) -> Result<(), Error> {
+async fn load_sources(state: &AppState) -> Result<(), Error> {
     // Otherwise managed sources would seem deleted right after the start.
     if !state.sources.is_loaded() {
         state.live_sources.reload().await?;
@@ -85,7 +85,7 @@ async fn load_sources(state: &State) -> Result<(), Error> {
 ///
 /// Streams and downloads call this regularly, because they keep running long after their request
 /// was authorised.
-pub(crate) async fn has_same_read_access(state: &State, caller: &Caller) -> Result<bool, Error> {
+pub(crate) async fn has_same_read_access(state: &AppState, caller: &Caller) -> Result<bool, Error> {
     let Some(current) = reload_caller(state, caller).await? else {
         return Ok(false);
     };
@@ -94,7 +94,7 @@ pub(crate) async fn has_same_read_access(state: &State, caller: &Caller) -> Resu
 
 /// Looks up the caller again. None if the session or the token has ended, or if the user is
 /// deactivated.
-async fn reload_caller(state: &State, caller: &Caller) -> Result<Option<Caller>, Error> {
+async fn reload_caller(state: &AppState, caller: &Caller) -> Result<Option<Caller>, Error> {
     let db = state.connection().await?;
     let mut current = caller.clone();
 
@@ -125,23 +125,27 @@ async fn reload_caller(state: &State, caller: &Caller) -> Result<Option<Caller>,
 }
 
 /// Identifies the sender of a bearer token. Rejections go to the audit log.
-async fn by_token(state: &State, incoming: &Incoming, text: &str) -> Result<Caller, Error> {
+async fn by_token(
+    state: &AppState,
+    incoming: &IncomingRequest,
+    text: &str,
+) -> Result<Caller, Error> {
     let db = state.connection().await?;
     let Some(row) = store::tokens::find(&db, &token::hash(text)).await? else {
-        state.pool.expect_commits()?;
+        state.pool.check_commits_can_finish()?;
         rejected_tokens::record_unknown(&db, &incoming.origin).await?;
         return Err(Error::Unauthorized);
     };
     let token = row.token;
 
     if let Some(reason) = row.end_reason {
-        state.pool.expect_commits()?;
+        state.pool.check_commits_can_finish()?;
         rejected_tokens::record_ended(&db, &incoming.origin, token, &reason).await?;
         return Err(Error::Unauthorized);
     }
 
     let Some(rights) = store::tokens::rights(&db, token.id).await? else {
-        state.pool.expect_commits()?;
+        state.pool.check_commits_can_finish()?;
         let rejection = reject_for_owner(state, &db, incoming, token).await?;
         return Err(rejection);
     };
@@ -166,9 +170,9 @@ async fn by_token(state: &State, incoming: &Incoming, text: &str) -> Result<Call
 
 /// Records the use of a valid token whose owner has lost access. Returns the error for its sender.
 async fn reject_for_owner(
-    state: &State,
+    state: &AppState,
     db: &Connection,
-    incoming: &Incoming,
+    incoming: &IncomingRequest,
     token: Token,
 ) -> Result<Error, Error> {
     if let Some(owner) = token.owner_user_id

@@ -2,7 +2,7 @@
 //! restarts.
 
 use super::store;
-use crate::http::caller::Origin;
+use crate::http::caller::RequestOrigin;
 use crate::http::error::Error;
 use hooks_core::db::Connection;
 use sha2::{Digest, Sha256};
@@ -10,21 +10,21 @@ use std::net::IpAddr;
 
 /// A token bucket that holds up to `burst` attempts, and regains one attempt every `seconds`.
 #[derive(Debug, Clone, Copy)]
-pub struct Limit {
+pub struct RateLimit {
     pub name: &'static str,
     pub burst: u32,
     pub seconds: u32,
 }
 
 /// Sign-ins from one address.
-pub const LOGIN_ADDRESS: Limit = Limit {
+pub const LOGIN_ADDRESS: RateLimit = RateLimit {
     name: "login-address",
     burst: 20,
     seconds: 12,
 };
 
 /// Failed sign-ins to one account. A successful sign-in gets its attempt refunded.
-pub const LOGIN_ACCOUNT: Limit = Limit {
+pub const LOGIN_ACCOUNT: RateLimit = RateLimit {
     name: "login-account",
     burst: 8,
     seconds: 60,
@@ -32,33 +32,33 @@ pub const LOGIN_ACCOUNT: Limit = Limit {
 
 /// Replaces [`LOGIN_ADDRESS`] for a browser that has signed in to the account before, because
 /// unauthenticated clients may share its address.
-pub const LOGIN_BROWSER: Limit = Limit {
+pub const LOGIN_BROWSER: RateLimit = RateLimit {
     name: "login-browser",
     ..LOGIN_ADDRESS
 };
 
 /// Replaces [`LOGIN_ACCOUNT`] for such a browser.
-pub const LOGIN_BROWSER_FAILURES: Limit = Limit {
+pub const LOGIN_BROWSER_FAILURES: RateLimit = RateLimit {
     name: "login-browser-failures",
     ..LOGIN_ACCOUNT
 };
 
 /// Starts of single sign-on from one known browser, or else from one address. They are limited
 /// because each start stores a row.
-pub const OIDC_START: Limit = Limit {
+pub const OIDC_START: RateLimit = RateLimit {
     name: "oidc-start",
     ..LOGIN_ADDRESS
 };
 
 /// Sign-ups from one address.
-pub const SIGNUP_ADDRESS: Limit = Limit {
+pub const SIGNUP_ADDRESS: RateLimit = RateLimit {
     name: "signup-address",
     burst: 10,
     seconds: 30,
 };
 
 /// Pairings that one address starts.
-pub const DEVICE_START: Limit = Limit {
+pub const DEVICE_START: RateLimit = RateLimit {
     name: "device-start",
     burst: 10,
     seconds: 6,
@@ -66,14 +66,14 @@ pub const DEVICE_START: Limit = Limit {
 
 /// Polls of one pairing, or polls with unknown codes from one address. A command line polls every
 /// five seconds.
-pub const DEVICE_POLL: Limit = Limit {
+pub const DEVICE_POLL: RateLimit = RateLimit {
     name: "device-poll",
     burst: 60,
     seconds: 1,
 };
 
 /// Password confirmations of one signed-in user, such as for approving a pairing.
-pub const DEVICE_APPROVE: Limit = Limit {
+pub const PASSWORD_CONFIRMATION: RateLimit = RateLimit {
     name: "device-approve",
     burst: 10,
     seconds: 6,
@@ -81,7 +81,7 @@ pub const DEVICE_APPROVE: Limit = Limit {
 
 /// Audit rows about rate-limited sign-ins from one address. Anyone can send any number of such
 /// requests, so not all are recorded.
-pub const LIMITED_LOGIN: Limit = Limit {
+pub const LIMITED_LOGIN: RateLimit = RateLimit {
     name: "limited-login",
     burst: 1,
     seconds: 60,
@@ -89,33 +89,40 @@ pub const LIMITED_LOGIN: Limit = Limit {
 
 /// Audit rows about callbacks from the identity provider that match no pending sign-in, for each
 /// address.
-pub const UNKNOWN_CALLBACK: Limit = Limit {
+pub const UNKNOWN_CALLBACK: RateLimit = RateLimit {
     name: "unknown-callback",
     ..LIMITED_LOGIN
 };
 
 /// Audit rows about rejected tokens: for each token and reason, or for each address if the token is
 /// unknown.
-pub const REJECTED_TOKEN: Limit = Limit {
+pub const REJECTED_TOKEN: RateLimit = RateLimit {
     name: "refused-token",
     burst: 1,
     seconds: 60,
 };
 
 /// Audit rows for unknown tokens from all addresses together.
-pub const REJECTED_TOKENS: Limit = Limit {
+pub const ALL_UNKNOWN_TOKENS: RateLimit = RateLimit {
     name: "refused-tokens",
     burst: 30,
     seconds: 10,
 };
 
 /// Whether an attempt is left. Writes nothing.
-pub(crate) async fn has_one(db: &Connection, limit: Limit, subject: &str) -> Result<bool, Error> {
-    Ok(store::limits::has_one(db, &key(limit, subject), limit.burst, limit.seconds).await?)
+pub(crate) async fn has_attempt_left(
+    db: &Connection,
+    limit: RateLimit,
+    subject: &str,
+) -> Result<bool, Error> {
+    Ok(
+        store::limits::has_attempt_left(db, &key(limit, subject), limit.burst, limit.seconds)
+            .await?,
+    )
 }
 
 /// Uses one attempt. If none is left, the error contains the time to wait.
-pub(crate) async fn take(db: &Connection, limit: Limit, subject: &str) -> Result<(), Error> {
+pub(crate) async fn take(db: &Connection, limit: RateLimit, subject: &str) -> Result<(), Error> {
     let wait = store::limits::take(db, &key(limit, subject), limit.burst, limit.seconds).await?;
     match wait {
         None => Ok(()),
@@ -126,20 +133,20 @@ pub(crate) async fn take(db: &Connection, limit: Limit, subject: &str) -> Result
 /// Uses one attempt of the address from which a request came.
 pub(crate) async fn take_for_address(
     db: &Connection,
-    limit: Limit,
-    origin: &Origin,
+    limit: RateLimit,
+    origin: &RequestOrigin,
 ) -> Result<(), Error> {
     take(db, limit, &address_key(origin.address)).await
 }
 
 /// Puts an attempt that was taken back into its bucket.
-pub(crate) async fn refund(db: &Connection, limit: Limit, subject: &str) -> Result<(), Error> {
+pub(crate) async fn refund(db: &Connection, limit: RateLimit, subject: &str) -> Result<(), Error> {
     Ok(store::limits::refund(db, &key(limit, subject), limit.seconds).await?)
 }
 
 /// The key of a bucket. It is hashed, so that the table contains no personal addresses and all keys
 /// are short.
-fn key(limit: Limit, subject: &str) -> String {
+fn key(limit: RateLimit, subject: &str) -> String {
     let digest = Sha256::digest(subject.as_bytes());
     format!("{}:{}", limit.name, hex::encode(&digest[..16]))
 }

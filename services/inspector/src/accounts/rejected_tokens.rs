@@ -3,8 +3,8 @@
 //! the token is unknown. Unknown tokens also share an overall limit. Requests beyond these limits
 //! write nothing.
 
-use super::rate_limit::{self, Limit, REJECTED_TOKEN, REJECTED_TOKENS};
-use crate::http::caller::{Caller, Origin};
+use super::rate_limit::{self, ALL_UNKNOWN_TOKENS, REJECTED_TOKEN, RateLimit};
+use crate::http::caller::{Caller, RequestOrigin};
 use crate::http::error::Error;
 use hooks_core::db::Connection;
 use hooks_inspector_api::accounts::Token;
@@ -15,7 +15,7 @@ use serde_json::json;
 /// Records the use of a token that was valid once.
 pub(crate) async fn record_ended(
     db: &Connection,
-    origin: &Origin,
+    origin: &RequestOrigin,
     token: Token,
     reason: &str,
 ) -> Result<(), Error> {
@@ -33,9 +33,14 @@ pub(crate) async fn record_ended(
 }
 
 /// Records the use of an unknown token, without its text or anything derived from it.
-pub(crate) async fn record_unknown(db: &Connection, origin: &Origin) -> Result<(), Error> {
+pub(crate) async fn record_unknown(db: &Connection, origin: &RequestOrigin) -> Result<(), Error> {
     let address = rate_limit::address_key(origin.address);
-    if !take_all(db, &[(REJECTED_TOKEN, &address), (REJECTED_TOKENS, "all")]).await? {
+    if !take_all(
+        db,
+        &[(REJECTED_TOKEN, &address), (ALL_UNKNOWN_TOKENS, "all")],
+    )
+    .await?
+    {
         return Ok(());
     }
 
@@ -46,9 +51,9 @@ pub(crate) async fn record_unknown(db: &Connection, origin: &Origin) -> Result<(
 /// Takes one attempt from each limit, and returns whether that succeeded. All limits are checked
 /// first, so that a request beyond a limit writes nothing. A concurrent request may still take the
 /// last attempt after that check.
-async fn take_all(db: &Connection, limits: &[(Limit, &str)]) -> Result<bool, Error> {
+async fn take_all(db: &Connection, limits: &[(RateLimit, &str)]) -> Result<bool, Error> {
     for (limit, subject) in limits {
-        if !rate_limit::has_one(db, *limit, subject).await? {
+        if !rate_limit::has_attempt_left(db, *limit, subject).await? {
             return Ok(false);
         }
     }
@@ -65,7 +70,7 @@ async fn take_all(db: &Connection, limits: &[(Limit, &str)]) -> Result<bool, Err
 async fn record_rejection(
     db: &Connection,
     caller: &Caller,
-    origin: &Origin,
+    origin: &RequestOrigin,
     subject: String,
     reason: &str,
 ) -> Result<(), Error> {

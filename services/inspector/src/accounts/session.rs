@@ -4,7 +4,7 @@
 
 use super::password::{Requester, expect_enabled};
 use super::rate_limit::{
-    self, LOGIN_ACCOUNT, LOGIN_ADDRESS, LOGIN_BROWSER, LOGIN_BROWSER_FAILURES, Limit,
+    self, LOGIN_ACCOUNT, LOGIN_ADDRESS, LOGIN_BROWSER, LOGIN_BROWSER_FAILURES, RateLimit,
 };
 use super::signup::MAX_EMAIL_BYTES;
 use super::store::sessions::NewSession;
@@ -12,8 +12,8 @@ use super::{SESSION_COOKIE, known_browser, random_text, store};
 use crate::accounts::store::ANY_OWNER;
 use crate::http::caller::{Browser, Caller, Identification};
 use crate::http::error::Error;
-use crate::http::{Incoming, csrf, set_cookie};
-use crate::state::State;
+use crate::http::{IncomingRequest, csrf, set_cookie};
+use crate::state::AppState;
 use hooks_core::db::Connection;
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::audit::AuditAction;
@@ -48,8 +48,8 @@ fn parse_cookie(cookie: &str) -> Option<(Uuid, &str)> {
 /// Identifies the user of a cookie. Anonymous if the cookie is invalid or expired, or if the user
 /// is deactivated.
 pub(crate) async fn resume(
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
     cookie: &str,
 ) -> Result<Identification, Error> {
     let Some((id, secret)) = parse_cookie(cookie) else {
@@ -93,7 +93,7 @@ pub(crate) async fn resume(
 }
 
 /// Builds the `Set-Cookie` header of a session that was just created or extended.
-fn session_cookie(state: &State, incoming: &Incoming, value: &str) -> String {
+fn session_cookie(state: &AppState, incoming: &IncomingRequest, value: &str) -> String {
     let max_age = state.config.inspector.session_ttl.as_secs();
     let is_secure = incoming.secure_cookies(state);
     set_cookie(SESSION_COOKIE, value, max_age, is_secure)
@@ -102,9 +102,9 @@ fn session_cookie(state: &State, incoming: &Incoming, value: &str) -> String {
 /// The hashing queue and the two rate limits that apply to one sign-in.
 struct SignInLimits<'a> {
     requester: Requester,
-    attempts: Limit,
+    attempts: RateLimit,
     attempts_subject: &'a str,
-    failures: Limit,
+    failures: RateLimit,
     failures_subject: &'a str,
 }
 
@@ -144,8 +144,8 @@ impl<'a> SignInLimits<'a> {
 /// also count against the account, whether it exists or not. A browser that has signed in to the
 /// account before has its own two limits instead.
 pub(crate) async fn sign_in(
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
     previous_session: Option<Uuid>,
     email: &str,
     password: &str,
@@ -203,7 +203,7 @@ pub(crate) async fn sign_in(
 
 async fn record_rejection(
     db: &Connection,
-    incoming: &Incoming,
+    incoming: &IncomingRequest,
     account: &str,
     reason: &str,
 ) -> Result<(), Error> {
@@ -228,9 +228,9 @@ fn loggable(account: &str) -> String {
 
 /// Creates a session, and ends the browser's previous session if it has one.
 pub(crate) async fn begin(
-    state: &State,
+    state: &AppState,
     db: &Connection,
-    incoming: &Incoming,
+    incoming: &IncomingRequest,
     previous_session: Option<Uuid>,
     user: User,
 ) -> Result<SignedIn, Error> {
@@ -272,8 +272,8 @@ pub(crate) async fn begin(
 
 /// Ends the caller's session. Returns the cookie that removes it from the browser.
 pub(crate) async fn sign_out(
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
     caller: &Caller,
 ) -> Result<String, Error> {
     if let Some(id) = caller.session_id() {

@@ -2,10 +2,10 @@
 
 use super::store::invites::InviteState;
 use super::{password, rate_limit, store};
-use crate::http::Incoming;
+use crate::http::IncomingRequest;
 use crate::http::caller::Caller;
 use crate::http::error::Error;
-use crate::state::State;
+use crate::state::AppState;
 use hooks_core::api::name;
 use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::accounts::User;
@@ -59,8 +59,8 @@ impl Signup<'_> {
 
 /// Consumes an invite and creates the user in one transaction, so that an invite works only once.
 pub(crate) async fn sign_up(
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
     signup: &Signup<'_>,
 ) -> Result<User, Error> {
     password::expect_enabled(&state.config)?;
@@ -109,7 +109,7 @@ pub(crate) async fn sign_up(
 /// taken.
 pub(super) async fn join(
     db: &Connection,
-    incoming: &Incoming,
+    incoming: &IncomingRequest,
     invite: &InviteState,
     email: &str,
     name: &str,

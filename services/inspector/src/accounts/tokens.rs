@@ -8,7 +8,7 @@ use crate::http::error::Error;
 use hooks_core::ExposeSecret as _;
 use hooks_core::db::{Connection, notify_or_log, transaction};
 use hooks_core::secrets::token::{
-    self, ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, OPERATOR_SCOPE, is_special,
+    self, ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, OPERATOR_SCOPE, is_reserved_scope,
 };
 use hooks_inspector_api::accounts::{CreatedToken, NewToken, User};
 use hooks_inspector_api::audit::AuditAction;
@@ -30,7 +30,7 @@ pub fn may_grant_scope(user: &User, scope: &str) -> bool {
     match scope {
         ACCOUNT_SCOPE => true,
         OPERATOR_SCOPE if user.role == Role::Operator => true,
-        _ => !is_special(scope) && user.sources.iter().any(|source| source == scope),
+        _ => !is_reserved_scope(scope) && user.sources.iter().any(|source| source == scope),
     }
 }
 
@@ -216,7 +216,7 @@ fn credential_in_body(context: &RequestContext, sources: &[String]) -> Vec<Strin
 pub fn unknown_sources(context: &RequestContext, scopes: &[String]) -> Vec<String> {
     scopes
         .iter()
-        .filter(|scope| !is_special(scope) && !context.state.knows_source(scope))
+        .filter(|scope| !is_reserved_scope(scope) && !context.state.knows_source(scope))
         .cloned()
         .collect()
 }

@@ -223,7 +223,7 @@ pub(crate) async fn confirm_password(
     let user = context.user()?.clone();
 
     let db = context.connection().await?;
-    rate_limit::take(&db, rate_limit::DEVICE_APPROVE, &user.id.to_string()).await?;
+    rate_limit::take(&db, rate_limit::PASSWORD_CONFIRMATION, &user.id.to_string()).await?;
 
     let credentials = store::users::by_email(&db, &user.email).await?;
     if store::oidc::issuer(&db, user.id).await?.is_some() {

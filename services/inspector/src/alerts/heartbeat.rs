@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a heartbeat was not sent or has failed. No variant may contain the URL, which is a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-enum Silence {
+enum HeartbeatFailure {
     #[error("no ingest can store events")]
     CannotStore,
     #[error("no push-worker is running")]
@@ -40,7 +40,7 @@ enum Silence {
 /// Sends heartbeats, and logs when they stop and begin again. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Heartbeat {
-    last_silence: Arc<Mutex<Option<Silence>>>,
+    last_failure: Arc<Mutex<Option<HeartbeatFailure>>>,
 }
 
 impl Heartbeat {
@@ -51,8 +51,8 @@ impl Heartbeat {
         if !signs.is_evaluation_stored {
             return;
         }
-        if let Err(silence) = check(signs, broken_chats) {
-            self.report(Err(silence));
+        if let Err(failure) = check(signs, broken_chats) {
+            self.report(Err(failure));
             return;
         }
 
@@ -61,13 +61,13 @@ impl Heartbeat {
         tokio::spawn(async move { heartbeat.report(request(&url).await) });
     }
 
-    fn report(&self, result: Result<(), Silence>) {
-        let silence = result.err();
-        if std::mem::replace(&mut *self.last_silence.lock(), silence) == silence {
+    fn report(&self, result: Result<(), HeartbeatFailure>) {
+        let failure = result.err();
+        if std::mem::replace(&mut *self.last_failure.lock(), failure) == failure {
             return;
         }
 
-        match silence {
+        match failure {
             Some(reason) => log::warn!("the heartbeat has stopped, because {reason}"),
             None => log::info!("the heartbeat is sent again"),
         }
@@ -98,23 +98,26 @@ pub fn broken_chats(survey: &Survey) -> Option<Vec<SubscriptionId>> {
     Some(ids)
 }
 
-fn check(signs: &SignsOfLife, broken_chats: Option<&[SubscriptionId]>) -> Result<(), Silence> {
+fn check(
+    signs: &SignsOfLife,
+    broken_chats: Option<&[SubscriptionId]>,
+) -> Result<(), HeartbeatFailure> {
     if !signs.can_store {
-        return Err(Silence::CannotStore);
+        return Err(HeartbeatFailure::CannotStore);
     }
     if !signs.has_worker {
-        return Err(Silence::NoWorker);
+        return Err(HeartbeatFailure::NoWorker);
     }
 
-    let broken_chats = broken_chats.ok_or(Silence::NoChat)?;
+    let broken_chats = broken_chats.ok_or(HeartbeatFailure::NoChat)?;
     if signs.chats.iter().all(|id| broken_chats.contains(id)) {
-        return Err(Silence::NoChat);
+        return Err(HeartbeatFailure::NoChat);
     }
     Ok(())
 }
 
-async fn request(url: &Secret) -> Result<(), Silence> {
-    let url = Url::parse(url.expose_secret()).map_err(|_| Silence::Unreachable)?;
+async fn request(url: &Secret) -> Result<(), HeartbeatFailure> {
+    let url = Url::parse(url.expose_secret()).map_err(|_| HeartbeatFailure::Unreachable)?;
 
     let mut builder = https::client_builder()
         .user_agent(concat!("hooks/", env!("CARGO_PKG_VERSION")))
@@ -123,12 +126,12 @@ async fn request(url: &Secret) -> Result<(), Silence> {
     if is_loopback(&url) {
         builder = builder.no_proxy();
     }
-    let client = builder.build().map_err(|_| Silence::Unreachable)?;
+    let client = builder.build().map_err(|_| HeartbeatFailure::Unreachable)?;
 
     match client.get(url).send().await {
         Ok(response) if response.status().is_success() => Ok(()),
-        Ok(response) => Err(Silence::Status(response.status().as_u16())),
-        Err(error) if error.is_timeout() => Err(Silence::Timeout),
-        Err(_) => Err(Silence::Unreachable),
+        Ok(response) => Err(HeartbeatFailure::Status(response.status().as_u16())),
+        Err(error) if error.is_timeout() => Err(HeartbeatFailure::Timeout),
+        Err(_) => Err(HeartbeatFailure::Unreachable),
     }
 }

@@ -40,7 +40,7 @@ impl Alerting {
 }
 
 #[derive(Debug)]
-pub struct Description {
+pub struct KindDescription {
     pub alerting: Alerting,
     /// What the problem means, in words that name no particular source or subscription.
     pub sentence: &'static str,
@@ -54,27 +54,27 @@ pub struct Description {
     clippy::too_many_lines,
     reason = "a table with one entry for each kind"
 )]
-pub fn describe(kind: ProblemKind) -> Description {
+pub fn describe(kind: ProblemKind) -> KindDescription {
     match kind {
-        ProblemKind::CannotStore => Description {
+        ProblemKind::CannotStore => KindDescription {
             alerting: SOON,
             sentence: "It cannot store events.",
             advice: "Run `hooksctl doctor`, which names the cause.",
             end: "Ingest stores events again.",
         },
-        ProblemKind::ServiceDown => Description {
+        ProblemKind::ServiceDown => KindDescription {
             alerting: SOON,
             sentence: "The service, or one of its processes, is not running.",
             advice: "Read its log, and start it again. If it is not needed, dismiss the warning.",
             end: "A process starts, another one carries on, or the warning is dismissed.",
         },
-        ProblemKind::AlertsUndelivered => Description {
+        ProblemKind::AlertsUndelivered => KindDescription {
             alerting: SOON,
             sentence: "Alerts do not arrive there.",
             advice: "Resume the subscription, or correct its URL and format.",
             end: "An alert is delivered, or the subscription is deleted.",
         },
-        ProblemKind::Disabled => Description {
+        ProblemKind::Disabled => KindDescription {
             alerting: Alerting::AnnouncedBy("subscription.disabled"),
             sentence: "The relay has disabled the subscription.",
             advice: "Repair the receiver, and run `hooksctl subscriptions resume`. If five events \
@@ -82,50 +82,50 @@ pub fn describe(kind: ProblemKind) -> Description {
                      --subscription NAME --status 410`.",
             end: "It is resumed.",
         },
-        ProblemKind::Paused => Description {
+        ProblemKind::Paused => KindDescription {
             alerting: LATER,
             sentence: "Events wait, because the subscription is paused.",
             advice: "Run `hooksctl subscriptions resume`.",
             end: "It is resumed.",
         },
-        ProblemKind::SourcePaused => Description {
+        ProblemKind::SourcePaused => KindDescription {
             alerting: LATER,
             sentence: "Events wait, because the source is paused.",
             advice: "Resume the source.",
             end: "It is resumed.",
         },
-        ProblemKind::Quarantined => Description {
+        ProblemKind::Quarantined => KindDescription {
             alerting: SOON,
             sentence: "The database fails on the subscription's work.",
             advice: "Read the database's log, and look for a long lock.",
             end: "A push-worker's next try succeeds.",
         },
-        ProblemKind::Failing => Description {
+        ProblemKind::Failing => KindDescription {
             alerting: Alerting::Separately(BRIEF_FAILURE),
             sentence: "No request succeeds.",
             advice: "Fix the error that the problem names. hooks keeps retrying.",
             end: "The failing deliveries succeed, are given up or are cancelled.",
         },
-        ProblemKind::FailedDeliveries => Description {
+        ProblemKind::FailedDeliveries => KindDescription {
             alerting: Alerting::AnnouncedBy("delivery.failed"),
             sentence: "Deliveries were given up.",
             advice: "Repair the receiver, and retry them. If you cancel them instead, the \
                      receiver never gets those events.",
             end: "They are retried, cancelled or expired.",
         },
-        ProblemKind::Lagging => Description {
+        ProblemKind::Lagging => KindDescription {
             alerting: Alerting::Separately(Duration::ZERO),
             sentence: "An event has waited 15 minutes for its first attempt.",
             advice: "Remove the limit that the problem names.",
             end: "No event has been waiting for five minutes.",
         },
-        ProblemKind::NoWorker => Description {
+        ProblemKind::NoWorker => KindDescription {
             alerting: Alerting::Never,
             sentence: "Events wait for a push-worker. The alert is that of `service_down`.",
             advice: "Start `hooks-push-worker`.",
             end: "One starts.",
         },
-        ProblemKind::Retrying => Description {
+        ProblemKind::Retrying => KindDescription {
             alerting: Alerting::Separately(BRIEF_FAILURE),
             sentence: "Some deliveries keep failing, although others may succeed.",
             advice: "Fix the error that the problem names before the retries run out. Later \
@@ -133,26 +133,26 @@ pub fn describe(kind: ProblemKind) -> Description {
                      instead, the receiver never gets that event.",
             end: "They succeed, are given up or are cancelled.",
         },
-        ProblemKind::BackingOff => Description {
+        ProblemKind::BackingOff => KindDescription {
             alerting: LATER,
             sentence: "Events wait, because the receiver is overloaded.",
             advice: "Check the receiver's load, or limit the requests with `--max-in-flight` or \
                      `--rate`.",
             end: "The receiver recovers, or no event waits.",
         },
-        ProblemKind::CertificateExpiring => Description {
+        ProblemKind::CertificateExpiring => KindDescription {
             alerting: SOON,
             sentence: "A certificate has expired, or will within 14 days.",
             advice: "Replace it with `hooksctl subscriptions update`.",
             end: "It is replaced.",
         },
-        ProblemKind::CertificateUnreadable => Description {
+        ProblemKind::CertificateUnreadable => KindDescription {
             alerting: SOON,
             sentence: "The inspector cannot decrypt the certificates.",
             advice: "Add their key to `HOOKS_SECRET_KEYS`, or set them again.",
             end: "The inspector can read them.",
         },
-        ProblemKind::SignatureNotRenewed => Description {
+        ProblemKind::SignatureNotRenewed => KindDescription {
             alerting: SOON,
             sentence: "Late deliveries keep the provider's old signature.",
             advice: "Run ingest with this source and with `HOOKS_SECRET_KEYS`. If this is only a \
@@ -160,7 +160,7 @@ pub fn describe(kind: ProblemKind) -> Description {
                      seconds.",
             end: "Ingest hands over the secret, or `renew_signatures` is turned on.",
         },
-        ProblemKind::TimeoutNeeded => Description {
+        ProblemKind::TimeoutNeeded => KindDescription {
             alerting: Alerting::Never,
             sentence: "A signature as short-lived as Paddle's can expire while its request waits at \
                        the receiver, and some handlers then respond with 200 and drop the event.",
@@ -169,39 +169,39 @@ pub fn describe(kind: ProblemKind) -> Description {
                      timeout.",
             end: "The subscription has its own `timeout`.",
         },
-        ProblemKind::TimeoutShortened => Description {
+        ProblemKind::TimeoutShortened => KindDescription {
             alerting: Alerting::Never,
             sentence: "The subscription's `timeout` no longer fits into `push.lease`, so requests \
                        time out earlier.",
             advice: "Raise `push.lease`, or lower the timeout.",
             end: "The timeout fits.",
         },
-        ProblemKind::NoMatches => Description {
+        ProblemKind::NoMatches => KindDescription {
             alerting: Alerting::Never,
             sentence: "The filter or the script has excluded many events in a row.",
             advice: "Check it, unless such events are rare.",
             end: "An event passes.",
         },
-        ProblemKind::TypeNotSent => Description {
+        ProblemKind::TypeNotSent => KindDescription {
             alerting: Alerting::Never,
             sentence: "The filter names a type that the provider is not set to send. Only a \
                        source with `recover` can know that.",
             advice: "Check the spelling, or add the type to the webhook's events at the provider.",
             end: "The filter or the webhook changes.",
         },
-        ProblemKind::SourceInvalid => Description {
+        ProblemKind::SourceInvalid => KindDescription {
             alerting: SOON,
             sentence: "The source's settings are invalid, so it responds with 503.",
             advice: "Correct its settings or its secret.",
             end: "Ingest can use them.",
         },
-        ProblemKind::NeedsSecret => Description {
+        ProblemKind::NeedsSecret => KindDescription {
             alerting: LATER,
             sentence: "The source has no secret, so it accepts no events.",
             advice: "Run `hooksctl sources set-secret`, or repeat the handshake.",
             end: "It has a secret.",
         },
-        ProblemKind::Rejecting => Description {
+        ProblemKind::Rejecting => KindDescription {
             alerting: Alerting::Separately(USUAL_DELAY),
             sentence: "Requests that look like the provider's are rejected.",
             advice: "Compare the source's secret and settings with the provider's. An alert takes \
@@ -212,74 +212,74 @@ pub fn describe(kind: ProblemKind) -> Description {
                   without a rejection, or after a day if the scheme can't tell who sent a \
                   request. A warning of the kind `webhooks_missing` remains.",
         },
-        ProblemKind::WebhookDisabled => Description {
+        ProblemKind::WebhookDisabled => KindDescription {
             alerting: SOON,
             sentence: "The provider has disabled the webhook. Only a source with `recover` can \
                        know that.",
             advice: "Enable it at the provider. For Stripe, then run `hooksctl sources recover`.",
             end: "Ingest finds it enabled, which it checks every five minutes.",
         },
-        ProblemKind::Silent => Description {
+        ProblemKind::Silent => KindDescription {
             alerting: Alerting::Separately(Duration::ZERO),
             sentence: "No event has arrived within `expect_every`.",
             advice: "Check the webhook at the provider, or raise `expect_every`.",
             end: "An event arrives from the provider, or the setting changes.",
         },
-        ProblemKind::RecoveryFailed => Description {
+        ProblemKind::RecoveryFailed => KindDescription {
             alerting: Alerting::AnnouncedBy("recovery.failed"),
             sentence: "Missed events cannot be recovered.",
             advice: "Correct the cause, and run `hooksctl sources recover`.",
             end: "A run succeeds.",
         },
-        ProblemKind::SourceRemoved => Description {
+        ProblemKind::SourceRemoved => KindDescription {
             alerting: SOON,
             sentence: "The source is turned off, or was removed and still has subscriptions.",
             advice: "Restore the source, or delete its subscriptions.",
             end: "It is back, or they are deleted.",
         },
-        ProblemKind::SourceOverridden => Description {
+        ProblemKind::SourceOverridden => KindDescription {
             alerting: SOON,
             sentence: "hooks.yaml overrides a managed source.",
             advice: "Remove one of the two.",
             end: "Only one is left.",
         },
-        ProblemKind::RequestsRejected => Description {
+        ProblemKind::RequestsRejected => KindDescription {
             alerting: Alerting::Never,
             sentence: "The source has rejected stray requests.",
             advice: "Nothing, unless you miss events.",
             end: "An hour has passed.",
         },
-        ProblemKind::UnknownSources => Description {
+        ProblemKind::UnknownSources => KindDescription {
             alerting: Alerting::Never,
             sentence: "Requests for sources that don't exist got 404. Anybody can send them.",
             advice: "If a provider has sent them, correct its URL, and resend its webhooks.",
             end: "An hour has passed, or a source of that name receives an event.",
         },
-        ProblemKind::BodyLimitLowered => Description {
+        ProblemKind::BodyLimitLowered => KindDescription {
             alerting: SOON,
             sentence: "Ingest accepts smaller bodies than the source allows.",
             advice: "Raise ingest's limit, or lower `body_size_limit`.",
             end: "The limits agree.",
         },
-        ProblemKind::ConfigurationsDiffer => Description {
+        ProblemKind::ConfigurationsDiffer => KindDescription {
             alerting: LATER,
             sentence: "Services run with different versions of hooks.yaml.",
             advice: "Send the older ones SIGHUP, or restart them.",
             end: "All have read the same version.",
         },
-        ProblemKind::MaintenanceOverdue => Description {
+        ProblemKind::MaintenanceOverdue => KindDescription {
             alerting: LATER,
             sentence: "Maintenance has missed several runs, so expired events are not deleted.",
             advice: "Check that `hooks-push-worker --maintain` runs, and read its log.",
             end: "A run completes.",
         },
-        ProblemKind::DatabaseRestored => Description {
+        ProblemKind::DatabaseRestored => KindDescription {
             alerting: SOON,
             sentence: "The database was restored from a dump.",
             advice: "Run `hooksctl admin after-restore`, and follow its steps.",
             end: "That command has run.",
         },
-        ProblemKind::WebhooksMissing => Description {
+        ProblemKind::WebhooksMissing => KindDescription {
             alerting: Alerting::Once,
             sentence: "Webhooks may be missing after a failover, a restore or an outage, after \
                        five minutes without ingest, or because a source has rejected them.",
@@ -288,7 +288,7 @@ pub fn describe(kind: ProblemKind) -> Description {
                   alert only if their provider is known not to retry. Otherwise the warning ends \
                   after an hour.",
         },
-        ProblemKind::Other => Description {
+        ProblemKind::Other => KindDescription {
             alerting: Alerting::Never,
             sentence: "Only a newer version knows this kind.",
             advice: "Follow the problem's advice, and update hooksctl.",

@@ -26,15 +26,15 @@ const MAX_EVENTS_PER_TYPE: usize = 200;
 
 /// Changes to incidents, and the event that announces them. Either both are stored, or neither.
 #[derive(Debug, Default, Serialize)]
-pub struct Report {
-    pub event: Option<Event>,
+pub struct IncidentReport {
+    pub event: Option<AlertEvent>,
     pub saved: Vec<Incident>,
     pub removed: Vec<Incident>,
 }
 
 /// The arguments of the SQL function `store_system_event`, which takes the text from `data`.
 #[derive(Debug, Serialize)]
-pub struct Event {
+pub struct AlertEvent {
     id: String,
     pub event_type: &'static str,
     subject: String,
@@ -44,14 +44,14 @@ pub struct Event {
 
 /// Returns a sentence for the alert that ends an incident, which says what is left to do. For
 /// example, some deliveries may still fail.
-pub type Aftermath<'a> = &'a dyn Fn(&Incident) -> Option<String>;
+pub type RemainingWork<'a> = &'a dyn Fn(&Incident) -> Option<String>;
 
 /// Groups the updates by the event that announces them.
 pub fn reports(
     updates: Vec<Update<'_>>,
-    aftermath: Aftermath<'_>,
+    remaining_work: RemainingWork<'_>,
     now: OffsetDateTime,
-) -> Vec<Report> {
+) -> Vec<IncidentReport> {
     let mut groups: BTreeMap<(Change, ProblemKind), Vec<Update<'_>>> = BTreeMap::new();
     for update in updates {
         let key = (update.change, update.incident.kind);
@@ -72,9 +72,9 @@ pub fn reports(
         };
 
         for batch in updates.chunks(size).take(MAX_EVENTS_PER_TYPE) {
-            let mut report = Report {
-                event: event_type.and_then(|kind| event(kind, batch, aftermath, now)),
-                ..Report::default()
+            let mut report = IncidentReport {
+                event: event_type.and_then(|kind| event(kind, batch, remaining_work, now)),
+                ..IncidentReport::default()
             };
             let incidents = batch.iter().map(|update| update.incident.clone()).collect();
             match change {
@@ -101,9 +101,9 @@ fn event_type(alerting: Alerting, change: Change) -> Option<&'static str> {
 fn event(
     event_type: &'static str,
     updates: &[Update<'_>],
-    aftermath: Aftermath<'_>,
+    remaining_work: RemainingWork<'_>,
     now: OffsetDateTime,
-) -> Option<Event> {
+) -> Option<AlertEvent> {
     let incidents = || updates.iter().map(|update| &update.incident);
     let first = updates.first()?;
     let description = describe(first.incident.kind);
@@ -127,7 +127,7 @@ fn event(
         Change::Save | Change::Open | Change::Forget => {}
     }
 
-    let text = text(first, aftermath);
+    let text = text(first, remaining_work);
     let mut subject = String::new();
     if updates.len() == 1 {
         subject.clone_from(&first.incident.subject);
@@ -140,7 +140,7 @@ fn event(
         data["text"] = json!(flood_text(updates, &text));
     }
 
-    Some(Event {
+    Some(AlertEvent {
         id: ids::event_id(now),
         event_type,
         subject,
@@ -172,10 +172,10 @@ fn describe_subject(data: &mut Value, update: &Update<'_>, text: &str) {
 }
 
 /// The text about one incident.
-fn text(update: &Update<'_>, aftermath: Aftermath<'_>) -> String {
+fn text(update: &Update<'_>, remaining_work: RemainingWork<'_>) -> String {
     let incident = &update.incident;
     if let Change::Close(reason) = update.change {
-        return wording::ended(incident, reason, aftermath(incident));
+        return wording::ended(incident, reason, remaining_work(incident));
     }
 
     let own_text = update
@@ -210,7 +210,7 @@ pub fn reminder(
     incidents: &[Incident],
     reminded_at: Option<OffsetDateTime>,
     now: OffsetDateTime,
-) -> Option<Report> {
+) -> Option<IncidentReport> {
     let mut open: Vec<&Incident> = incidents.iter().collect();
     open.retain(|incident| describe(incident.kind).alerting != Alerting::Once);
     open.retain(|incident| incident.opened_at.is_some() && incident.absent_since.is_none());
@@ -243,15 +243,15 @@ pub fn reminder(
         first_few(names)
     );
 
-    let event = Event {
+    let event = AlertEvent {
         id: ids::event_id(now),
         event_type: "problem.reminder",
         subject: String::new(),
         count: open.len(),
         data: json!({"incidents": named, "text": text}),
     };
-    Some(Report {
+    Some(IncidentReport {
         event: Some(event),
-        ..Report::default()
+        ..IncidentReport::default()
     })
 }

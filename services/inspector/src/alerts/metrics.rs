@@ -1,7 +1,7 @@
 //! Metrics about the last evaluation of the problems. Every replica of the inspector reports them,
 //! no matter which replica ran the evaluation.
 
-use super::store::{Counts, Status};
+use super::store::{EvaluationStatus, ProblemCounts};
 use crate::problems::Assessment;
 use hooks_inspector_api::problems::{ProblemKind, Severity};
 use prometheus_client::encoding::EncodeLabelSet;
@@ -24,7 +24,7 @@ hooks_core::metrics! {
 }
 
 impl Metrics {
-    pub fn show(&self, status: &Status) {
+    pub fn show(&self, status: &EvaluationStatus) {
         let Some(evaluated_at) = status.evaluated_at else {
             return;
         };
@@ -45,8 +45,8 @@ impl Metrics {
 }
 
 /// Counts the problems that an administrator sees.
-pub fn count(assessments: &[Assessment]) -> Counts {
-    let mut counts = Counts::new();
+pub fn count(assessments: &[Assessment]) -> ProblemCounts {
+    let mut counts = ProblemCounts::new();
     for assessment in assessments {
         if assessment.is_listed() {
             let of_kind = counts

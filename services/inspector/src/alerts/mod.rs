@@ -18,7 +18,7 @@ mod wording;
 use crate::http::error::Error;
 use crate::problems::{Assessment, Presence, Survey, failures, resend};
 use crate::sources::api::sources;
-use crate::state::State;
+use crate::state::AppState;
 use heartbeat::Heartbeat;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Connection, notify_or_log};
@@ -27,14 +27,14 @@ use hooks_inspector_api::sources::{Source, SourceStatus};
 use metrics::Metrics;
 use std::collections::HashSet;
 use std::time::Duration;
-use step::{Incident, Reason};
-use store::Turn;
+use step::{EndReason, Incident};
+use store::EvaluationPermit;
 
 /// How often each replica reads the one row that says whether an evaluation is due.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs evaluations until shutdown, taking turns with the other replicas.
-pub(crate) async fn run(state: State, metrics: Metrics) {
+pub(crate) async fn run(state: AppState, metrics: Metrics) {
     let heartbeat = Heartbeat::default();
     let polling = async {
         loop {
@@ -47,14 +47,14 @@ pub(crate) async fn run(state: State, metrics: Metrics) {
     state.stopping.run_until_cancelled(polling).await;
 }
 
-async fn poll(state: &State, metrics: &Metrics, heartbeat: &Heartbeat) -> Result<(), Error> {
+async fn poll(state: &AppState, metrics: &Metrics, heartbeat: &Heartbeat) -> Result<(), Error> {
     let db = state.connection().await?;
     let status = store::status(&db).await?;
     metrics.show(&status);
 
     if status.is_due
-        && let Some(turn) = store::take_turn(&db).await?
-        && let Err(error) = evaluate(&state.current(), &db, &turn, heartbeat).await
+        && let Some(permit) = store::take_permit(&db).await?
+        && let Err(error) = evaluate(&state.current(), &db, &permit, heartbeat).await
     {
         log::warn!("cannot evaluate problems for alerts, will retry: {error}");
     }
@@ -62,9 +62,9 @@ async fn poll(state: &State, metrics: &Metrics, heartbeat: &Heartbeat) -> Result
 }
 
 async fn evaluate(
-    state: &State,
+    state: &AppState,
     db: &Connection,
-    turn: &Turn,
+    permit: &EvaluationPermit,
     heartbeat: &Heartbeat,
 ) -> Result<(), Error> {
     let is_admin = true;
@@ -77,14 +77,14 @@ async fn evaluate(
     let mut incidents = store::incidents(db).await?;
     correct_reasons(&mut incidents, &sources, &survey.unreadable_sources);
 
-    let now = turn.started_at;
+    let now = permit.started_at;
     let updates = step::step(&survey.assessments, &incidents, now);
-    let aftermath = |incident: &Incident| aftermath(state, &survey, incident);
-    let mut reports = messages::reports(updates, &aftermath, now);
-    reports.extend(messages::reminder(&incidents, turn.reminded_at, now));
+    let remaining_work = |incident: &Incident| remaining_work(state, &survey, incident);
+    let mut reports = messages::reports(updates, &remaining_work, now);
+    reports.extend(messages::reminder(&incidents, permit.reminded_at, now));
 
     let public_url = state.config.public_url.as_deref();
-    let events = store::record(db, turn, &reports, &counts, public_url).await?;
+    let events = store::record(db, permit, &reports, &counts, public_url).await?;
     for event in &events {
         log::warn!("reported on {SYSTEM_SOURCE}: {event}");
     }
@@ -93,14 +93,14 @@ async fn evaluate(
     }
 
     if let Some(url) = &state.config.inspector.heartbeat_url {
-        let signs = store::signs_of_life(db, turn).await?;
+        let signs = store::signs_of_life(db, permit).await?;
         heartbeat.beat(url, &signs, broken_chats.as_deref());
     }
     Ok(())
 }
 
 /// What is left to do after an incident, for the alert that announces its end.
-fn aftermath(state: &State, survey: &Survey, incident: &Incident) -> Option<String> {
+fn remaining_work(state: &AppState, survey: &Survey, incident: &Incident) -> Option<String> {
     match incident.kind {
         _ if incident.is_ingest_outage() => Some(resend::after_outage(state)),
         ProblemKind::Rejecting => {
@@ -110,7 +110,7 @@ fn aftermath(state: &State, survey: &Survey, incident: &Incident) -> Option<Stri
         ProblemKind::Failing | ProblemKind::Retrying => {
             let mut subscriptions = survey.subscriptions.iter();
             let facts = subscriptions.find(|facts| facts.id.as_str() == incident.subject)?;
-            failures::remainder(facts)
+            failures::remaining_failures(facts)
         }
         _ => None,
     }
@@ -159,7 +159,7 @@ fn correct_reasons(incidents: &mut [Incident], sources: &[Source], unreadable: &
         if unreadable.contains(source) {
             incident.reason = None;
         } else if incident.subject_kind == SubjectKind::Source && !existing.contains(source) {
-            incident.reason = Some(Reason::Deleted);
+            incident.reason = Some(EndReason::Deleted);
         }
     }
 }

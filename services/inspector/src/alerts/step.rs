@@ -30,7 +30,7 @@ text_enum! {
 
 text_enum! {
     /// Why an incident has ended.
-    Reason {
+    EndReason {
         Repaired = "repaired",
         Cancelled = "cancelled",
         Failed = "failed",
@@ -59,7 +59,7 @@ pub struct Incident {
     pub delivery_id: Option<DeliveryId>,
     /// The reason to give if the rules no longer find the problem. None if the problem may still
     /// exist, which keeps the incident from ending.
-    pub reason: Option<Reason>,
+    pub reason: Option<EndReason>,
     /// When its problem has ended, if that is known more exactly than from `absent_since`.
     pub ended_at: Option<Timestamp>,
     /// When it was last announced. None until it opens.
@@ -96,7 +96,7 @@ pub enum Change {
     /// The problem has lasted for its delay, or an open incident has become an error.
     Open,
     Repeat(Repeat),
-    Close(Reason),
+    Close(EndReason),
     /// The problem has ended before it was announced, so the incident is removed without an alert.
     Forget,
 }
@@ -152,7 +152,7 @@ impl<'a> Update<'a> {
     }
 }
 
-type Key<'a> = (ProblemKind, &'a str);
+type IncidentKey<'a> = (ProblemKind, &'a str);
 
 /// Returns the incidents that change.
 pub fn step<'a>(
@@ -176,7 +176,7 @@ pub fn step<'a>(
     }
 
     let mut updates = Vec::new();
-    let keys: BTreeSet<Key<'_>> = found.keys().chain(stored.keys()).copied().collect();
+    let keys: BTreeSet<IncidentKey<'_>> = found.keys().chain(stored.keys()).copied().collect();
     for key @ (kind, subject) in keys {
         let previous = stored.get(&key).copied();
 
@@ -204,7 +204,7 @@ pub fn step<'a>(
 
 /// The errors and warnings, one for each kind and subject. If there are several, the most definite
 /// [`Presence`] wins, and then the highest severity.
-fn strongest(assessments: &[Assessment]) -> BTreeMap<Key<'_>, &Assessment> {
+fn strongest(assessments: &[Assessment]) -> BTreeMap<IncidentKey<'_>, &Assessment> {
     let rank = |assessment: &Assessment| (assessment.presence, assessment.problem.severity);
 
     let mut found = BTreeMap::new();
@@ -267,7 +267,7 @@ fn when_found<'a>(
         let change = Change::Repeat(Repeat::NewOutage);
         return Some(Update::announce(change, incident, assessment, now));
     }
-    follow(assessment, incident, previous, now)
+    repeat_or_save(assessment, incident, previous, now)
 }
 
 /// Whether the problem began at least [`USUAL_DELAY`] before the incident.
@@ -292,7 +292,7 @@ fn when_only_retrying<'a>(
 ) -> Option<Update<'a>> {
     let mut incident = previous.clone();
     incident.absent_since = None;
-    follow(retrying, incident, Some(previous), now)
+    repeat_or_save(retrying, incident, Some(previous), now)
 }
 
 /// Whether an outage has begun since the incident was last announced, and has lasted.
@@ -308,7 +308,7 @@ fn is_new_outage(assessment: &Assessment, incident: &Incident, now: OffsetDateTi
 
 /// Announces an open incident again if it has been much larger, or has had another cause, for
 /// [`USUAL_DELAY`]. Otherwise, the incident is only saved.
-fn follow<'a>(
+fn repeat_or_save<'a>(
     assessment: &'a Assessment,
     mut incident: Incident,
     previous: Option<&Incident>,

@@ -1,6 +1,6 @@
 //! Plays assessments through the pure steps, minute by minute.
 
-use super::step::{Incident, Reason, step};
+use super::step::{EndReason, Incident, step};
 use super::{merge_common_causes, messages};
 use crate::problems::draft::Draft;
 use crate::problems::{Assessment, Presence};
@@ -34,7 +34,7 @@ impl Chat {
                         .retain(|old| old.kind != new.kind || old.subject != new.subject);
                 }
                 for mut incident in report.saved {
-                    incident.reason = Some(Reason::Repaired);
+                    incident.reason = Some(EndReason::Repaired);
                     self.incidents.push(incident);
                 }
                 if let Some(event) = report.event {

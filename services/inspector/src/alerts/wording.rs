@@ -4,7 +4,7 @@
 //! [`crate::problems::draft::Draft::alert`].
 
 use super::kinds::describe;
-use super::step::{Incident, Reason, Repeat};
+use super::step::{EndReason, Incident, Repeat};
 use crate::problems::draft::{period, span};
 use crate::problems::relay::WORKER;
 use hooks_inspector_api::problems::{ProblemKind, Severity, SubjectKind};
@@ -81,20 +81,20 @@ pub fn repeated(why: Repeat) -> &'static str {
 }
 
 /// The text of the alert that ends an incident. It reads as a recovery only after a real repair.
-pub fn ended(incident: &Incident, reason: Reason, aftermath: Option<String>) -> String {
+pub fn ended(incident: &Incident, reason: EndReason, remaining_work: Option<String>) -> String {
     let outcome = match reason {
-        Reason::Repaired => return recovery(incident, aftermath),
-        Reason::Cancelled => {
+        EndReason::Repaired => return recovery(incident, remaining_work),
+        EndReason::Cancelled => {
             "is closed without a repair, because deliveries were cancelled. Replay their events if \
              you still need them"
         }
-        Reason::Failed => {
+        EndReason::Failed => {
             "is closed without a repair, because deliveries were given up. Retry them once you \
              have fixed the receiver"
         }
-        Reason::Expired => "has expired, but hooks has seen no repair, so check that yourself",
-        Reason::Deleted => "is closed, because that was deleted",
-        Reason::SettingChanged => "is closed, because its settings have changed",
+        EndReason::Expired => "has expired, but hooks has seen no repair, so check that yourself",
+        EndReason::Deleted => "is closed, because that was deleted",
+        EndReason::SettingChanged => "is closed, because its settings have changed",
     };
 
     let sentence = describe(incident.kind).sentence;
@@ -113,9 +113,9 @@ fn subject(incident: &Incident) -> String {
 }
 
 /// What works again, what is left to do, and how long the problem has lasted.
-fn recovery(incident: &Incident, aftermath: Option<String>) -> String {
+fn recovery(incident: &Incident, remaining_work: Option<String>) -> String {
     let mut sentences = vec![repaired(incident)];
-    sentences.extend(aftermath);
+    sentences.extend(remaining_work);
 
     if let Some(until) = incident.until() {
         let (since, until) = (incident.since.0, until.0);

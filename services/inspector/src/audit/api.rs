@@ -4,7 +4,7 @@ use super::store;
 use super::store::entries::{AuditFilter, AuditRow};
 use crate::http::error::Error;
 use crate::http::{Json, Query, RequestContext, Response, paging};
-use crate::state::State;
+use crate::state::AppState;
 use bytes::Bytes;
 use futures_util::stream;
 use hooks_core::Timestamp;
@@ -122,16 +122,16 @@ pub(crate) async fn export(
         cursor: None,
     };
 
-    let export = Export {
+    let export = AuditExport {
         next_batch: Some(read_batch(&context.state, filter(query)?).await?),
         state: context.state.clone(),
         format,
-        head: match format {
-            ExportFormat::Csv => CSV_HEAD,
+        header_line: match format {
+            ExportFormat::Csv => CSV_HEADER,
             ExportFormat::Jsonl => "",
         },
     };
-    let chunks = stream::try_unfold(export, Export::step);
+    let chunks = stream::try_unfold(export, AuditExport::next_chunk);
 
     let media = match format {
         ExportFormat::Csv => "text/csv; charset=utf-8",
@@ -142,11 +142,11 @@ pub(crate) async fn export(
 }
 
 /// An export that is being sent.
-struct Export {
-    state: State,
+struct AuditExport {
+    state: AppState,
     format: ExportFormat,
     /// The header line of a CSV file. Empty for other formats, and once it has been sent.
-    head: &'static str,
+    header_line: &'static str,
     /// The batch that was read but not sent yet.
     next_batch: Option<ExportBatch>,
 }
@@ -157,7 +157,7 @@ struct ExportBatch {
     next_filter: Option<AuditFilter>,
 }
 
-async fn read_batch(state: &State, filter: AuditFilter) -> Result<ExportBatch, Error> {
+async fn read_batch(state: &AppState, filter: AuditFilter) -> Result<ExportBatch, Error> {
     let task_state = state.clone();
     let task_filter = filter.clone();
     let task = state.runtime.spawn(async move {
@@ -175,14 +175,14 @@ async fn read_batch(state: &State, filter: AuditFilter) -> Result<ExportBatch, E
     })
 }
 
-impl Export {
+impl AuditExport {
     /// Returns the next chunk of the response, and reads the batch after it.
-    async fn step(mut self) -> Result<Option<(Bytes, Self)>, std::io::Error> {
+    async fn next_chunk(mut self) -> Result<Option<(Bytes, Self)>, std::io::Error> {
         let Some(batch) = self.next_batch.take() else {
             return Ok(None);
         };
 
-        let mut text = std::mem::take(&mut self.head).to_owned();
+        let mut text = std::mem::take(&mut self.header_line).to_owned();
         for event in batch.rows.into_iter().map(AuditEvent::from) {
             let line = match self.format {
                 ExportFormat::Csv => csv_line(&event),
@@ -209,7 +209,7 @@ fn json_line(event: &AuditEvent) -> String {
     line
 }
 
-const CSV_HEAD: &str = "id,at,actor,actor_user_id,actor_token_id,actor_session_id,address,\
+const CSV_HEADER: &str = "id,at,actor,actor_user_id,actor_token_id,actor_session_id,address,\
     request_id,action,outcome,target_type,target_id,affected,metadata\r\n";
 
 fn csv_line(event: &AuditEvent) -> String {

@@ -28,7 +28,7 @@ const MAX_SECTIONS: usize = 3;
 const MAX_TEXT_CHARS: usize = 1_000;
 
 /// A link in the list of results.
-struct Link {
+struct JumpResult {
     icon: &'static str,
     text: String,
     path: String,
@@ -36,7 +36,7 @@ struct Link {
     remark: Markup,
 }
 
-impl Link {
+impl JumpResult {
     fn new(icon: &'static str, text: impl Into<String>, path: impl Into<String>) -> Self {
         Self {
             icon,
@@ -63,7 +63,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         .take(MAX_TEXT_CHARS)
         .collect();
 
-    let db = context.reader().await?;
+    let db = context.read_connection().await?;
     let visible = context.caller.visible_sources();
     let mut subscriptions = subscriptions::list(&db, None).await?;
     subscriptions.retain(|subscription| visible.covers(&subscription.source));
@@ -71,15 +71,15 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let groups = if text.is_empty() {
         vec![
             ("Needs attention", failures(&subscriptions)),
-            ("Go to", best(pages(&context), "")),
+            ("Go to", best_matches(pages(&context), "")),
             ("Actions", actions(&context, "")),
         ]
     } else {
         vec![
             ("Events", event_links(&context, &db, &text).await?),
-            ("Sources", best(sources(&context), &text)),
+            ("Sources", best_matches(sources(&context), &text)),
             ("Subscriptions", subscription_links(&subscriptions, &text)),
-            ("Go to", best(pages(&context), &text)),
+            ("Go to", best_matches(pages(&context), &text)),
             ("Actions", actions(&context, &text)),
             ("Search", vec![search_link(&text)]),
             ("Guide", guide(&text)),
@@ -114,7 +114,7 @@ fn emphasize(text: &str, typed: &str) -> Markup {
 
 /// Keeps the best few links that contain all typed words. An exact match comes first, followed by
 /// links that begin with the typed text.
-fn best(mut links: Vec<Link>, typed: &str) -> Vec<Link> {
+fn best_matches(mut links: Vec<JumpResult>, typed: &str) -> Vec<JumpResult> {
     let typed = typed.to_lowercase();
     links.retain(|link| {
         let text = link.text.to_lowercase();
@@ -133,7 +133,7 @@ async fn event_links(
     context: &RequestContext,
     db: &Connection,
     text: &str,
-) -> Result<Vec<Link>, Error> {
+) -> Result<Vec<JumpResult>, Error> {
     let mut positions = by_number(context, db, text).await?;
     if !text.contains(char::is_whitespace) {
         positions.extend(by_id(context, db, text).await?);
@@ -148,7 +148,7 @@ async fn event_links(
         let title = titles
             .get(source, *sequence)
             .map_or(number.clone(), |title| title.text());
-        Link::new("inbox", title, event_path(source, *sequence, "")).remark(&number)
+        JumpResult::new("inbox", title, event_path(source, *sequence, "")).remark(&number)
     };
     Ok(positions.iter().map(link).collect())
 }
@@ -207,7 +207,7 @@ async fn by_id(
     Ok(positions)
 }
 
-fn sources(context: &RequestContext) -> Vec<Link> {
+fn sources(context: &RequestContext) -> Vec<JumpResult> {
     let visible = context.caller.visible_sources();
     let names = context
         .state
@@ -215,13 +215,13 @@ fn sources(context: &RequestContext) -> Vec<Link> {
         .names()
         .filter(|name| visible.covers(name));
     names
-        .map(|name| Link::new("bolt", name, format!("/sources/{}", encode(name))))
+        .map(|name| JumpResult::new("bolt", name, format!("/sources/{}", encode(name))))
         .collect()
 }
 
-fn subscription_links(subscriptions: &[Subscription], text: &str) -> Vec<Link> {
+fn subscription_links(subscriptions: &[Subscription], text: &str) -> Vec<JumpResult> {
     let link = |subscription: &Subscription| {
-        Link::new(
+        JumpResult::new(
             "send",
             &subscription.settings.name,
             format!("/subscriptions/{}", subscription.id),
@@ -234,15 +234,15 @@ fn subscription_links(subscriptions: &[Subscription], text: &str) -> Vec<Link> {
         .find(|subscription| subscription.id.to_string() == text)
     {
         Some(subscription) => vec![link(subscription)],
-        None => best(subscriptions.iter().map(link).collect(), text),
+        None => best_matches(subscriptions.iter().map(link).collect(), text),
     }
 }
 
-fn failures(subscriptions: &[Subscription]) -> Vec<Link> {
+fn failures(subscriptions: &[Subscription]) -> Vec<JumpResult> {
     let link = |subscription: &Subscription| {
         let text = format!("Failures of {}", subscription.settings.name);
         let list = ListAddress::of_tab(Tab::Failed).with(Param::Subscription, &subscription.id);
-        Link::new("failed", text, list.path())
+        JumpResult::new("failed", text, list.path())
     };
 
     let failing = subscriptions
@@ -251,10 +251,10 @@ fn failures(subscriptions: &[Subscription]) -> Vec<Link> {
     failing.take(MAX_RESULTS).map(link).collect()
 }
 
-fn pages(context: &RequestContext) -> Vec<Link> {
-    let page = |(path, name, key): (&str, &str, &str)| Link {
+fn pages(context: &RequestContext) -> Vec<JumpResult> {
+    let page = |(path, name, key): (&str, &str, &str)| JumpResult {
         remark: html! { @if !key.is_empty() { span.end.keys aria-hidden="true" { kbd { "G" } kbd { (key) } } } },
-        ..Link::new("arrow", name, path)
+        ..JumpResult::new("arrow", name, path)
     };
 
     let failed = ListAddress::of_tab(Tab::Failed).path();
@@ -272,39 +272,40 @@ fn pages(context: &RequestContext) -> Vec<Link> {
 
     let mut links: Vec<_> = common.map(page).into();
     if context.caller.browser.is_some() {
-        links.push(Link::new("arrow", "Your account", "/me"));
+        links.push(JumpResult::new("arrow", "Your account", "/me"));
     }
     if context.caller.is_admin() {
-        links.push(Link::new("arrow", "Rejected requests", "/rejected"));
-        links
-            .extend(SETTINGS.map(|(path, name)| Link::new("arrow", name, path).remark("Settings")));
+        links.push(JumpResult::new("arrow", "Rejected requests", "/rejected"));
+        links.extend(
+            SETTINGS.map(|(path, name)| JumpResult::new("arrow", name, path).remark("Settings")),
+        );
     }
     links
 }
 
-fn actions(context: &RequestContext, text: &str) -> Vec<Link> {
+fn actions(context: &RequestContext, text: &str) -> Vec<JumpResult> {
     if !context.caller.is_admin() {
         return Vec::new();
     }
 
     let mut links = vec![
-        Link::new("plus", "New subscription", "/subscriptions/new"),
-        Link::new("plus", "Add a source", "/sources?new"),
+        JumpResult::new("plus", "New subscription", "/subscriptions/new"),
+        JumpResult::new("plus", "Add a source", "/sources?new"),
     ];
     if text.is_empty() {
         return links;
     }
 
-    links.push(Link::new("plus", "New token", "/tokens?new"));
-    links.push(Link::new("plus", "Invite a user", "/users?new"));
+    links.push(JumpResult::new("plus", "New token", "/tokens?new"));
+    links.push(JumpResult::new("plus", "Invite a user", "/users?new"));
     if context.state.config.managed_sources {
         links.extend(provider_links(text));
     }
-    best(links, text)
+    best_matches(links, text)
 }
 
 /// Links that add a source for the providers whose name begins with a typed word.
-fn provider_links(text: &str) -> Vec<Link> {
+fn provider_links(text: &str) -> Vec<JumpResult> {
     let text = text.to_lowercase();
     let is_named = |title: &str| {
         let mut words = text.split_whitespace().filter(|word| word.len() > 1);
@@ -315,20 +316,20 @@ fn provider_links(text: &str) -> Vec<Link> {
         .filter(|preset| !preset.is_synonym && is_named(preset.title))
         .map(|preset| {
             let path = format!("/sources?new&verifier={}", preset.name);
-            Link::new("plus", format!("Add a source for {}", preset.title), path)
+            JumpResult::new("plus", format!("Add a source for {}", preset.title), path)
         })
         .collect()
 }
 
-fn search_link(text: &str) -> Link {
-    Link::new(
+fn search_link(text: &str) -> JumpResult {
+    JumpResult::new(
         "search",
         format!("Search events for “{text}”"),
         ListAddress::default().with(Param::Search, text).path(),
     )
 }
 
-fn guide(text: &str) -> Vec<Link> {
+fn guide(text: &str) -> Vec<JumpResult> {
     let mut links = Vec::new();
     for section in best_sections(text, MAX_SECTIONS) {
         let document = if section.heading == section.title {
@@ -336,7 +337,7 @@ fn guide(text: &str) -> Vec<Link> {
         } else {
             section.title
         };
-        links.push(Link::new("book", section.heading, section.path).remark(document));
+        links.push(JumpResult::new("book", section.heading, section.path).remark(document));
     }
     links
 }

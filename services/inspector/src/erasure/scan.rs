@@ -47,7 +47,10 @@ impl Scan {
 
         if start_source == REJECTED {
             let mut after = start_after;
-            while let Some(reached) = self.step_rejected(db, after, deadline, &mut plan).await? {
+            while let Some(reached) = self
+                .scan_next_rejected(db, after, deadline, &mut plan)
+                .await?
+            {
                 after = reached;
                 if Instant::now() > deadline || plan.rejected_requests.len() >= MAX_EVENTS {
                     plan.next = Some(paging::encode(&(REJECTED, after)));
@@ -63,7 +66,9 @@ impl Scan {
                 0
             };
             while after < *head {
-                let reached = self.step(db, source, after, deadline, &mut plan).await?;
+                let reached = self
+                    .scan_next_events(db, source, after, deadline, &mut plan)
+                    .await?;
                 after = reached.unwrap_or(*head);
 
                 let is_full = plan.events.len() + plan.unreadable.len() >= MAX_EVENTS;
@@ -82,7 +87,7 @@ impl Scan {
     ///
     /// Requests whose body cannot be read are added to the plan too. Stored bodies are often cut
     /// off, and deleting a rejected request does no harm, because nothing depends on it.
-    async fn step_rejected(
+    async fn scan_next_rejected(
         &self,
         db: &Connection,
         after: i64,
@@ -116,7 +121,7 @@ impl Scan {
 
     /// Scans the next events of one day. Returns the sequence that it has reached, or None if the
     /// source has no more.
-    async fn step(
+    async fn scan_next_events(
         &self,
         db: &Connection,
         source: &str,
@@ -136,7 +141,7 @@ impl Scan {
             period.end = period.end.min(until);
         }
 
-        let _permit = body_memory::permit().await;
+        let _permit = body_memory::large_body_permit().await;
         let batch = store::contents(db, source, after, period).await?;
 
         let needle = self.needle.clone();

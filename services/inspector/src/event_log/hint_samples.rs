@@ -1,14 +1,14 @@
 //! Prepares sample events for *hints*, which explain why a search or filter finds nothing.
 
 use super::schemes::Schemes;
-use hooks_filter::{Document, EventParts, Sample};
+use hooks_filter::{Document, EventParts, SampleEvent};
 
 /// How many of the newest events are sampled for hints, in addition to the newest of each type.
 pub const NEWEST_SAMPLES: usize = 20;
 
 /// Turns an event into a sample for hints. Credentials in its path and headers are masked, and
 /// `is_credential` identifies those in its body.
-pub fn sample(schemes: &Schemes, source: &str, event: &EventParts<'_>) -> Sample {
+pub fn sample(schemes: &Schemes, source: &str, event: &EventParts<'_>) -> SampleEvent {
     let locations = schemes.locations(source);
     let document = Document::event(&EventParts {
         event_type: event.event_type,
@@ -19,7 +19,7 @@ pub fn sample(schemes: &Schemes, source: &str, event: &EventParts<'_>) -> Sample
     });
 
     let fields = locations.credential_fields();
-    Sample {
+    SampleEvent {
         document,
         is_credential: Box::new(move |name| fields.contains(name)),
     }

@@ -15,13 +15,13 @@ const OTHERS: &str = "*";
 /// source that is not listed has had no events. If not all sources fit, the text ends with `*`, and
 /// the positions of unlisted sources are then unknown.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Position {
+pub struct StreamPosition {
     seen: BTreeMap<String, i64>,
     /// Whether some sources were left out, because they did not fit.
     is_partial: bool,
 }
 
-impl Position {
+impl StreamPosition {
     /// Builds a position from sources and their newest sequences.
     pub fn from_heads<'a>(heads: impl IntoIterator<Item = (&'a str, i64)>) -> Self {
         let seen = heads
@@ -71,7 +71,7 @@ impl Position {
     }
 }
 
-impl fmt::Display for Position {
+impl fmt::Display for StreamPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut text = String::new();
         let mut is_partial = self.is_partial;
@@ -92,7 +92,7 @@ impl fmt::Display for Position {
     }
 }
 
-impl FromStr for Position {
+impl FromStr for StreamPosition {
     type Err = FieldError;
 
     fn from_str(text: &str) -> Result<Self, FieldError> {
@@ -130,14 +130,14 @@ mod tests {
     #[test]
     fn position_survives_formatting_and_parsing() {
         let names: Vec<String> = (0..50).map(|n| format!("source-{n}")).collect();
-        let position = Position::from_heads(names.iter().map(String::as_str).zip(1_000..));
+        let position = StreamPosition::from_heads(names.iter().map(String::as_str).zip(1_000..));
 
         assert_eq!(position.to_string().parse(), Ok(position.clone()));
         assert_eq!(position.get("source-1"), Some(1_001));
         assert_eq!(position.get("new"), Some(0));
         assert_eq!(
-            Position::default().to_string().parse(),
-            Ok(Position::default())
+            StreamPosition::default().to_string().parse(),
+            Ok(StreamPosition::default())
         );
     }
 
@@ -145,11 +145,11 @@ mod tests {
     fn positions_of_sources_that_do_not_fit_are_unknown() {
         let names: Vec<String> = (0..400).map(|n| format!("source-{n:03}")).collect();
 
-        let text =
-            Position::from_heads(names.iter().map(|name| (name.as_str(), i64::MAX))).to_string();
+        let text = StreamPosition::from_heads(names.iter().map(|name| (name.as_str(), i64::MAX)))
+            .to_string();
         assert!(text.len() <= MAX_LENGTH && text.ends_with(",*"), "{text}");
 
-        let position: Position = text.parse().expect("a position");
+        let position: StreamPosition = text.parse().expect("a position");
         assert_eq!(position.to_string(), text);
         assert_eq!(position.get("source-000"), Some(i64::MAX));
         assert_eq!(position.get("source-399"), None);
@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn an_event_advances_the_position_once() {
-        let mut position: Position = "a:3".parse().expect("a position");
+        let mut position: StreamPosition = "a:3".parse().expect("a position");
 
         assert_eq!(
             [3, 4, 4, 2].map(|n| position.advance("a", n)),
@@ -186,7 +186,7 @@ mod tests {
             "a:99999999999999999999",
             &"a:1,".repeat(2_000),
         ] {
-            assert!(text.parse::<Position>().is_err(), "{text}");
+            assert!(text.parse::<StreamPosition>().is_err(), "{text}");
         }
     }
 }

@@ -15,7 +15,7 @@ use hooks_inspector_api::bulk_replay::{
 };
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_domain::push::batch_replay::{
-    Candidate, backlogs, batch_results, find_recipients, lagging_positions, replay_batch,
+    ReplayCandidate, backlogs, batch_results, find_recipients, lagging_positions, replay_batch,
 };
 use hooks_inspector_domain::push::listener_replay::require_replayable;
 use hooks_inspector_domain::push::recipients::Recipient;
@@ -34,7 +34,7 @@ const MAX_UNTRIED: i64 = 50;
 /// The progress of a replay, which the client sends back with its next request. It needs no
 /// signature, because a forged cursor can't select more than the request itself.
 #[derive(Serialize, Deserialize)]
-struct Cursor {
+struct ReplayCursor {
     /// The last sequence that was handled.
     after: i64,
     /// The last sequence to replay.
@@ -210,10 +210,14 @@ fn event_filter(context: &RequestContext, request: &BulkReplay) -> Result<EventF
 
 /// Decodes the request's cursor, or creates one for the first batch, and narrows it to the
 /// requested period. A cursor can't widen what the request selects.
-async fn read_cursor(db: &Connection, request: &BulkReplay, newest: i64) -> Result<Cursor, Error> {
+async fn read_cursor(
+    db: &Connection,
+    request: &BulkReplay,
+    newest: i64,
+) -> Result<ReplayCursor, Error> {
     let invalid = || Error::invalid_field("cursor", "must come from the previous response");
     let given = paging::decode(request.cursor.as_deref()).map_err(|_| invalid())?;
-    let mut cursor = given.unwrap_or(Cursor {
+    let mut cursor = given.unwrap_or(ReplayCursor {
         after: 0,
         last: newest,
         newest,
@@ -240,7 +244,7 @@ async fn read_cursor(db: &Connection, request: &BulkReplay, newest: i64) -> Resu
 }
 
 /// The requested ranges that are left, cut to the cursor. They ascend and do not overlap.
-fn unread_ranges(request: &BulkReplay, cursor: &Cursor) -> Vec<RangeInclusive<i64>> {
+fn unread_ranges(request: &BulkReplay, cursor: &ReplayCursor) -> Vec<RangeInclusive<i64>> {
     let everything = EventRange {
         first: 1,
         last: cursor.last,
@@ -294,7 +298,7 @@ async fn find_busy(
     db: &Connection,
     recipients: &[Recipient],
     source: &str,
-    cursor: &mut Cursor,
+    cursor: &mut ReplayCursor,
     newest: i64,
 ) -> Result<Option<BusySubscription>, Error> {
     let backlogs = backlogs(db, recipients, source, cursor.newest).await?;
@@ -318,7 +322,7 @@ struct Scan {
 
 impl Scan {
     /// The events with the filter and the key of one recipient applied.
-    fn candidates_of(&self, recipient_index: usize) -> Vec<Candidate> {
+    fn candidates_of(&self, recipient_index: usize) -> Vec<ReplayCandidate> {
         self.events
             .iter()
             .map(|event| event.candidates[recipient_index])
@@ -329,7 +333,7 @@ impl Scan {
 struct SelectedEvent {
     row: EventRow,
     /// One for each recipient.
-    candidates: Vec<Candidate>,
+    candidates: Vec<ReplayCandidate>,
 }
 
 /// Reads one batch from the start of `unread`, which must not be empty. A batch never spans more
@@ -356,7 +360,7 @@ async fn read(
     let has_filter_or_key = recipients.iter().any(Recipient::reads_events);
     let with_content = has_filter_or_key || filter.search.needs_event();
     let _permit = if with_content {
-        Some(body_memory::permit().await)
+        Some(body_memory::large_body_permit().await)
     } else {
         None
     };
@@ -400,7 +404,7 @@ fn select(filter: &EventFilter, recipients: &[Recipient], hits: &[SearchHit], la
         let parts = hit.filter_input(&headers);
         if filter.matches(&hit.row, &parts) {
             let document = Document::event(&parts);
-            let candidates = recipients.iter().map(|recipient| Candidate {
+            let candidates = recipients.iter().map(|recipient| ReplayCandidate {
                 sequence: hit.row.sequence,
                 received_at: hit.row.received_at,
                 is_match: recipient.accepts(&document),

@@ -2,8 +2,8 @@
 //! serves all of them, and reads nothing while none is open.
 
 use crate::event_log::store::events::{self, EventRow};
-use crate::sources::store::sources::{self, Head};
-use hooks_core::db::{Connection, Hint, Pool, StoreError};
+use crate::sources::store::sources::{self, SourceHead};
+use hooks_core::db::{ChangeHint, Connection, Pool, StoreError};
 use hooks_core::sources::LiveSources;
 use hooks_core::timing::day::Day;
 use std::collections::HashMap;
@@ -66,7 +66,7 @@ impl EventFeed {
     pub async fn join(
         &self,
         pool: &Pool,
-    ) -> Result<(broadcast::Receiver<LiveUpdate>, Vec<Head>), StoreError> {
+    ) -> Result<(broadcast::Receiver<LiveUpdate>, Vec<SourceHead>), StoreError> {
         let receiver = self.updates.subscribe();
         let heads = self.poll(pool).await?;
         Ok((receiver, heads))
@@ -78,7 +78,7 @@ impl EventFeed {
         self,
         pool: Pool,
         sources: LiveSources,
-        mut hints: Option<mpsc::Receiver<Hint>>,
+        mut hints: Option<mpsc::Receiver<ChangeHint>>,
         shutdown: CancellationToken,
     ) {
         loop {
@@ -101,7 +101,7 @@ impl EventFeed {
 
     /// Sends the updates since the last call, and returns the heads of the sources. While no page
     /// is open, it reads nothing and returns an empty list.
-    async fn poll(&self, pool: &Pool) -> Result<Vec<Head>, StoreError> {
+    async fn poll(&self, pool: &Pool) -> Result<Vec<SourceHead>, StoreError> {
         let mut sent_heads = self.sent_heads.lock().await;
         if self.updates.receiver_count() == 0 {
             *sent_heads = None;
@@ -140,7 +140,7 @@ impl EventFeed {
 /// The updates of a source between a sequence and its head, oldest first.
 pub(crate) async fn updates_since(
     db: &Connection,
-    head: &Head,
+    head: &SourceHead,
     seen: i64,
 ) -> Result<Vec<LiveUpdate>, StoreError> {
     let missing_events = head.sequence - seen;
@@ -169,7 +169,7 @@ pub(crate) async fn updates_since(
 
 /// Waits for a notification of new events, and then drains the notifications that are queued.
 /// Without LISTEN, it never returns.
-async fn next_hint(hints: &mut Option<mpsc::Receiver<Hint>>, sources: &LiveSources) {
+async fn next_hint(hints: &mut Option<mpsc::Receiver<ChangeHint>>, sources: &LiveSources) {
     let Some(receiver) = hints else {
         return std::future::pending().await;
     };
@@ -177,8 +177,8 @@ async fn next_hint(hints: &mut Option<mpsc::Receiver<Hint>>, sources: &LiveSourc
     let mut has_events = false;
     while !has_events || !receiver.is_empty() {
         match receiver.recv().await {
-            Some(Hint::Sources(_) | Hint::Everything) => has_events = true,
-            Some(Hint::ManagedSources) => sources.hint(),
+            Some(ChangeHint::Sources(_) | ChangeHint::Everything) => has_events = true,
+            Some(ChangeHint::ManagedSources) => sources.hint(),
             Some(_) => {}
             None => {
                 *hints = None;

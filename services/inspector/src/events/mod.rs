@@ -202,7 +202,7 @@ pub(crate) async fn list(
         sources: &sources,
         rows_read: 0,
         started_at: Instant::now(),
-        behind: filter.below.clone(),
+        previous_end: filter.below.clone(),
         ended_sources: HashSet::new(),
     };
     for day in days {
@@ -307,7 +307,7 @@ struct PageReader<'a> {
     rows_read: usize,
     started_at: Instant,
     /// Where the previous batch ended.
-    behind: Option<ListPosition>,
+    previous_end: Option<ListPosition>,
     /// The sources that have been read back to the filter's `after`, so older days have nothing to
     /// add.
     ended_sources: HashSet<String>,
@@ -331,7 +331,7 @@ impl PageReader<'_> {
             } else {
                 missing_rows as i64 + 1
             };
-            let Batch {
+            let RowBatch {
                 rows_read,
                 rows,
                 end,
@@ -360,7 +360,7 @@ impl PageReader<'_> {
             if is_filtered && is_over_budget {
                 return Ok(end);
             }
-            self.behind = end;
+            self.previous_end = end;
         }
     }
 
@@ -385,13 +385,13 @@ impl PageReader<'_> {
     }
 
     /// Reads the next `limit` events of a day that can match, and keeps those that do.
-    async fn read_batch(&mut self, day: Day, limit: i64) -> Result<Batch, Error> {
+    async fn read_batch(&mut self, day: Day, limit: i64) -> Result<RowBatch, Error> {
         let day_filter = DayFilter {
             sources: self.sources,
             day,
             from: self.filter.from,
             until: self.filter.until,
-            below: self.behind.as_ref(),
+            below: self.previous_end.as_ref(),
         };
         let mut ranges = events::ranges(self.db, &day_filter).await?;
         self.apply_after(&mut ranges);
@@ -404,7 +404,7 @@ impl PageReader<'_> {
             } else {
                 None
             };
-            return Ok(Batch {
+            return Ok(RowBatch {
                 rows_read: rows.len(),
                 rows,
                 end,
@@ -474,7 +474,7 @@ impl PageReader<'_> {
 
 /// Events that were read together.
 #[derive(Default)]
-struct Batch {
+struct RowBatch {
     rows_read: usize,
     /// The events that match the search.
     rows: Vec<EventRow>,
@@ -490,13 +490,13 @@ async fn read_matches(
     candidates: &[(String, i64)],
     limit: i64,
     started_at: &mut Instant,
-) -> Result<Batch, Error> {
+) -> Result<RowBatch, Error> {
     let needs_body = filter.search.needs_body();
 
     // Time spent waiting for the permit doesn't count against this search's time limit.
     let waiting_since = Instant::now();
     let _permit = if needs_body {
-        Some(body_memory::permit().await)
+        Some(body_memory::large_body_permit().await)
     } else {
         None
     };
@@ -514,7 +514,7 @@ async fn read_matches(
 
 /// The result of [`search_among`].
 #[derive(Debug, Default)]
-pub struct Matches {
+pub struct SearchMatches {
     /// The source and sequence of each event that matches.
     pub events: HashSet<(String, i64)>,
     /// The last event that was compared, if the search stopped early.
@@ -527,8 +527,8 @@ pub(crate) async fn search_among(
     db: &Connection,
     filter: &EventFilter,
     mut events: &[ListPosition],
-) -> Result<Matches, Error> {
-    let mut matches = Matches::default();
+) -> Result<SearchMatches, Error> {
+    let mut matches = SearchMatches::default();
     let mut started_at = Instant::now();
 
     while let Some(first) = events.first() {
@@ -567,8 +567,8 @@ fn keep_matches(
     hits: Vec<events::SearchHit>,
     limit: i64,
     started_at: Instant,
-) -> Batch {
-    let mut batch = Batch::default();
+) -> RowBatch {
+    let mut batch = RowBatch::default();
     for hit in hits {
         let row = &hit.row;
         let headers = decode_headers(&hit.headers);

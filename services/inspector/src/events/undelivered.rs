@@ -22,7 +22,7 @@ use std::collections::{HashMap, HashSet};
 
 /// One event for one subscription.
 #[derive(Debug, Clone)]
-pub struct Entry {
+pub struct UndeliveredEntry {
     pub event: ListPosition,
     pub subscription_id: SubscriptionId,
     /// None for an event of the backlog, which has no delivery yet.
@@ -30,7 +30,7 @@ pub struct Entry {
     pub is_retrying: bool,
 }
 
-impl From<UndeliveredRow> for Entry {
+impl From<UndeliveredRow> for UndeliveredEntry {
     fn from(row: UndeliveredRow) -> Self {
         Self {
             event: row.position(),
@@ -43,15 +43,15 @@ impl From<UndeliveredRow> for Entry {
 
 /// Entries in the order of their events, newest first.
 #[derive(Debug, Clone, Default)]
-pub struct Entries {
-    pub items: Vec<Entry>,
+pub struct UndeliveredEntries {
+    pub items: Vec<UndeliveredEntry>,
     /// The last event that was considered, if older ones may have entries too.
     pub end: Option<ListPosition>,
 }
 
-impl Entries {
+impl UndeliveredEntries {
     /// Sorts the items, and drops those beyond the end.
-    fn new(mut items: Vec<Entry>, end: Option<ListPosition>) -> Self {
+    fn new(mut items: Vec<UndeliveredEntry>, end: Option<ListPosition>) -> Self {
         items.sort_by(|a, b| (&a.event, &a.subscription_id).cmp(&(&b.event, &b.subscription_id)));
         items.retain(|entry| end.as_ref().is_none_or(|end| entry.event <= *end));
         Self { items, end }
@@ -100,7 +100,7 @@ impl Entries {
 /// No index sorts failures by their events, so the tab Failures reads one part at a time and sorts
 /// it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Part {
+pub struct FailuresPart {
     /// Selects the failed deliveries whose id is lower than this.
     failed_before: Option<String>,
     /// Selects the retries that are due before this Unix time, in nanoseconds.
@@ -110,13 +110,13 @@ pub struct Part {
 /// Where a page of the tab Failures begins.
 #[derive(Debug, Clone, Default)]
 pub struct FailedCursor {
-    pub part: Part,
+    pub part: FailuresPart,
     pub below: Option<ListPosition>,
 }
 
 impl FailedCursor {
     pub fn parse(text: Option<&str>) -> Result<Self, Error> {
-        let (part, below): (Part, _) = paging::decode(text)?.unwrap_or_default();
+        let (part, below): (FailuresPart, _) = paging::decode(text)?.unwrap_or_default();
         // PostgreSQL rejects text with NUL.
         if part
             .failed_before
@@ -138,19 +138,19 @@ impl FailedCursor {
 /// Selects the subscriptions and events whose deliveries are listed. The filter's search is not
 /// applied to deliveries here; [`UndeliveredEntries::search`] does that.
 #[derive(Debug, Clone, Copy)]
-pub struct Scope<'a> {
+pub struct UndeliveredScope<'a> {
     pub subscriptions: &'a [Subscription],
     pub visible: &'a VisibleSources,
     pub filter: &'a EventFilter,
 }
 
-impl<'a> Scope<'a> {
+impl<'a> UndeliveredScope<'a> {
     /// Reads a part of the failures. Also returns the next part, if there is one.
     pub async fn failed(
         self,
         db: &Connection,
-        part: &Part,
-    ) -> Result<(Entries, Option<Part>), Error> {
+        part: &FailuresPart,
+    ) -> Result<(UndeliveredEntries, Option<FailuresPart>), Error> {
         let open_ids = self.ids(|subscription| subscription.open > 0);
         let due_before = part.due_before.map(paging::parse_time).transpose()?;
         let due = undelivered::due(db, &open_ids, due_before).await?;
@@ -164,7 +164,7 @@ impl<'a> Scope<'a> {
         // time 0 achieve that, because nothing comes before them.
         let last_failed = last_if_cut(&failed);
         let last_due = last_if_cut(&due).and_then(|row| row.due_at);
-        let next_part = Part {
+        let next_part = FailuresPart {
             failed_before: Some(
                 last_failed
                     .map(|row| row.id.to_string())
@@ -183,7 +183,7 @@ impl<'a> Scope<'a> {
     }
 
     /// Reads the open deliveries that do not wait for a retry, from the filter's position on.
-    pub async fn untried(self, db: &Connection) -> Result<Entries, Error> {
+    pub async fn untried(self, db: &Connection) -> Result<UndeliveredEntries, Error> {
         let EventFilter {
             from, until, below, ..
         } = self.filter;
@@ -206,14 +206,14 @@ impl<'a> Scope<'a> {
 
     /// Reads about `limit` entries of the backlogs, from the filter's position on. This applies the
     /// search, but not the subscriptions' own filters.
-    pub async fn backlog(self, db: &Connection, limit: usize) -> Result<Entries, Error> {
+    pub async fn backlog(self, db: &Connection, limit: usize) -> Result<UndeliveredEntries, Error> {
         let mut after: HashMap<String, i64> = HashMap::new();
         for subscription in self.lagging() {
             let lowest = after.entry(subscription.source.clone()).or_insert(i64::MAX);
             *lowest = subscription.cursor.min(*lowest);
         }
         if after.is_empty() {
-            return Ok(Entries::default());
+            return Ok(UndeliveredEntries::default());
         }
 
         let filter = EventFilter {
@@ -232,14 +232,14 @@ impl<'a> Scope<'a> {
             let waiting = self.lagging().filter(|subscription| {
                 subscription.source == event.source && subscription.cursor < event.sequence
             });
-            items.extend(waiting.map(|subscription| Entry {
+            items.extend(waiting.map(|subscription| UndeliveredEntry {
                 event: event.position(),
                 subscription_id: subscription.id.clone(),
                 delivery_id: None,
                 is_retrying: false,
             }));
         }
-        let mut entries = Entries::new(items, page.next).first(limit);
+        let mut entries = UndeliveredEntries::new(items, page.next).first(limit);
 
         // Drop events that already have a delivery, which a replay can create ahead of the cursor.
         let pairs: Vec<_> = entries
@@ -275,14 +275,14 @@ impl<'a> Scope<'a> {
         self,
         rows: impl Iterator<Item = UndeliveredRow>,
         end: Option<ListPosition>,
-    ) -> Entries {
+    ) -> UndeliveredEntries {
         let filter = self.filter;
         let listed = rows.filter(|row| {
             self.covers(&row.source)
                 && filter.from.is_none_or(|from| row.received_at >= from)
                 && filter.until.is_none_or(|until| row.received_at < until)
         });
-        Entries::new(listed.map(Entry::from).collect(), end)
+        UndeliveredEntries::new(listed.map(UndeliveredEntry::from).collect(), end)
     }
 }
 

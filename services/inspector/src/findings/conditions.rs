@@ -12,20 +12,20 @@ const MAX_EXACT_NUMBER: f64 = (1_u64 << 53) as f64;
 
 /// A property that a field's value can have. Among equally good tests, the earlier variant wins.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Test {
+pub enum ValueTest {
     /// `null`, `true` or `false`.
     Word(&'static str),
     Missing,
-    Empty(Kind),
+    Empty(JsonType),
     Text(String),
     Number(String),
     Present,
-    Kind(Kind),
+    JsonType(JsonType),
     /// The string has a character of four bytes, which MySQL's `utf8` can't store.
     Emoji,
     NonAscii,
     /// The list or string is longer than in every delivered event.
-    Longer(Kind),
+    Longer(JsonType),
     /// The body has more bytes than that of every delivered event.
     Larger,
     /// The number is higher than in every delivered event.
@@ -36,7 +36,7 @@ pub enum Test {
 
 /// The types of JSON.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Kind {
+pub enum JsonType {
     Null,
     Boolean,
     Number,
@@ -47,10 +47,10 @@ pub enum Kind {
 
 /// The properties of a JSON value that the tests look at.
 #[derive(Debug)]
-pub struct Value {
-    kind: Kind,
+pub struct ValueFacts {
+    kind: JsonType,
     /// The test for exactly this value. None for long values, and non-empty lists and objects.
-    exact: Option<Test>,
+    exact: Option<ValueTest>,
     /// The number of characters in a string, or of elements in a list.
     length: usize,
     number: Option<f64>,
@@ -58,7 +58,7 @@ pub struct Value {
     pub is_ascii: bool,
 }
 
-impl Value {
+impl ValueFacts {
     pub fn of(node: Node<'_>) -> Self {
         let plain = |kind, exact| Self {
             kind,
@@ -71,13 +71,13 @@ impl Value {
 
         let Some(text) = node.text() else {
             let kind = if node.is_array() {
-                Kind::List
+                JsonType::List
             } else {
-                Kind::Object
+                JsonType::Object
             };
             return Self {
                 length: node.elements().count(),
-                ..plain(kind, node.is_leaf().then_some(Test::Empty(kind)))
+                ..plain(kind, node.is_leaf().then_some(ValueTest::Empty(kind)))
             };
         };
 
@@ -85,22 +85,22 @@ impl Value {
             let is_ascii = text.is_ascii();
             let length = text.chars().count();
             let exact = match length {
-                0 => Some(Test::Empty(Kind::String)),
-                1..=MAX_VALUE_CHARACTERS => Some(Test::Text(text.to_string())),
+                0 => Some(ValueTest::Empty(JsonType::String)),
+                1..=MAX_VALUE_CHARACTERS => Some(ValueTest::Text(text.to_string())),
                 _ => None,
             };
             return Self {
                 length,
                 has_emoji: !is_ascii && text.chars().any(|c| c.len_utf8() == 4),
                 is_ascii,
-                ..plain(Kind::String, exact)
+                ..plain(JsonType::String, exact)
             };
         }
 
         match &*text {
-            "null" => plain(Kind::Null, Some(Test::Word("null"))),
-            "true" => plain(Kind::Boolean, Some(Test::Word("true"))),
-            "false" => plain(Kind::Boolean, Some(Test::Word("false"))),
+            "null" => plain(JsonType::Null, Some(ValueTest::Word("null"))),
+            "true" => plain(JsonType::Boolean, Some(ValueTest::Word("true"))),
+            "false" => plain(JsonType::Boolean, Some(ValueTest::Word("false"))),
             digits => {
                 let number = digits
                     .parse()
@@ -108,7 +108,7 @@ impl Value {
                     .filter(|number: &f64| number.is_finite());
                 Self {
                     number,
-                    ..plain(Kind::Number, exact_number(digits, number))
+                    ..plain(JsonType::Number, exact_number(digits, number))
                 }
             }
         }
@@ -117,19 +117,19 @@ impl Value {
 
 /// The test for exactly this number. It treats `1.0` as `1`, as filters do, but doesn't round long
 /// integers, which may be ids.
-fn exact_number(digits: &str, number: Option<f64>) -> Option<Test> {
+fn exact_number(digits: &str, number: Option<f64>) -> Option<ValueTest> {
     let text = if digits.contains(['.', 'e', 'E']) {
         number?.to_string()
     } else {
         digits.to_owned()
     };
-    (text.len() <= MAX_VALUE_CHARACTERS).then_some(Test::Number(text))
+    (text.len() <= MAX_VALUE_CHARACTERS).then_some(ValueTest::Number(text))
 }
 
 /// A summary of the values that the delivered events have in one field.
 #[derive(Debug, Default, Clone)]
-pub struct Delivered {
-    kinds: Vec<Kind>,
+pub struct DeliveredValues {
+    kinds: Vec<JsonType>,
     /// The hashes of the values. A collision can only hide a finding.
     exact: HashSet<u64>,
     pub has_emoji: bool,
@@ -143,7 +143,7 @@ pub struct Delivered {
 /// A test that a failed event's value meets, but no delivered value does.
 #[derive(Debug)]
 pub struct Difference {
-    pub test: Test,
+    pub test: ValueTest,
     /// Set if the test compares a length or a number.
     pub gap: Option<Gap>,
 }
@@ -161,8 +161,8 @@ impl Gap {
     }
 }
 
-impl Delivered {
-    pub fn add(&mut self, value: &Value) {
+impl DeliveredValues {
+    pub fn add(&mut self, value: &ValueFacts) {
         if !self.kinds.contains(&value.kind) {
             self.kinds.push(value.kind);
         }
@@ -171,8 +171,8 @@ impl Delivered {
         self.has_non_ascii |= !value.is_ascii;
 
         match (value.kind, value.number) {
-            (Kind::List, _) => self.longest_list = self.longest_list.max(value.length),
-            (Kind::String, _) => self.longest_string = self.longest_string.max(value.length),
+            (JsonType::List, _) => self.longest_list = self.longest_list.max(value.length),
+            (JsonType::String, _) => self.longest_string = self.longest_string.max(value.length),
             (_, Some(number)) => {
                 self.lowest = Some(self.lowest.map_or(number, |lowest| lowest.min(number)));
                 self.highest = Some(self.highest.map_or(number, |highest| highest.max(number)));
@@ -182,18 +182,18 @@ impl Delivered {
     }
 
     /// The tests that this value meets, but none of the field's delivered values does.
-    pub fn differences(&self, value: Value) -> Vec<Difference> {
+    pub fn differences(&self, value: ValueFacts) -> Vec<Difference> {
         let mut tests = Vec::new();
         if self.kinds.is_empty() {
-            tests.push(Test::Present);
+            tests.push(ValueTest::Present);
         } else if !self.kinds.contains(&value.kind) {
-            tests.push(Test::Kind(value.kind));
+            tests.push(ValueTest::JsonType(value.kind));
         }
         if value.has_emoji && !self.has_emoji {
-            tests.push(Test::Emoji);
+            tests.push(ValueTest::Emoji);
         }
         if !value.is_ascii && !self.has_non_ascii {
-            tests.push(Test::NonAscii);
+            tests.push(ValueTest::NonAscii);
         }
 
         let beyond = self.beyond(&value);
@@ -205,7 +205,7 @@ impl Delivered {
 
     /// The difference, if this value is longer, higher or lower than all delivered values of its
     /// type.
-    fn beyond(&self, value: &Value) -> Option<Difference> {
+    fn beyond(&self, value: &ValueFacts) -> Option<Difference> {
         let difference = |test, failed, delivered| {
             let gap = Some(Gap { failed, delivered });
             Some(Difference { test, gap })
@@ -220,29 +220,29 @@ impl Delivered {
                 return None;
             }
             if number > highest {
-                return difference(Test::Above, number, highest);
+                return difference(ValueTest::Above, number, highest);
             }
             if number < lowest {
-                return difference(Test::Below, number, lowest);
+                return difference(ValueTest::Below, number, lowest);
             }
             return None;
         }
 
         let longest = match value.kind {
-            Kind::List => self.longest_list,
+            JsonType::List => self.longest_list,
             _ => self.longest_string,
         };
         if value.length <= longest || !self.kinds.contains(&value.kind) {
             return None;
         }
         difference(
-            Test::Longer(value.kind),
+            ValueTest::Longer(value.kind),
             value.length as f64,
             longest as f64,
         )
     }
 }
 
-fn hash(test: &Test) -> u64 {
+fn hash(test: &ValueTest) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(test)
 }

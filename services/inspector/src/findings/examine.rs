@@ -2,15 +2,15 @@
 //! reads failed and delivered events, and lets `rule` look for what sets them apart.
 
 use super::parts;
-use super::reader::Reader;
+use super::reader::BodyReader;
 use super::rule::{MIN_VOTES, Pattern};
 use super::samples::{self, MAX_EVENTS};
-use super::store::{self, Times};
-use super::wording::{self, Failures};
+use super::store::{self, EventTimes};
+use super::wording::{self, FailureCounts};
 use crate::http::error::Error;
 use crate::push::cause::{Cause, ErrorKeys, FailureGroup};
 use crate::push::store::deliveries::{FailureRow, failures, group_by_cause};
-use crate::state::{KeptFinding, State};
+use crate::state::{AppState, CachedFinding};
 use hooks_inspector_api::push::{LastOutcome, Subscription};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -19,9 +19,9 @@ use std::collections::BTreeMap;
 const MAX_CAUSES: usize = 3;
 
 pub(crate) async fn examine(
-    state: &State,
+    state: &AppState,
     subscription: &Subscription,
-) -> Result<Vec<KeptFinding>, Error> {
+) -> Result<Vec<CachedFinding>, Error> {
     let all = failures(&*state.connection().await?, &subscription.id).await?;
 
     let mut findings = Vec::new();
@@ -31,10 +31,10 @@ pub(crate) async fn examine(
         }
 
         let newest = rows.iter().take(MAX_EVENTS);
-        let failed: Times = newest.map(|row| (row.sequence, row.received_at)).collect();
+        let failed: EventTimes = newest.map(|row| (row.sequence, row.received_at)).collect();
         let errors = sequences_by_error(&rows);
         let (examined, patterns) = find_patterns(state, subscription, failed, &errors).await?;
-        let failures = Failures {
+        let failures = FailureCounts {
             cause,
             examined,
             total: rows.len(),
@@ -43,7 +43,7 @@ pub(crate) async fn examine(
 
         for pattern in patterns {
             let keys = common_error_key(&rows, &pattern.events).map(ErrorKeys::Only);
-            findings.push(KeptFinding {
+            findings.push(CachedFinding {
                 group: keys.map(|keys| FailureGroup { cause, keys }),
                 has_more_events: pattern.has_more_events,
                 finding: wording::finding(failures, pattern),
@@ -68,9 +68,9 @@ fn can_depend_on_event(cause: Cause) -> bool {
 
 /// Returns how many of the failed events were examined, and their patterns.
 async fn find_patterns(
-    state: &State,
+    state: &AppState,
     subscription: &Subscription,
-    failed: Times,
+    failed: EventTimes,
     errors: &[Vec<i64>],
 ) -> Result<(usize, Vec<Pattern>), Error> {
     let source = &subscription.source;
@@ -81,7 +81,7 @@ async fn find_patterns(
     let neighbours = store::events(&db, source, &around).await?;
     drop(db);
 
-    let mut reader = Reader::new(state, source, failed, around);
+    let mut reader = BodyReader::new(state, source, failed, around);
     let patterns = parts::find(&mut reader, &examined, errors, &neighbours).await?;
     Ok((examined.len(), patterns))
 }

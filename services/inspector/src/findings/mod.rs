@@ -19,7 +19,7 @@ mod wording;
 use crate::http::error::Error;
 use crate::http::{Json, RequestContext};
 use crate::push::api::subscriptions::find;
-use crate::state::{KeptFinding, RecentFindings, State};
+use crate::state::{AppState, CachedFinding, RecentFindings};
 use hooks_inspector_api::push::{Findings, Subscription};
 use hooks_subscribe_api::revision::LogRevision;
 use std::time::Duration;
@@ -39,9 +39,9 @@ pub(crate) async fn list(context: RequestContext) -> Result<Json<Findings>, Erro
 /// Each process examines one subscription at a time. Requests that wait for that hold no database
 /// connection.
 pub(crate) async fn of(
-    state: &State,
+    state: &AppState,
     subscription: &Subscription,
-) -> Result<Vec<KeptFinding>, Error> {
+) -> Result<Vec<CachedFinding>, Error> {
     // Check this before the cache, so that cached findings disappear with the last failure.
     if subscription.open == 0 && subscription.failed == 0 {
         return Ok(Vec::new());
@@ -51,7 +51,7 @@ pub(crate) async fn of(
         return Ok(findings);
     }
 
-    let permit = state.findings_turn.clone().lock_owned().await;
+    let permit = state.findings_lock.clone().lock_owned().await;
     // Another request may have examined this subscription while this one waited.
     if let Some(findings) = recent(state, subscription).await? {
         return Ok(findings);
@@ -69,9 +69,9 @@ pub(crate) async fn of(
 
 /// The cached findings, unless their events may have changed since, for example by an erasure.
 async fn recent(
-    state: &State,
+    state: &AppState,
     subscription: &Subscription,
-) -> Result<Option<Vec<KeptFinding>>, Error> {
+) -> Result<Option<Vec<CachedFinding>>, Error> {
     let Some(kept) = state.recent_findings.lock().get(&subscription.id).cloned() else {
         return Ok(None);
     };
@@ -81,9 +81,9 @@ async fn recent(
 }
 
 async fn examine_and_keep(
-    state: State,
+    state: AppState,
     subscription: Subscription,
-) -> Result<Vec<KeptFinding>, Error> {
+) -> Result<Vec<CachedFinding>, Error> {
     let revision = LogRevision::read(&*state.connection().await?).await?;
     let findings = examine::examine(&state, &subscription).await?;
 

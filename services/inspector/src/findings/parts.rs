@@ -4,8 +4,8 @@
 //! A small share of the failures often has something in common by chance. So each part must pass
 //! the rule by itself, and together the parts must explain as much as a single pattern has to.
 
-use super::rule::{self, Pattern, Share};
-use super::samples::{Event, Samples};
+use super::rule::{self, Pattern, RequiredShare};
+use super::samples::{SampledEvent, Samples};
 use crate::http::error::Error;
 
 /// The most patterns that are reported for one cause. Finding them applies the rule up to seven
@@ -14,12 +14,12 @@ const MAX_PARTS: usize = 3;
 
 /// Applies the rule, and supplies the bodies that it needs. Tests implement this without a
 /// database.
-pub trait Examiner {
+pub trait RuleRunner {
     /// Calls [`rule::find`], after reading those bodies of the samples that it hasn't read yet.
     fn apply_rule(
         &mut self,
         samples: Samples,
-        share: Share,
+        share: RequiredShare,
     ) -> impl Future<Output = Result<Option<Pattern>, Error>> + Send;
 }
 
@@ -29,12 +29,12 @@ pub trait Examiner {
 /// Failures with the same error evidently belong together, so they can have a pattern even if they
 /// are a minority. `neighbours` are the delivered events around the failures.
 pub(crate) async fn find(
-    examiner: &mut impl Examiner,
-    failed: &[Event],
+    runner: &mut impl RuleRunner,
+    failed: &[SampledEvent],
     errors: &[Vec<i64>],
-    neighbours: &[Event],
+    neighbours: &[SampledEvent],
 ) -> Result<Vec<Pattern>, Error> {
-    let mut patterns = find_by_content(examiner, failed, neighbours).await?;
+    let mut patterns = find_by_content(runner, failed, neighbours).await?;
 
     for error in errors.iter().take(MAX_PARTS) {
         let is_explained =
@@ -43,19 +43,19 @@ pub(crate) async fn find(
         if patterns.len() == MAX_PARTS || is_whole_cause || patterns.iter().any(is_explained) {
             continue;
         }
-        patterns.extend(pattern_of_part(examiner, failed, error, neighbours).await?);
+        patterns.extend(pattern_of_part(runner, failed, error, neighbours).await?);
     }
     Ok(patterns)
 }
 
 /// Finds the patterns without knowing the errors, which many applications don't reveal.
 async fn find_by_content(
-    examiner: &mut impl Examiner,
-    failed: &[Event],
-    neighbours: &[Event],
+    runner: &mut impl RuleRunner,
+    failed: &[SampledEvent],
+    neighbours: &[SampledEvent],
 ) -> Result<Vec<Pattern>, Error> {
     let samples = Samples::choose(failed.to_vec(), neighbours.to_vec());
-    let dominant = pattern_of(examiner, samples, Share::ThreeQuarters).await?;
+    let dominant = pattern_of(runner, samples, RequiredShare::ThreeQuarters).await?;
 
     let mut parts = Vec::new();
     let mut rest = failed.to_vec();
@@ -65,7 +65,7 @@ async fn find_by_content(
     }
     while parts.len() < MAX_PARTS {
         let samples = Samples::choose(rest.clone(), neighbours.to_vec());
-        let Some(pattern) = pattern_of(examiner, samples, Share::Quarter).await? else {
+        let Some(pattern) = pattern_of(runner, samples, RequiredShare::Quarter).await? else {
             break;
         };
         (_, rest) = split(&rest, &pattern.events);
@@ -81,13 +81,13 @@ async fn find_by_content(
     let mut confirmed = Vec::new();
     let mut covered = 0;
     for part in parts {
-        if let Some(pattern) = pattern_of_part(examiner, failed, &part, neighbours).await? {
+        if let Some(pattern) = pattern_of_part(runner, failed, &part, neighbours).await? {
             covered += pattern.events.len();
             confirmed.push(pattern);
         }
     }
 
-    if covered < Share::ThreeQuarters.of(failed.len()) {
+    if covered < RequiredShare::ThreeQuarters.of(failed.len()) {
         return Ok(Vec::from_iter(dominant));
     }
     Ok(confirmed)
@@ -95,30 +95,30 @@ async fn find_by_content(
 
 /// Applies the rule to the failures with these sequences alone.
 async fn pattern_of_part(
-    examiner: &mut impl Examiner,
-    failed: &[Event],
+    runner: &mut impl RuleRunner,
+    failed: &[SampledEvent],
     part: &[i64],
-    neighbours: &[Event],
+    neighbours: &[SampledEvent],
 ) -> Result<Option<Pattern>, Error> {
     let (members, others) = split(failed, part);
     let mut samples = Samples::choose(members, neighbours.to_vec());
     samples.other_failed = others;
-    pattern_of(examiner, samples, Share::ThreeQuarters).await
+    pattern_of(runner, samples, RequiredShare::ThreeQuarters).await
 }
 
 async fn pattern_of(
-    examiner: &mut impl Examiner,
+    runner: &mut impl RuleRunner,
     samples: Samples,
-    share: Share,
+    share: RequiredShare,
 ) -> Result<Option<Pattern>, Error> {
     if !rule::has_enough_runs(&samples) {
         return Ok(None);
     }
-    examiner.apply_rule(samples, share).await
+    runner.apply_rule(samples, share).await
 }
 
 /// The events that have one of these sequences, and the others.
-fn split(events: &[Event], sequences: &[i64]) -> (Vec<Event>, Vec<Event>) {
+fn split(events: &[SampledEvent], sequences: &[i64]) -> (Vec<SampledEvent>, Vec<SampledEvent>) {
     let events = events.iter().cloned();
     events.partition(|event| sequences.contains(&event.sequence))
 }

@@ -4,27 +4,27 @@
 //! The failed and the delivered events are the two *sides* of the comparison, and each side may
 //! read [`MAX_BYTES_PER_SIDE`] in total. Events beyond that limit are compared only by size.
 
-use super::parts::Examiner;
-use super::rule::{self, Bodies, Pattern, Share};
-use super::samples::{Event, MAX_BODY_BYTES, MAX_BYTES_PER_SIDE, Samples};
-use super::store::{self, Times};
+use super::parts::RuleRunner;
+use super::rule::{self, Bodies, Pattern, RequiredShare};
+use super::samples::{MAX_BODY_BYTES, MAX_BYTES_PER_SIDE, SampledEvent, Samples};
+use super::store::{self, EventTimes};
 use crate::event_log::store::summaries::SummaryInput;
 use crate::http::error::Error;
-use crate::state::State;
+use crate::state::AppState;
 use hooks_core::event::decode_headers;
 use hooks_filter::{BodyFormat, Json};
 use std::mem;
 
 /// Applies the rule to stored events.
-pub struct Reader<'a> {
-    state: &'a State,
+pub struct BodyReader<'a> {
+    state: &'a AppState,
     source: &'a str,
-    progress: Progress,
+    progress: ReadProgress,
 }
 
 /// What has been read so far.
 #[derive(Default)]
-struct Progress {
+struct ReadProgress {
     failed: Side,
     delivered: Side,
     bodies: Bodies,
@@ -33,15 +33,20 @@ struct Progress {
 /// The progress of reading either the failed or the delivered events.
 #[derive(Default)]
 struct Side {
-    unread: Times,
+    unread: EventTimes,
     read_bytes: usize,
     decompressed_bytes: usize,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> BodyReader<'a> {
     /// A reader for samples that are chosen from these events.
-    pub fn new(state: &'a State, source: &'a str, failed: Times, delivered: Times) -> Self {
-        let mut progress = Progress::default();
+    pub fn new(
+        state: &'a AppState,
+        source: &'a str,
+        failed: EventTimes,
+        delivered: EventTimes,
+    ) -> Self {
+        let mut progress = ReadProgress::default();
         progress.failed.unread = failed;
         progress.delivered.unread = delivered;
         Self {
@@ -66,11 +71,11 @@ impl<'a> Reader<'a> {
     }
 }
 
-impl Examiner for Reader<'_> {
+impl RuleRunner for BodyReader<'_> {
     async fn apply_rule(
         &mut self,
         samples: Samples,
-        share: Share,
+        share: RequiredShare,
     ) -> Result<Option<Pattern>, Error> {
         let credentials = self
             .state
@@ -102,8 +107,11 @@ impl Examiner for Reader<'_> {
 
 impl Side {
     /// Returns the unread events that are within the limits, and counts them as read.
-    fn take_unread<'a>(&mut self, events: impl IntoIterator<Item = &'a Event>) -> Times {
-        let mut times = Times::new();
+    fn take_unread<'a>(
+        &mut self,
+        events: impl IntoIterator<Item = &'a SampledEvent>,
+    ) -> EventTimes {
+        let mut times = EventTimes::new();
         for event in events {
             if !event.is_readable() {
                 continue;
@@ -152,7 +160,7 @@ mod tests {
         let mut events = Vec::new();
         for sequence in 0..50 {
             side.unread.insert(sequence, OffsetDateTime::UNIX_EPOCH);
-            events.push(Event {
+            events.push(SampledEvent {
                 sequence,
                 event_type: None,
                 header_bytes: 0,

@@ -6,9 +6,9 @@
 //! a run has a *vote*, so that an outage counts as one piece of evidence however many events it
 //! hits.
 
-use super::conditions::{Delivered, Difference, Gap, Test, Value};
+use super::conditions::{DeliveredValues, Difference, Gap, ValueFacts, ValueTest};
 use super::fields::{BODY, FieldId, Fields};
-use super::samples::{Event, Samples};
+use super::samples::{SampledEvent, Samples};
 use hooks_filter::{Json, Node};
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -30,14 +30,14 @@ pub type Bodies = HashMap<i64, Json>;
 
 /// How many of the failures a pattern must describe.
 #[derive(Debug, Clone, Copy)]
-pub enum Share {
+pub enum RequiredShare {
     /// Enough to suspect one of several bugs.
     Quarter,
     /// Enough to report it.
     ThreeQuarters,
 }
 
-impl Share {
+impl RequiredShare {
     /// The share of this many failures, rounded up.
     pub fn of(self, failures: usize) -> usize {
         match self {
@@ -50,7 +50,7 @@ impl Share {
 /// Something that many of the failed events have in common, and that no delivered event has.
 #[derive(Debug)]
 pub struct Pattern {
-    pub shared: Shared,
+    pub shared: SharedFeature,
     /// The sequences of the failed events that have it.
     pub events: Vec<i64>,
     /// Whether one of [`Samples::other_failed`] has it too, as happens if an event triggers two
@@ -61,7 +61,7 @@ pub struct Pattern {
 }
 
 #[derive(Debug)]
-pub enum Shared {
+pub enum SharedFeature {
     /// The failed events have these types, and no nearby delivered event does.
     Types(Vec<String>),
     Content {
@@ -76,7 +76,7 @@ pub enum Shared {
 pub struct Condition {
     /// The names that lead to the field. Empty for the whole body.
     pub path: Vec<String>,
-    pub test: Test,
+    pub test: ValueTest,
     /// If the test compares a length or a number, the narrowest gap of any failed event.
     pub gap: Option<Gap>,
 }
@@ -91,7 +91,7 @@ pub fn has_enough_runs(samples: &Samples) -> bool {
 /// Finds the pattern, if there is one. `is_credential` names the fields that it must not look at.
 pub fn find(
     samples: &Samples,
-    share: Share,
+    share: RequiredShare,
     bodies: &Bodies,
     is_credential: &dyn Fn(&str) -> bool,
 ) -> Option<Pattern> {
@@ -105,7 +105,7 @@ pub fn find(
 /// condition that none of `delivered` events meets. `lost_votes` is subtracted from their votes.
 fn is_convincing(
     samples: &Samples,
-    share: Share,
+    share: RequiredShare,
     failures: &[usize],
     lost_votes: usize,
     delivered: usize,
@@ -129,7 +129,7 @@ fn sequences(samples: &Samples, failures: &[usize]) -> Vec<i64> {
         .collect()
 }
 
-fn by_types(samples: &Samples, share: Share) -> Option<Pattern> {
+fn by_types(samples: &Samples, share: RequiredShare) -> Option<Pattern> {
     let mut failures = Vec::new();
     let mut types = BTreeSet::new();
     for (index, failure) in samples.failed.iter().enumerate() {
@@ -149,7 +149,7 @@ fn by_types(samples: &Samples, share: Share) -> Option<Pattern> {
     // A long enough list of types describes any events, so each type after the first costs a vote.
     let lost_votes = types.len().saturating_sub(1);
     is_convincing(samples, share, &failures, lost_votes, samples.neighbours).then(|| Pattern {
-        shared: Shared::Types(types.into_iter().collect()),
+        shared: SharedFeature::Types(types.into_iter().collect()),
         events: sequences(samples, &failures),
         has_more_events,
         delivered: samples.neighbours,
@@ -159,9 +159,9 @@ fn by_types(samples: &Samples, share: Share) -> Option<Pattern> {
 /// What the delivered events are like.
 struct Baseline<'a> {
     /// All delivered events. `with_fields` has only those whose bodies could be split into fields.
-    all: Vec<&'a Event>,
-    with_fields: Vec<&'a Event>,
-    by_field: Vec<Delivered>,
+    all: Vec<&'a SampledEvent>,
+    with_fields: Vec<&'a SampledEvent>,
+    by_field: Vec<DeliveredValues>,
     /// The fields that every body has.
     constant_fields: Vec<FieldId>,
     has_emoji: bool,
@@ -171,7 +171,7 @@ struct Baseline<'a> {
 impl<'a> Baseline<'a> {
     fn of(samples: &'a Samples, bodies: &'a Bodies, fields: &mut Fields<'a>) -> Self {
         let mut with_fields = Vec::new();
-        let mut by_field: Vec<Delivered> = Vec::new();
+        let mut by_field: Vec<DeliveredValues> = Vec::new();
         let mut constant_fields: Option<Vec<FieldId>> = None;
 
         for event in &samples.delivered {
@@ -186,9 +186,9 @@ impl<'a> Baseline<'a> {
 
             for (field, node) in values {
                 if field >= by_field.len() {
-                    by_field.resize(field + 1, Delivered::default());
+                    by_field.resize(field + 1, DeliveredValues::default());
                 }
-                by_field[field].add(&Value::of(node));
+                by_field[field].add(&ValueFacts::of(node));
             }
         }
 
@@ -203,8 +203,8 @@ impl<'a> Baseline<'a> {
     }
 
     /// The delivered events to which a test applies. Only the size is known for all of them.
-    fn compared(&self, test: &Test) -> &[&'a Event] {
-        if *test == Test::Larger {
+    fn compared(&self, test: &ValueTest) -> &[&'a SampledEvent] {
+        if *test == ValueTest::Larger {
             &self.all
         } else {
             &self.with_fields
@@ -215,10 +215,10 @@ impl<'a> Baseline<'a> {
     /// event has its type, because the differences could then be due to the type.
     fn differences(
         &self,
-        event: &Event,
+        event: &SampledEvent,
         values: Option<Vec<(FieldId, Node<'_>)>>,
     ) -> Vec<(FieldId, Difference)> {
-        let has_its_type = |others: &[&Event]| {
+        let has_its_type = |others: &[&SampledEvent]| {
             others
                 .iter()
                 .any(|other| other.event_type == event.event_type)
@@ -239,7 +239,7 @@ impl<'a> Baseline<'a> {
             differences.push((
                 BODY,
                 Difference {
-                    test: Test::Larger,
+                    test: ValueTest::Larger,
                     gap,
                 },
             ));
@@ -263,18 +263,18 @@ impl<'a> Baseline<'a> {
         let present = present_fields(&values);
         for field in &self.constant_fields {
             if present.binary_search(field).is_err() {
-                differences.push(plain(*field, Test::Missing));
+                differences.push(plain(*field, ValueTest::Missing));
             }
         }
 
-        let unseen = Delivered::default();
+        let unseen = DeliveredValues::default();
         for (field, node) in values {
-            let value = Value::of(node);
+            let value = ValueFacts::of(node);
             if value.has_emoji && !self.has_emoji {
-                differences.push(plain(BODY, Test::Emoji));
+                differences.push(plain(BODY, ValueTest::Emoji));
             }
             if !value.is_ascii && !self.has_non_ascii {
-                differences.push(plain(BODY, Test::NonAscii));
+                differences.push(plain(BODY, ValueTest::NonAscii));
             }
 
             if field != BODY {
@@ -288,7 +288,7 @@ impl<'a> Baseline<'a> {
 }
 
 fn values_of<'a>(
-    event: &Event,
+    event: &SampledEvent,
     bodies: &'a Bodies,
     fields: &mut Fields<'a>,
 ) -> Option<Vec<(FieldId, Node<'a>)>> {
@@ -328,12 +328,12 @@ impl Tally {
 /// Finds the failures that meet each condition.
 fn tally<'a>(
     samples: &Samples,
-    share: Share,
+    share: RequiredShare,
     bodies: &'a Bodies,
     baseline: &Baseline<'_>,
     fields: &mut Fields<'a>,
-) -> HashMap<(FieldId, Test), Tally> {
-    let mut tallies: HashMap<(FieldId, Test), Tally> = HashMap::new();
+) -> HashMap<(FieldId, ValueTest), Tally> {
+    let mut tallies: HashMap<(FieldId, ValueTest), Tally> = HashMap::new();
     // Most conditions match a single event, such as "has this id". To keep those from filling the
     // memory, only a condition's hash is stored until a second failure meets it.
     let mut first_failures: HashMap<u64, usize> = HashMap::new();
@@ -369,7 +369,7 @@ fn tally<'a>(
 /// [`winners`] chooses become a [`Condition`] with its own copy of the path.
 struct Candidate {
     field: FieldId,
-    test: Test,
+    test: ValueTest,
     gap: Option<Gap>,
     failures: Vec<usize>,
 }
@@ -387,7 +387,7 @@ impl Candidate {
 
 fn by_content(
     samples: &Samples,
-    share: Share,
+    share: RequiredShare,
     bodies: &Bodies,
     is_credential: &dyn Fn(&str) -> bool,
 ) -> Option<Pattern> {
@@ -398,7 +398,7 @@ fn by_content(
     let mut candidates = Vec::new();
     for ((field, test), Tally { failures, gaps }) in tallies {
         let is_secret =
-            matches!(&test, Test::Text(text) if may_hold_credential(text, is_credential));
+            matches!(&test, ValueTest::Text(text) if may_hold_credential(text, is_credential));
         if !is_secret && is_convincing(samples, share, &failures, 0, baseline.compared(&test).len())
         {
             let gap = gaps
@@ -418,7 +418,7 @@ fn by_content(
     let compared = baseline.compared(&best.test);
 
     let has_more_events = samples.other_failed.iter().any(|event| {
-        if best.test == Test::Larger {
+        if best.test == ValueTest::Larger {
             return best
                 .gap
                 .is_some_and(|gap| event.body_bytes as f64 >= gap.failed);
@@ -434,7 +434,7 @@ fn by_content(
         events: sequences(samples, &best.failures),
         has_more_events,
         delivered: compared.len(),
-        shared: Shared::Content {
+        shared: SharedFeature::Content {
             types: types_by_frequency(compared),
             conditions: winners
                 .into_iter()
@@ -479,7 +479,7 @@ fn winners(mut candidates: Vec<Candidate>, fields: &Fields<'_>) -> Vec<Candidate
     // `customer.id`. The length of a list explains nothing about its items, though.
     let explaining: HashSet<FieldId> = candidates
         .iter()
-        .filter(|candidate| !matches!(candidate.test, Test::Longer(_)))
+        .filter(|candidate| !matches!(candidate.test, ValueTest::Longer(_)))
         .map(|candidate| candidate.field)
         .collect();
     candidates.retain(|candidate| {
@@ -490,7 +490,7 @@ fn winners(mut candidates: Vec<Candidate>, fields: &Fields<'_>) -> Vec<Candidate
     candidates
 }
 
-fn types_by_frequency(events: &[&Event]) -> Vec<String> {
+fn types_by_frequency(events: &[&SampledEvent]) -> Vec<String> {
     let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
     for event in events {
         let Some(name) = &event.event_type else {

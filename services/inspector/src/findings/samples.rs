@@ -14,14 +14,14 @@ const MAX_NEIGHBOURS: usize = 4_000;
 
 /// An event without its body.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Event {
+pub struct SampledEvent {
     pub sequence: i64,
     pub event_type: Option<String>,
     pub header_bytes: usize,
     pub body_bytes: usize,
 }
 
-impl Event {
+impl SampledEvent {
     /// Whether its body is small enough to be read.
     pub fn is_readable(&self) -> bool {
         self.body_bytes <= MAX_BODY_BYTES
@@ -39,7 +39,7 @@ impl Event {
 
 #[derive(Debug)]
 pub struct Failure {
-    pub event: Event,
+    pub event: SampledEvent,
     /// Whether this is the first failure of a *run*, a series with no delivered event in between.
     /// Only such failures count as evidence (*vote*), so that a whole outage counts only once.
     pub votes: bool,
@@ -52,9 +52,9 @@ pub struct Samples {
     pub failed: Vec<Failure>,
     /// If `failed` has only some of a cause's failures, these are the others. They are on neither
     /// side.
-    pub other_failed: Vec<Event>,
+    pub other_failed: Vec<SampledEvent>,
     /// The nearest delivered events with the types of the failed ones.
-    pub delivered: Vec<Event>,
+    pub delivered: Vec<SampledEvent>,
     /// How many delivered events of any type lie around the failures.
     pub neighbours: usize,
     /// The types of those events.
@@ -68,7 +68,7 @@ pub fn neighbours_per_side(failures: usize) -> usize {
 
 impl Samples {
     /// Chooses from the newest failures with one cause, and the delivered events around them.
-    pub fn choose(failed: Vec<Event>, mut neighbours: Vec<Event>) -> Self {
+    pub fn choose(failed: Vec<SampledEvent>, mut neighbours: Vec<SampledEvent>) -> Self {
         let mut failed = newest(failed);
         failed.reverse();
 
@@ -90,7 +90,7 @@ impl Samples {
     }
 
     /// The failed events without their votes.
-    pub fn failed_events(&self) -> impl Iterator<Item = &Event> {
+    pub fn failed_events(&self) -> impl Iterator<Item = &SampledEvent> {
         self.failed.iter().map(|failure| &failure.event)
     }
 
@@ -100,15 +100,15 @@ impl Samples {
 }
 
 /// The newest events, as many as one side may have, newest first.
-pub fn newest(mut events: Vec<Event>) -> Vec<Event> {
+pub fn newest(mut events: Vec<SampledEvent>) -> Vec<SampledEvent> {
     events.sort_by_key(|event| -event.sequence);
     within_limits(events)
 }
 
 /// The first events, as many as one side may have.
-fn within_limits(events: Vec<Event>) -> Vec<Event> {
+fn within_limits(events: Vec<SampledEvent>) -> Vec<SampledEvent> {
     let mut bytes = 0;
-    let fits = |event: &Event| {
+    let fits = |event: &SampledEvent| {
         bytes += event.bytes_to_read();
         bytes <= MAX_BYTES_PER_SIDE
     };
@@ -120,7 +120,7 @@ fn within_limits(events: Vec<Event>) -> Vec<Event> {
 }
 
 /// Marks the first failure of each run. Both lists must be sorted by sequence.
-fn with_votes(failed: Vec<Event>, delivered: &[Event]) -> Vec<Failure> {
+fn with_votes(failed: Vec<SampledEvent>, delivered: &[SampledEvent]) -> Vec<Failure> {
     let mut failures = Vec::new();
     let mut previous_count = None;
 
@@ -136,8 +136,8 @@ fn with_votes(failed: Vec<Event>, delivered: &[Event]) -> Vec<Failure> {
 /// Lets the failures take turns at picking the nearest delivered event of their own type. Nearby
 /// events rule out differences that come from traffic changing over time, and events of the same
 /// type reveal a bug in the handler for that one type.
-fn nearest_of_same_type(failed: &[Event], delivered: &[Event]) -> Vec<Event> {
-    let mut by_type: HashMap<&Option<String>, Vec<&Event>> = HashMap::new();
+fn nearest_of_same_type(failed: &[SampledEvent], delivered: &[SampledEvent]) -> Vec<SampledEvent> {
+    let mut by_type: HashMap<&Option<String>, Vec<&SampledEvent>> = HashMap::new();
     for event in delivered {
         by_type.entry(&event.event_type).or_default().push(event);
     }
@@ -157,7 +157,7 @@ fn nearest_of_same_type(failed: &[Event], delivered: &[Event]) -> Vec<Event> {
 
 /// Removes and returns the event that is nearest to `sequence`. `events` must be sorted by
 /// sequence.
-fn take_nearest(events: &mut Vec<&Event>, sequence: i64) -> Option<Event> {
+fn take_nearest(events: &mut Vec<&SampledEvent>, sequence: i64) -> Option<SampledEvent> {
     let next = events.partition_point(|event| event.sequence < sequence);
     let adjacent = next.saturating_sub(1)..events.len().min(next + 1);
     let nearest = adjacent.min_by_key(|index| events[*index].sequence.abs_diff(sequence))?;
@@ -173,7 +173,7 @@ mod tests {
         let events = |is_failed: bool| {
             let letters = (0..).zip(log.chars());
             let chosen = letters.filter(|(_, letter)| letter.is_uppercase() == is_failed);
-            let event = |(sequence, letter): (i64, char)| Event {
+            let event = |(sequence, letter): (i64, char)| SampledEvent {
                 sequence,
                 event_type: Some(letter.to_lowercase().to_string()),
                 header_bytes: 0,

@@ -1,7 +1,7 @@
 //! Writes a finding's pattern as a search, with which users can list the events that have it.
 
-use super::conditions::{Kind, Test};
-use super::rule::{Condition, Shared};
+use super::conditions::{JsonType, ValueTest};
+use super::rule::{Condition, SharedFeature};
 use crate::events::search::search_for;
 use hooks_filter::{Field, Filter};
 use serde_json::{Value, json};
@@ -13,10 +13,10 @@ const MAX_TYPES: usize = 10;
 const MAX_DIGITS: usize = 24;
 
 /// The search for a pattern. None if filters can't express it.
-pub fn of(shared: &Shared) -> Option<String> {
+pub fn of(shared: &SharedFeature) -> Option<String> {
     let search = match shared {
-        Shared::Types(types) => format!("type={}", nameable(types)?.join(",")),
-        Shared::Content { conditions, types } => {
+        SharedFeature::Types(types) => format!("type={}", nameable(types)?.join(",")),
+        SharedFeature::Content { conditions, types } => {
             let types = nameable(types).filter(|types| types.len() <= MAX_TYPES);
             with_types(&conditions[0], types)?
         }
@@ -54,7 +54,7 @@ fn with_types(condition: &Condition, types: Option<&[String]>) -> Option<String>
 }
 
 /// A JSON filter, for the tests that the short form (`field=value`) can't express.
-fn json_filter(members: &[&str], test: &Test) -> Option<Value> {
+fn json_filter(members: &[&str], test: &ValueTest) -> Option<Value> {
     let at_field = |condition: Value| {
         let in_body = members
             .iter()
@@ -64,9 +64,9 @@ fn json_filter(members: &[&str], test: &Test) -> Option<Value> {
     };
 
     match test {
-        Test::Missing => Some(json!({"$not": at_field(json!({"$exist": true}))})),
-        Test::Empty(Kind::List) => Some(at_field(json!({"$eq": []}))),
-        Test::Empty(Kind::Object) => Some(at_field(json!({"$eq": {}}))),
+        ValueTest::Missing => Some(json!({"$not": at_field(json!({"$exist": true}))})),
+        ValueTest::Empty(JsonType::List) => Some(at_field(json!({"$eq": []}))),
+        ValueTest::Empty(JsonType::Object) => Some(at_field(json!({"$eq": {}}))),
         _ => None,
     }
 }
@@ -74,12 +74,12 @@ fn json_filter(members: &[&str], test: &Test) -> Option<Value> {
 fn short_term(field: &str, condition: &Condition) -> Option<String> {
     match &condition.test {
         // Without quotes, `5` would also find the number.
-        Test::Text(text) if !text.contains('"') && looks_like_json(text) => {
+        ValueTest::Text(text) if !text.contains('"') && looks_like_json(text) => {
             Some(format!("{field}=\"{text}\""))
         }
-        Test::Present => Some(format!("{field}?")),
-        Test::Above => Some(format!("{field}>={}", exact(condition.gap?.failed))),
-        Test::Below => Some(format!("{field}<={}", exact(condition.gap?.failed))),
+        ValueTest::Present => Some(format!("{field}?")),
+        ValueTest::Above => Some(format!("{field}>={}", exact(condition.gap?.failed))),
+        ValueTest::Below => Some(format!("{field}<={}", exact(condition.gap?.failed))),
         _ => search_for(field, value(&condition.test)?),
     }
 }
@@ -90,11 +90,11 @@ pub fn looks_like_json(text: &str) -> bool {
 }
 
 /// The text of the one value that meets a test, if there is one.
-pub fn value(test: &Test) -> Option<&str> {
+pub fn value(test: &ValueTest) -> Option<&str> {
     match test {
-        Test::Word(word) => Some(word),
-        Test::Empty(Kind::String) => Some(""),
-        Test::Text(text) | Test::Number(text) => Some(text),
+        ValueTest::Word(word) => Some(word),
+        ValueTest::Empty(JsonType::String) => Some(""),
+        ValueTest::Text(text) | ValueTest::Number(text) => Some(text),
         _ => None,
     }
 }

@@ -1,6 +1,6 @@
 //! Reads the events that a finding compares. Each statement reads one day of the log.
 
-use super::samples::{Event, MAX_BODY_BYTES, neighbours_per_side};
+use super::samples::{MAX_BODY_BYTES, SampledEvent, neighbours_per_side};
 use crate::event_log::store::summaries::{self, SummaryInput, SummaryRequest};
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
@@ -25,7 +25,7 @@ hooks_core::statements! {
 }
 
 /// A set of events of one source: their sequences, and when each was received.
-pub type Times = BTreeMap<i64, OffsetDateTime>;
+pub type EventTimes = BTreeMap<i64, OffsetDateTime>;
 
 #[derive(FromRow)]
 struct Neighbour {
@@ -37,8 +37,8 @@ struct Neighbour {
 pub(crate) async fn delivered_around(
     db: &Connection,
     subscription: &Subscription,
-    failed: &Times,
-) -> Result<Times, StoreError> {
+    failed: &EventTimes,
+) -> Result<EventTimes, StoreError> {
     let sequences: Vec<i64> = failed.keys().copied().collect();
     let oldest = sequences.first().copied();
     let per_side = neighbours_per_side(sequences.len()) as i64;
@@ -63,8 +63,8 @@ pub(crate) async fn delivered_around(
 pub(crate) async fn events(
     db: &Connection,
     source: &str,
-    times: &Times,
-) -> Result<Vec<Event>, StoreError> {
+    times: &EventTimes,
+) -> Result<Vec<SampledEvent>, StoreError> {
     let mut events = Vec::new();
     for (day, sequences) in by_day(times) {
         let (day_start, day_end) = (day.start(), day.end());
@@ -76,7 +76,7 @@ pub(crate) async fn events(
         });
         for row in db.rows(query).await? {
             let bytes = |column| row.get::<_, i32>(column) as usize;
-            events.push(Event {
+            events.push(SampledEvent {
                 sequence: row.get("sequence"),
                 event_type: row.get("event_type"),
                 header_bytes: bytes("header_bytes"),
@@ -91,7 +91,7 @@ pub(crate) async fn events(
 pub(crate) async fn contents(
     db: &Connection,
     source: &str,
-    times: &Times,
+    times: &EventTimes,
 ) -> Result<Vec<SummaryInput>, StoreError> {
     let request = |sequence: &i64| SummaryRequest {
         source,
@@ -109,7 +109,7 @@ pub(crate) async fn contents(
     Ok(contents)
 }
 
-fn by_day(times: &Times) -> BTreeMap<Day, Vec<i64>> {
+fn by_day(times: &EventTimes) -> BTreeMap<Day, Vec<i64>> {
     let mut days: BTreeMap<Day, Vec<i64>> = BTreeMap::new();
     for (sequence, at) in times {
         days.entry(Day::containing(*at))

@@ -1,8 +1,8 @@
 //! Puts a pattern into words. The text states counts and never a reason, because the relay can't
 //! see into the handler.
 
-use super::conditions::{Kind, Test};
-use super::rule::{Condition, Pattern, Shared};
+use super::conditions::{JsonType, ValueTest};
+use super::rule::{Condition, Pattern, SharedFeature};
 use super::search::{self, exact, looks_like_json};
 use crate::push::cause::Cause;
 use hooks_filter::Field;
@@ -16,7 +16,7 @@ const MAX_CHARACTERS: usize = 100;
 
 /// The failures with one cause.
 #[derive(Debug, Clone, Copy)]
-pub struct Failures {
+pub struct FailureCounts {
     pub cause: Cause,
     /// How many of the `total` failures were examined.
     pub examined: usize,
@@ -25,7 +25,7 @@ pub struct Failures {
     pub is_partial: bool,
 }
 
-pub fn finding(failures: Failures, pattern: Pattern) -> Finding {
+pub fn finding(failures: FailureCounts, pattern: Pattern) -> Finding {
     let mut subject = subject(failures, pattern.events.len());
     if pattern.has_more_events {
         subject.insert_str(0, "At least ");
@@ -33,12 +33,12 @@ pub fn finding(failures: Failures, pattern: Pattern) -> Finding {
     let delivered = grouped(pattern.delivered as i64);
 
     let (message, comparison, best) = match &pattern.shared {
-        Shared::Types(types) => {
+        SharedFeature::Types(types) => {
             let message = format!("{subject} have the type {}.", names(types, "or"));
             let comparison = format!("None of {delivered} nearby delivered events does.");
             (message, comparison, None)
         }
-        Shared::Content { conditions, types } => {
+        SharedFeature::Content { conditions, types } => {
             let best = &conditions[0];
             let message = format!("{subject} {}.", predicate(best));
             let comparison =
@@ -63,8 +63,8 @@ pub fn finding(failures: Failures, pattern: Pattern) -> Finding {
 
 /// The start of a finding, such as `31 of 33 events that failed with 413`. It counts all failures
 /// of the cause, so it stays true when a page shows it beneath just one of the cause's errors.
-fn subject(failures: Failures, matching: usize) -> String {
-    let Failures {
+fn subject(failures: FailureCounts, matching: usize) -> String {
+    let FailureCounts {
         cause,
         examined,
         total,
@@ -105,27 +105,29 @@ fn predicate(condition: &Condition) -> String {
     let limit = gap.map_or(0.0, |gap| gap.failed);
 
     match test {
-        Test::Word(word) => format!("have {field} = `{word}`"),
-        Test::Missing => format!("have no {field}"),
-        Test::Empty(Kind::List) => format!("have an empty list in {field}"),
-        Test::Empty(Kind::Object) => format!("have an empty object in {field}"),
-        Test::Empty(_) => format!("have an empty string in {field}"),
-        Test::Text(text) if text.trim() != text || looks_like_json(text) => {
+        ValueTest::Word(word) => format!("have {field} = `{word}`"),
+        ValueTest::Missing => format!("have no {field}"),
+        ValueTest::Empty(JsonType::List) => format!("have an empty list in {field}"),
+        ValueTest::Empty(JsonType::Object) => format!("have an empty object in {field}"),
+        ValueTest::Empty(_) => format!("have an empty string in {field}"),
+        ValueTest::Text(text) if text.trim() != text || looks_like_json(text) => {
             format!(
                 "have {field} = {}",
                 code(&serde_json::Value::from(text.as_str()).to_string())
             )
         }
-        Test::Text(text) | Test::Number(text) => format!("have {field} = {}", code(text)),
-        Test::Present => format!("have the field {field}"),
-        Test::Kind(kind) => format!("have {} in {field}", kind_name(*kind)),
-        Test::Emoji => format!("have an emoji in {location}"),
-        Test::NonAscii => format!("have non-ASCII text in {location}"),
-        Test::Longer(Kind::List) => format!("have {} or more items in {field}", number(limit)),
-        Test::Longer(_) => format!("have {} or more characters in {field}", number(limit)),
-        Test::Larger => format!("are {} or larger", size(limit as u64)),
-        Test::Above => format!("have {field} ≥ `{}`", exact(limit)),
-        Test::Below => format!("have {field} ≤ `{}`", exact(limit)),
+        ValueTest::Text(text) | ValueTest::Number(text) => format!("have {field} = {}", code(text)),
+        ValueTest::Present => format!("have the field {field}"),
+        ValueTest::JsonType(kind) => format!("have {} in {field}", kind_name(*kind)),
+        ValueTest::Emoji => format!("have an emoji in {location}"),
+        ValueTest::NonAscii => format!("have non-ASCII text in {location}"),
+        ValueTest::Longer(JsonType::List) => {
+            format!("have {} or more items in {field}", number(limit))
+        }
+        ValueTest::Longer(_) => format!("have {} or more characters in {field}", number(limit)),
+        ValueTest::Larger => format!("are {} or larger", size(limit as u64)),
+        ValueTest::Above => format!("have {field} ≥ `{}`", exact(limit)),
+        ValueTest::Below => format!("have {field} ≤ `{}`", exact(limit)),
     }
 }
 
@@ -133,11 +135,11 @@ fn comparison(condition: &Condition, delivered: &str) -> String {
     let limit = condition.gap.map_or(0.0, |gap| gap.delivered);
 
     match condition.test {
-        Test::Missing => format!("Each of {delivered} has it."),
-        Test::Longer(_) => format!("None of {delivered} has more than {}.", number(limit)),
-        Test::Larger => format!("The largest of {delivered} is {}.", size(limit as u64)),
-        Test::Above => format!("The highest of {delivered} is `{}`.", exact(limit)),
-        Test::Below => format!("The lowest of {delivered} is `{}`.", exact(limit)),
+        ValueTest::Missing => format!("Each of {delivered} has it."),
+        ValueTest::Longer(_) => format!("None of {delivered} has more than {}.", number(limit)),
+        ValueTest::Larger => format!("The largest of {delivered} is {}.", size(limit as u64)),
+        ValueTest::Above => format!("The highest of {delivered} is `{}`.", exact(limit)),
+        ValueTest::Below => format!("The lowest of {delivered} is `{}`.", exact(limit)),
         _ => format!("None of {delivered} does."),
     }
 }
@@ -198,14 +200,14 @@ fn field_name(path: &[String]) -> Option<String> {
     Field::name_in_body(&members).filter(|_| !path.is_empty())
 }
 
-fn kind_name(kind: Kind) -> &'static str {
+fn kind_name(kind: JsonType) -> &'static str {
     match kind {
-        Kind::Null => "null",
-        Kind::Boolean => "a boolean",
-        Kind::Number => "a number",
-        Kind::String => "a string",
-        Kind::List => "a list",
-        Kind::Object => "an object",
+        JsonType::Null => "null",
+        JsonType::Boolean => "a boolean",
+        JsonType::Number => "a number",
+        JsonType::String => "a string",
+        JsonType::List => "a list",
+        JsonType::Object => "an object",
     }
 }
 

@@ -1,7 +1,7 @@
 //! The caller of a request and their permissions.
 
-use crate::accounts::store::tokens::Rights;
-use hooks_core::secrets::token::{ACCOUNT_SCOPE, is_special};
+use crate::accounts::store::tokens::TokenRights;
+use hooks_core::secrets::token::{ACCOUNT_SCOPE, is_reserved_scope};
 use hooks_inspector_api::Role;
 use hooks_inspector_api::accounts::{Token, User};
 use hooks_inspector_api::store::audit::Actor;
@@ -25,7 +25,7 @@ pub struct Caller {
     pub browser: Option<Browser>,
     pub token: Option<Token>,
     /// What the token may do.
-    pub rights: Option<Rights>,
+    pub rights: Option<TokenRights>,
 }
 
 /// The result of checking a request's credentials.
@@ -144,7 +144,7 @@ impl Caller {
         }
 
         // Every scope that is not reserved is the name of a source.
-        let names_a_source = token.scopes.iter().any(|scope| !is_special(scope));
+        let names_a_source = token.scopes.iter().any(|scope| !is_reserved_scope(scope));
         let has_account_scope = token.scopes.iter().any(|scope| scope == ACCOUNT_SCOPE);
         let is_personal_token = token.is_pat();
         is_personal_token && (names_a_source || has_account_scope)
@@ -191,7 +191,7 @@ impl Caller {
     }
 
     /// The caller of a request as the audit log records them.
-    pub fn actor(&self, origin: &Origin) -> Actor {
+    pub fn actor(&self, origin: &RequestOrigin) -> Actor {
         Actor {
             name: self.name(),
             user_id: self.user_id(),
@@ -213,7 +213,7 @@ impl Caller {
 
 /// Where a request came from, for the audit log.
 #[derive(Debug, Clone, Default)]
-pub struct Origin {
+pub struct RequestOrigin {
     pub address: Option<IpAddr>,
     pub user_agent: String,
     pub request_id: String,

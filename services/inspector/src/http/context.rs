@@ -1,9 +1,9 @@
 //! The request as handlers see it.
 
-use super::caller::{Caller, Origin};
+use super::caller::{Caller, RequestOrigin};
 use super::error::Error;
 use super::{Cookies, Pairs};
-use crate::state::State;
+use crate::state::AppState;
 use bytes::Bytes;
 use hooks_core::db::PooledConnection;
 use hooks_core::secrets::sealed::Keyring;
@@ -19,7 +19,7 @@ pub(super) const FORM_TYPE: &str = "application/x-www-form-urlencoded";
 
 /// The parts of the request that are known before its body is read.
 #[derive(Debug, Clone, Default)]
-pub struct Incoming {
+pub struct IncomingRequest {
     pub method: String,
     pub path: String,
     pub query_string: String,
@@ -30,13 +30,13 @@ pub struct Incoming {
     pub https: bool,
     /// Whether the client is on this machine and no proxy or tunnel forwarded the request.
     pub direct: bool,
-    pub origin: Origin,
+    pub origin: RequestOrigin,
     /// The headers that handlers use (`HANDLER_HEADERS` in `serve.rs`), by their lower-case names.
     pub headers: HashMap<&'static str, String>,
     pub cookies: Cookies,
 }
 
-impl Incoming {
+impl IncomingRequest {
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name).map(String::as_str)
     }
@@ -56,12 +56,12 @@ impl Incoming {
     }
 
     /// Whether cookies get `Secure`.
-    pub fn secure_cookies(&self, state: &State) -> bool {
+    pub fn secure_cookies(&self, state: &AppState) -> bool {
         state.config.inspector.secure_cookies.unwrap_or(self.https)
     }
 
     /// The public address: `public_url`, else the host of this request.
-    pub fn base_url(&self, state: &State) -> String {
+    pub fn base_url(&self, state: &AppState) -> String {
         if let Some(url) = &state.config.public_url {
             return url.clone();
         }
@@ -74,9 +74,9 @@ impl Incoming {
 /// An authorised request with its body.
 #[derive(Debug, Clone)]
 pub struct RequestContext {
-    pub state: State,
+    pub state: AppState,
     pub caller: Caller,
-    pub incoming: Incoming,
+    pub incoming: IncomingRequest,
     /// The parameters of the path, decoded.
     pub params: HashMap<String, String>,
     pub query: Pairs,
@@ -147,7 +147,7 @@ impl RequestContext {
 
     /// Takes a connection for reading events. It leads to the standby if the request may use the
     /// standby and the standby has caught up, and otherwise to the primary.
-    pub async fn reader(&self) -> Result<PooledConnection, Error> {
+    pub async fn read_connection(&self) -> Result<PooledConnection, Error> {
         if self.may_use_standby
             && let Some(standby) = &self.state.standby
             && let Some(connection) = standby.connection().await

@@ -5,7 +5,7 @@
 use super::access::Access;
 use super::caller::{Browser, Caller};
 use super::error::Error;
-use super::{Incoming, same_host};
+use super::{IncomingRequest, same_host};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
@@ -27,7 +27,7 @@ pub fn session_token(session_secret: &str) -> String {
 pub fn check(
     caller: &Caller,
     access: Access,
-    incoming: &Incoming,
+    incoming: &IncomingRequest,
     form_token: Option<&str>,
 ) -> Result<(), Error> {
     if caller.token.is_some() || incoming.headers.contains_key("authorization") {
@@ -57,7 +57,7 @@ pub fn check(
 }
 
 /// Rejects a request from another site. `session` is the session for which the request would act.
-fn check_origin(session: Option<&Browser>, incoming: &Incoming) -> Result<(), Error> {
+fn check_origin(session: Option<&Browser>, incoming: &IncomingRequest) -> Result<(), Error> {
     const OTHER_SITE: Error = Error::Csrf("csrf: the request comes from another site");
 
     match incoming.header("sec-fetch-site") {
@@ -83,15 +83,15 @@ fn check_origin(session: Option<&Browser>, incoming: &Incoming) -> Result<(), Er
 mod tests {
     use super::*;
 
-    fn incoming(headers: &[(&'static str, &str)]) -> Incoming {
-        Incoming {
+    fn incoming(headers: &[(&'static str, &str)]) -> IncomingRequest {
+        IncomingRequest {
             host: "localhost:8082".into(),
             prefix: String::new(),
             headers: headers
                 .iter()
                 .map(|(name, value)| (*name, (*value).to_owned()))
                 .collect(),
-            ..Incoming::default()
+            ..IncomingRequest::default()
         }
     }
 

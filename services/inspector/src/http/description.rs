@@ -27,7 +27,7 @@ impl SchemaType {
 /// A route's operation in the OpenAPI document. The route table supplies the texts and the media
 /// types, and the rest comes from the handler's signature.
 #[derive(Default, derive_more::Debug)]
-pub struct Description {
+pub struct OperationDescription {
     /// The name of the operation. Generated clients name their functions after it.
     pub operation_id: &'static str,
     pub summary: &'static str,

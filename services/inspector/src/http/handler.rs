@@ -9,7 +9,7 @@
 //! ) -> Result<Json<Page<User>>, Error>
 //! ```
 
-use super::description::{Description, SchemaType};
+use super::description::{OperationDescription, SchemaType};
 use super::error::Error;
 use super::{RequestContext, Response};
 use futures_util::future::BoxFuture;
@@ -29,7 +29,7 @@ pub trait Input: Sized {
     fn extract(context: &RequestContext) -> Result<Self, Error>;
 
     /// Adds the input to the route's part of the API description.
-    fn describe(description: &mut Description);
+    fn describe(description: &mut OperationDescription);
 }
 
 /// What a handler returns.
@@ -37,7 +37,7 @@ pub trait Output {
     fn into_response(self) -> Response;
 
     /// Adds the output to the route's part of the API description.
-    fn describe(description: &mut Description);
+    fn describe(description: &mut OperationDescription);
 }
 
 /// An async function that takes the context and at most one [`Input`], and returns an [`Output`].
@@ -46,7 +46,7 @@ pub trait Handler<Inputs>: Copy + Send + Sync + 'static {
     fn call(self, context: RequestContext) -> BoxFuture<'static, Result<Response, Error>>;
 
     /// Adds the handler's input and output to the route's part of the API description.
-    fn describe(description: &mut Description);
+    fn describe(description: &mut OperationDescription);
 }
 
 impl<F, Work, O> Handler<()> for F
@@ -59,7 +59,7 @@ where
         Box::pin(async move { Ok(self(context).await?.into_response()) })
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         O::describe(description);
     }
 }
@@ -78,7 +78,7 @@ where
         })
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         I::describe(description);
         O::describe(description);
     }
@@ -90,7 +90,7 @@ impl<A: Input, B: Input> Input for (A, B) {
         Ok((A::extract(context)?, B::extract(context)?))
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         A::describe(description);
         B::describe(description);
     }
@@ -117,7 +117,7 @@ impl<T: DeserializeOwned + IntoParams> Input for Query<T> {
         context.query.deserialize().map(Self)
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         description.query = T::into_params(|| Some(ParameterIn::Query));
     }
 }
@@ -131,7 +131,7 @@ impl<T: DeserializeOwned + ToSchema> Input for Json<T> {
         context.json().map(Self)
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         description.body = Some(SchemaType::new::<T>());
         description.body_required = true;
     }
@@ -142,7 +142,7 @@ impl<T: Serialize + ToSchema> Output for Json<T> {
         Response::json(200, &self.0)
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         description.response = Some(SchemaType::new::<T>());
     }
 }
@@ -156,7 +156,7 @@ impl<T: DeserializeOwned + ToSchema + Default> Input for OptionalJson<T> {
         context.json().map(Self)
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         description.body = Some(SchemaType::new::<T>());
     }
 }
@@ -164,14 +164,14 @@ impl<T: DeserializeOwned + ToSchema + Default> Input for OptionalJson<T> {
 /// A JSON object with some of the members of `T`, which the handler parses itself. That lets the
 /// handler tell a missing member from null, and report all errors at once.
 #[derive(Debug)]
-pub struct Members<T>(pub Map<String, Value>, pub PhantomData<T>);
+pub struct PartialJson<T>(pub Map<String, Value>, pub PhantomData<T>);
 
-impl<T: ToSchema> Input for Members<T> {
+impl<T: ToSchema> Input for PartialJson<T> {
     fn extract(context: &RequestContext) -> Result<Self, Error> {
         Ok(Self(context.json()?, PhantomData))
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         description.body = Some(SchemaType::new::<T>());
         description.body_required = true;
         description.required_members = Some(&[]);
@@ -187,7 +187,7 @@ impl<T: Serialize + ToSchema> Output for Created<T> {
         Response::json(201, &self.0)
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         description.statuses = &[201];
         description.response = Some(SchemaType::new::<T>());
     }
@@ -208,7 +208,7 @@ impl<T: Serialize + ToSchema> Output for OkOrAccepted<T> {
         }
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         description.statuses = &[200, 202];
         description.response = Some(SchemaType::new::<T>());
     }
@@ -223,7 +223,7 @@ impl Output for NoContent {
         Response::empty(204)
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         description.statuses = &[204];
     }
 }
@@ -238,7 +238,7 @@ impl<O: Output> Output for WithHeader<O> {
         output.into_response().with_header(name, value)
     }
 
-    fn describe(description: &mut Description) {
+    fn describe(description: &mut OperationDescription) {
         O::describe(description);
     }
 }
@@ -249,5 +249,5 @@ impl Output for Response {
         self
     }
 
-    fn describe(_: &mut Description) {}
+    fn describe(_: &mut OperationDescription) {}
 }

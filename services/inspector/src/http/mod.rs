@@ -20,10 +20,10 @@ mod response;
 pub mod route;
 mod serve;
 
-pub use context::{Incoming, RequestContext};
+pub use context::{IncomingRequest, RequestContext};
 pub use cookie::{Cookies, set_cookie};
 pub use handler::{
-    Created, Json, Members, NoContent, OkOrAccepted, OptionalJson, Query, WithHeader,
+    Created, Json, NoContent, OkOrAccepted, OptionalJson, PartialJson, Query, WithHeader,
 };
 pub use host::{is_allowed_host, is_https, same_host, shares_cookies};
 pub use pairs::{Pairs, encode, period_start};

@@ -1,7 +1,7 @@
 //! The API's description, made from the table of routes and the types that handlers read and write.
 
 use super::access::Access;
-use super::description::{Description, SchemaType};
+use super::description::{OperationDescription, SchemaType};
 use super::route::Route;
 use hooks_inspector_api::ErrorResponse;
 use serde_json::{Map, Value, json};
@@ -241,7 +241,7 @@ fn query_parameter(parameter: &Parameter) -> Value {
     parameter
 }
 
-fn responses(description: &Description) -> Value {
+fn responses(description: &OperationDescription) -> Value {
     let mut success = Map::new();
     success.insert("description".into(), json!("Done"));
     match description.response {

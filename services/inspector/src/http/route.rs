@@ -1,7 +1,7 @@
 //! One route: method, path, who may use it, the handler, and its part of the API description.
 
 use super::access::Access;
-use super::description::Description;
+use super::description::OperationDescription;
 use super::error::Error;
 use super::handler::Handler;
 use super::{Pairs, RequestContext, Response};
@@ -62,7 +62,7 @@ pub struct Route {
     /// Whether a repeated request with the same `Idempotency-Key` gets the first response again.
     pub idempotent: bool,
     pub max_body_bytes: usize,
-    pub description: Description,
+    pub description: OperationDescription,
 }
 
 impl Route {
@@ -72,9 +72,9 @@ impl Route {
         access: Access,
         handler: H,
     ) -> Self {
-        let mut description = Description {
+        let mut description = OperationDescription {
             statuses: &[200],
-            ..Description::default()
+            ..OperationDescription::default()
         };
         H::describe(&mut description);
 

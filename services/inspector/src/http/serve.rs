@@ -2,14 +2,14 @@
 //! the body, check CSRF, run the handler.
 
 use super::access::Access;
-use super::caller::{Caller, Identification, Origin};
-use super::context::{FORM_TYPE, Incoming, RequestContext};
+use super::caller::{Caller, Identification, RequestOrigin};
+use super::context::{FORM_TYPE, IncomingRequest, RequestContext};
 use super::error::Error;
 use super::response::{Body, Response};
 use super::route::{Method, Route};
 use super::{Cookies, Pairs, cookie, csrf, host, idempotency, prefix};
 use crate::accounts;
-use crate::state::State;
+use crate::state::AppState;
 use actix_web::body::SizedStream;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
@@ -112,7 +112,7 @@ fn resource(path: &str, routes: Vec<&'static Route>) -> actix_web::Resource {
 
 async fn method_not_allowed(
     request: HttpRequest,
-    state: web::Data<State>,
+    state: web::Data<AppState>,
     allow: String,
 ) -> HttpResponse {
     let incoming = incoming(&request, &state.current());
@@ -120,7 +120,7 @@ async fn method_not_allowed(
     reject(&incoming, &Caller::default(), error)
 }
 
-async fn not_found(request: HttpRequest, state: web::Data<State>) -> HttpResponse {
+async fn not_found(request: HttpRequest, state: web::Data<AppState>) -> HttpResponse {
     let state = state.current();
     let incoming = incoming(&request, &state);
 
@@ -137,7 +137,7 @@ async fn serve(
     route: &'static Route,
     request: HttpRequest,
     payload: web::Payload,
-    state: web::Data<State>,
+    state: web::Data<AppState>,
 ) -> HttpResponse {
     let state = state.current();
     let incoming = incoming(&request, &state);
@@ -211,8 +211,8 @@ async fn admit(
     route: &'static Route,
     request: &HttpRequest,
     payload: web::Payload,
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
     caller: &mut Caller,
 ) -> Result<Admission, Error> {
     if !host::is_allowed_host(&incoming.host, &state.config) {
@@ -232,7 +232,7 @@ async fn admit(
 
     let body = read_body(payload, route.max_body_bytes, state.body_time).await?;
     if route.method.changes() {
-        state.pool.expect_commits()?;
+        state.pool.check_commits_can_finish()?;
         check_csrf(route, caller, incoming, &body)?;
     }
 
@@ -269,7 +269,7 @@ async fn admit(
 fn check_csrf(
     route: &Route,
     caller: &Caller,
-    incoming: &Incoming,
+    incoming: &IncomingRequest,
     body: &[u8],
 ) -> Result<(), Error> {
     let form = if incoming.has_media_type(FORM_TYPE) {
@@ -284,8 +284,8 @@ fn check_csrf(
 /// elsewhere they are rejected.
 async fn identify(
     route: &'static Route,
-    state: &State,
-    incoming: &Incoming,
+    state: &AppState,
+    incoming: &IncomingRequest,
 ) -> Result<Identification, Error> {
     // Assets must load without the database. Shared caches may keep them, so they must not carry
     // the cookie of a renewed session either.
@@ -321,7 +321,7 @@ async fn identify(
 async fn run_handler(
     route: &'static Route,
     context: RequestContext,
-    state: &State,
+    state: &AppState,
 ) -> Result<Response, Error> {
     let call = AssertUnwindSafe(call_handler(route, context)).catch_unwind();
     let task = state.runtime.spawn(call);
@@ -382,7 +382,7 @@ async fn read_body(
 }
 
 /// Collects what is known about a request before its body is read.
-fn incoming(request: &HttpRequest, state: &State) -> Incoming {
+fn incoming(request: &HttpRequest, state: &AppState) -> IncomingRequest {
     let headers = request.headers();
     let host = header_text(headers, "host")
         .or_else(|| request.uri().host())
@@ -400,7 +400,7 @@ fn incoming(request: &HttpRequest, state: &State) -> Incoming {
     let effective_peer = if in_compose { Some(LOOPBACK[0]) } else { peer };
     let direct = host::is_direct(effective_peer, host, headers);
 
-    Incoming {
+    IncomingRequest {
         method: request.method().to_string(),
         path: request.path().to_owned(),
         query_string: request.query_string().to_owned(),
@@ -414,12 +414,12 @@ fn incoming(request: &HttpRequest, state: &State) -> Incoming {
     }
 }
 
-fn origin(request: &HttpRequest, state: &State) -> Origin {
+fn origin(request: &HttpRequest, state: &AppState) -> RequestOrigin {
     let headers = request.headers();
     let user_agent = header_text(headers, "user-agent").unwrap_or_default();
     let request_id = headers.get("x-request-id").map(HeaderValue::as_bytes);
 
-    Origin {
+    RequestOrigin {
         address: hooks_core::server::sender(request, &state.config.trusted_proxies),
         user_agent: user_agent.chars().take(MAX_USER_AGENT_CHARS).collect(),
         request_id: ids::request_id_or_new(request_id, state.clock.now()),
@@ -446,7 +446,7 @@ fn decode(text: &str) -> String {
 }
 
 /// Logs an error, and responds with it: as a page to browsers, and as JSON otherwise.
-fn reject(incoming: &Incoming, caller: &Caller, error: Error) -> HttpResponse {
+fn reject(incoming: &IncomingRequest, caller: &Caller, error: Error) -> HttpResponse {
     static LINES: LogLimit = LogLimit::new("error responses", Level::Info);
 
     let status = error.status();
@@ -514,7 +514,7 @@ fn with_error_header(response: Response, error: &Error) -> Response {
 }
 
 /// Converts a response to actix's, and adds the path prefix and the security headers.
-fn finish(incoming: &Incoming, response: Response) -> HttpResponse {
+fn finish(incoming: &IncomingRequest, response: Response) -> HttpResponse {
     let response = prefix::add(&incoming.prefix, response);
     let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut builder = HttpResponse::build(status);

@@ -11,7 +11,7 @@ use crate::sources::series::{self, Aggregate, TOTAL};
 use crate::sources::store::samples;
 use crate::sources::{self};
 use crate::ui::period;
-use crate::ui::plot::Span;
+use crate::ui::plot::SampledSpan;
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
 use hooks_core::db::Connection;
@@ -33,7 +33,7 @@ struct RelaySeries {
 }
 
 impl RelaySeries {
-    async fn read(db: &Connection, span: Span) -> Result<Self, Error> {
+    async fn read(db: &Connection, span: SampledSpan) -> Result<Self, Error> {
         Ok(Self {
             pending: series::values(db, TOTAL, "pending", span, Aggregate::Max).await?,
             lag: series::values(db, TOTAL, "lag_seconds", span, Aggregate::Max).await?,
@@ -47,7 +47,7 @@ impl RelaySeries {
 pub(crate) async fn read(
     context: &RequestContext,
     period: Period,
-) -> Result<(Overview, Span), Error> {
+) -> Result<(Overview, SampledSpan), Error> {
     let visible = context.caller.visible_sources();
     let db = context.connection().await?;
     let heads = sources::store::sources::heads(&db).await?;

@@ -2,7 +2,7 @@
 //! but the minute is part of a sample's key, so only one of them succeeds.
 
 use crate::sources::store::samples;
-use crate::state::State;
+use crate::state::AppState;
 use hooks_core::db::StoreError;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 const INTERVAL: Duration = Duration::from_secs(20);
 
 /// Takes samples until shutdown.
-pub(crate) async fn run(state: State, shutdown: CancellationToken) {
+pub(crate) async fn run(state: AppState, shutdown: CancellationToken) {
     loop {
         if let Err(error) = take(&state).await {
             log::debug!("taking a sample failed, will retry: {error}");
@@ -25,7 +25,7 @@ pub(crate) async fn run(state: State, shutdown: CancellationToken) {
     }
 }
 
-async fn take(state: &State) -> Result<(), StoreError> {
+async fn take(state: &AppState) -> Result<(), StoreError> {
     let db = state.connection().await?;
     samples::take(&db).await
 }

@@ -6,7 +6,7 @@
 
 use super::draft::{Draft, span};
 use super::store::{LastFailure, SubscriptionFacts};
-use super::subscription::{BRIEF_FAILURE, OVERLOAD_ADVICE, Rules};
+use super::subscription::{BRIEF_FAILURE, OVERLOAD_ADVICE, SubscriptionRules};
 use crate::ui::wording::{self, are, capped, counted, were};
 use hooks_inspector_api::problems::{ProblemKind, Severity};
 use hooks_inspector_api::push::{LastOutcome, MAX_COUNTED, REDIRECT_ADVICE, capped_count};
@@ -74,7 +74,7 @@ impl<'a> Diagnosis<'a> {
     }
 }
 
-impl Rules<'_> {
+impl SubscriptionRules<'_> {
     /// Reports that no request succeeds, as long as deliveries are open.
     pub(super) fn failing(&self) -> Option<Draft> {
         let facts = self.facts;
@@ -368,7 +368,7 @@ fn blocked_keys(facts: &SubscriptionFacts) -> String {
 }
 
 /// A sentence about the deliveries that still fail when an incident ends. None if there are none.
-pub fn remainder(facts: &SubscriptionFacts) -> Option<String> {
+pub fn remaining_failures(facts: &SubscriptionFacts) -> Option<String> {
     let mut parts = Vec::new();
     if facts.retrying > 0 {
         let deliveries = capped(facts.retrying, "delivery");

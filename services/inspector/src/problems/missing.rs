@@ -4,7 +4,7 @@ use super::draft::{self, Assessment, Draft};
 use super::resend;
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::state::State;
+use crate::state::AppState;
 use crate::ui::wording::counted;
 use hooks_core::db::{Connection, FromRow, StoreError, transaction};
 use hooks_core::{Timestamp, query};
@@ -56,7 +56,7 @@ pub struct MissingPeriod {
 impl MissingPeriod {
     /// Describes this period as a problem. `earlier` are the periods before it, which are needed so
     /// that a process that keeps crashing alerts only once.
-    pub fn assessment(&self, earlier: &[Self], state: &State) -> Assessment {
+    pub fn assessment(&self, earlier: &[Self], state: &AppState) -> Assessment {
         let is_repeat = self.cause == "vanished"
             && earlier.iter().any(|other| {
                 other.cause == self.cause && other.until.is_some_and(|end| end >= self.since)
@@ -136,7 +136,7 @@ impl RejectedPeriod {
         &self,
         subject: &Subject,
         rejecting_since: Option<OffsetDateTime>,
-        state: &State,
+        state: &AppState,
     ) -> Option<Assessment> {
         let resend = resend::after_rejection(state, &self.source);
         if resend.is_none() && self.read_at - self.until > Duration::HOUR {

@@ -17,7 +17,7 @@ pub use subscription::BRIEF_FAILURE;
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::state::State;
+use crate::state::AppState;
 use hooks_core::db::{Connection, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_ingest_api::store_problems::store_problems;
@@ -26,7 +26,7 @@ use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery, Severity
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_inspector_api::store::audit::{self, AuditEntry};
 use missing::RejectedPeriod;
-use relay::Relay;
+use relay::RelayFacts;
 use serde_json::json;
 use std::collections::HashMap;
 use store::SubscriptionFacts;
@@ -124,7 +124,11 @@ pub struct Survey {
 }
 
 impl Survey {
-    pub async fn read(state: &State, db: &Connection, sources: &[Source]) -> Result<Self, Error> {
+    pub async fn read(
+        state: &AppState,
+        db: &Connection,
+        sources: &[Source],
+    ) -> Result<Self, Error> {
         let examiner = Examiner {
             state,
             db,
@@ -147,7 +151,7 @@ impl Survey {
 /// Reads all subscriptions. If that fails, it reads them source by source, and also returns the
 /// names of the sources that could not be read.
 async fn readable_subscriptions(
-    state: &State,
+    state: &AppState,
     db: &Connection,
     sources: &[Source],
 ) -> Result<(Vec<SubscriptionFacts>, Vec<String>), Error> {
@@ -174,8 +178,8 @@ async fn readable_subscriptions(
     Ok((subscriptions, unreadable))
 }
 
-async fn read_relay(db: &Connection, visible: Option<&[String]>) -> Result<Relay, Error> {
-    Ok(Relay {
+async fn read_relay(db: &Connection, visible: Option<&[String]>) -> Result<RelayFacts, Error> {
+    Ok(RelayFacts {
         services: store::services(db).await?,
         store_problems: store_problems(db).await?,
         has_subscriptions: store::has_subscriptions(db, visible).await?,
@@ -240,11 +244,11 @@ fn urgency(problem: &Problem) -> impl Ord {
 
 /// Runs the rules, but only on the facts that the caller may see.
 struct Examiner<'a> {
-    state: &'a State,
+    state: &'a AppState,
     db: &'a Connection,
     is_admin: bool,
     is_operator: bool,
-    relay: Relay,
+    relay: RelayFacts,
 }
 
 impl Examiner<'_> {
@@ -340,7 +344,7 @@ impl Examiner<'_> {
 
         let mut problems = Vec::new();
         for facts in all {
-            let rules = subscription::Rules {
+            let rules = subscription::SubscriptionRules {
                 facts,
                 source: state.source(&facts.source),
                 has_worker: self.relay.has_worker(),

@@ -3,7 +3,7 @@
 use super::draft::{Assessment, Draft, span, with_cause};
 use super::resend;
 use super::store::{MaintenanceFacts, ServiceFacts, UnknownSource};
-use crate::state::State;
+use crate::state::AppState;
 use crate::ui::wording::{grouped, sentence_case};
 use hooks_ingest_api::store_problems::StoreProblem;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
@@ -16,20 +16,20 @@ pub const WORKER: &str = "push-worker";
 
 /// The state of the relay's services.
 #[derive(Debug)]
-pub struct Relay {
+pub struct RelayFacts {
     pub services: Vec<ServiceFacts>,
     pub store_problems: Vec<StoreProblem>,
     /// Whether the caller sees a subscription, and so depends on a push-worker.
     pub has_subscriptions: bool,
 }
 
-impl Relay {
+impl RelayFacts {
     pub fn has_worker(&self) -> bool {
         self.service(WORKER).is_some_and(|facts| facts.is_running)
     }
 
     /// The problems that stop the caller's events. Every caller sees them.
-    pub fn outages(&self, state: &State) -> Vec<Assessment> {
+    pub fn outages(&self, state: &AppState) -> Vec<Assessment> {
         let mut problems = Vec::new();
         for problem in &self.store_problems {
             let message = with_cause("Cannot store events", Some(problem.reason()));
@@ -56,7 +56,7 @@ impl Relay {
     }
 
     /// The other problems of processes, which only administrators see.
-    pub fn process_problems(&self, state: &State) -> Vec<Assessment> {
+    pub fn process_problems(&self, state: &AppState) -> Vec<Assessment> {
         let mut problems = Vec::new();
         for facts in &self.services {
             let has_worse_problem = self.is_outage(&facts.service) || facts.has_wrong_keys;
@@ -112,7 +112,7 @@ impl Relay {
 
     /// Reports a stopped process whose loss causes no outage. If it was the last process of its
     /// service, the problem stays until another one starts or an administrator dismisses it.
-    fn stopped_process(&self, facts: &ServiceFacts, state: &State) -> Assessment {
+    fn stopped_process(&self, facts: &ServiceFacts, state: &AppState) -> Assessment {
         let mut assessment = self.service_down(&facts.service, Severity::Warning, state);
         if !facts.is_running {
             let step = &mut assessment.problem.next_step;
@@ -123,7 +123,7 @@ impl Relay {
         assessment
     }
 
-    fn service_down(&self, name: &str, severity: Severity, state: &State) -> Assessment {
+    fn service_down(&self, name: &str, severity: Severity, state: &AppState) -> Assessment {
         let facts = self.service(name);
         let message = match facts {
             Some(facts) if facts.is_running => "One of its processes is not responding.",
@@ -156,7 +156,7 @@ impl Relay {
             .about(&subject(name))
     }
 
-    fn service_alert(&self, name: &str, state: &State) -> String {
+    fn service_alert(&self, name: &str, state: &AppState) -> String {
         let facts = self.service(name);
         // A process that stops cleanly deletes its row, so the time is unknown. But an alert is
         // only raised after five minutes.

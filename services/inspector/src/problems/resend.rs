@@ -1,7 +1,7 @@
 //! Advice on how to get the webhooks that the relay has missed. It depends on whether the provider
 //! retries, and on whether the source has the setting `recover`.
 
-use crate::state::State;
+use crate::state::AppState;
 use hooks_verify::{Preset, preset};
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 const MAX_NAMED: usize = 5;
 
 /// The preset of a source's provider, if it has one.
-pub fn provider(state: &State, source: &str) -> Option<Preset> {
+pub fn provider(state: &AppState, source: &str) -> Option<Preset> {
     preset(&state.schemes.get(source)?.verifier)
 }
 
 /// The advice after an outage, in which no source accepted webhooks.
-pub fn after_outage(state: &State) -> String {
+pub fn after_outage(state: &AppState) -> String {
     let mut by_provider: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for source in state.sources.names() {
         if let Some(provider) = provider(state, source)
@@ -55,7 +55,7 @@ fn name_sources(names: &[&str]) -> String {
 
 /// The advice for webhooks that a source has rejected. None unless its provider is known not to
 /// retry those.
-pub fn after_rejection(state: &State, source: &str) -> Option<String> {
+pub fn after_rejection(state: &AppState, source: &str) -> Option<String> {
     let provider = provider(state, source)?;
     let advice = provider.setup?.resend.as_ref()?;
 

@@ -3,7 +3,7 @@
 use super::draft::{Draft, span, with_cause};
 use super::resend;
 use super::store::SourceFacts;
-use crate::state::State;
+use crate::state::AppState;
 use crate::ui::wording::sentence_case;
 use crate::ui::wording::{self, counted};
 use hooks_core::config;
@@ -31,14 +31,14 @@ pub fn subject(source: &Source) -> Subject {
 /// Applies all rules to a source that exists. `recent` are its rejections of the last hour.
 pub fn examine(
     source: &Source,
-    state: &State,
+    state: &AppState,
     facts: &SourceFacts,
     recent: Option<&Rejections>,
 ) -> Vec<Draft> {
     let definition = state.source(&source.name);
     let drafts = [
         unusable(source).or_else(|| missed_handshake(facts)),
-        rejecting(source, facts).or_else(|| strays(facts, recent?)),
+        rejecting(source, facts).or_else(|| stray_rejections(facts, recent?)),
         may_reject_again(facts),
         disabled_webhook(source, state, facts),
         silent(source, facts),
@@ -186,7 +186,7 @@ fn may_reject_again(facts: &SourceFacts) -> Option<Draft> {
 }
 
 /// Reports a webhook that its provider has disabled. Only a source with `recover` can know that.
-fn disabled_webhook(source: &Source, state: &State, facts: &SourceFacts) -> Option<Draft> {
+fn disabled_webhook(source: &Source, state: &AppState, facts: &SourceFacts) -> Option<Draft> {
     let name = &source.name;
     if !state.recovers(name) {
         return None;
@@ -223,7 +223,7 @@ fn disabled_webhook(source: &Source, state: &State, facts: &SourceFacts) -> Opti
 
 /// Mentions rejected requests that don't seem to be the provider's. Anybody can send those, so this
 /// stays a notice however many there are.
-fn strays(facts: &SourceFacts, recent: &Rejections) -> Option<Draft> {
+fn stray_rejections(facts: &SourceFacts, recent: &Rejections) -> Option<Draft> {
     if recent.requests <= facts.excused_rejections {
         return None;
     }

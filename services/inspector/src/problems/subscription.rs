@@ -31,7 +31,7 @@ pub const OVERLOAD_ADVICE: &str =
 
 /// A subscription with everything else that its rules depend on.
 #[derive(Debug)]
-pub struct Rules<'a> {
+pub struct SubscriptionRules<'a> {
     pub facts: &'a SubscriptionFacts,
     /// The settings of its source, unless that is built in, deleted or invalid.
     pub source: Option<&'a Source>,
@@ -40,7 +40,7 @@ pub struct Rules<'a> {
     pub keyring: Option<&'a Keyring>,
 }
 
-impl Rules<'_> {
+impl SubscriptionRules<'_> {
     pub fn subject(&self) -> Subject {
         Subject {
             kind: SubjectKind::Subscription,

@@ -67,7 +67,7 @@ pub(crate) async fn stored_exclusions(
         return Ok(HashMap::new());
     }
 
-    let _permit = body_memory::permit().await;
+    let _permit = body_memory::large_body_permit().await;
     let lacks_body = body_bytes > event.body.len() as i64;
     if !lacks_body {
         return Ok(exclusions(event.clone(), all).await);
@@ -145,7 +145,7 @@ pub(super) async fn fold_newest<T: Send + 'static>(
     for day in days {
         let mut before = i64::MAX;
         while count < last && bytes < MAX_BYTES {
-            let _permit = body_memory::permit().await;
+            let _permit = body_memory::large_body_permit().await;
             let limit = BATCH.min(last - count);
             let max_bytes = (MAX_BYTES - bytes) as i64;
             let batch = events::newest(&db, source, day, before, limit, max_bytes).await?;
@@ -175,7 +175,7 @@ pub(super) async fn fold_newest<T: Send + 'static>(
 
 /// What a filter does with the newest events of a source.
 #[derive(Debug, Default)]
-pub struct DryRun {
+pub struct FilterDryRun {
     pub preview: FilterPreview,
     /// How many of the events have each type, whether they match or not.
     pub types: BTreeMap<String, i64>,
@@ -197,12 +197,12 @@ pub(crate) async fn try_filter(
     source: &str,
     filter: Filter,
     last: i64,
-) -> Result<DryRun, Error> {
+) -> Result<FilterDryRun, Error> {
     let schemes = context.state.schemes.clone();
     let applied = filter.clone();
     let lenient = filter.allowing_missing_fields();
     let recent = RecentEvents::new(encoding_advice(&schemes, source));
-    let visit = move |(dry_run, recent): &mut (DryRun, RecentEvents), event: Event| {
+    let visit = move |(dry_run, recent): &mut (FilterDryRun, RecentEvents), event: Event| {
         let document = Document::event(&filter_input(&event));
         let is_match = count_event(&mut dry_run.preview, &applied, &event, &document);
         if let Some(lenient) = &lenient {
@@ -230,7 +230,7 @@ pub(crate) async fn try_filter(
         }
         ControlFlow::Continue(())
     };
-    let start = (DryRun::default(), recent);
+    let start = (FilterDryRun::default(), recent);
     let (mut dry_run, recent) = fold_newest(context, source, last, start, visit).await?;
     dry_run.preview.excluded.sort_by_key(|group| -group.events);
 
@@ -243,7 +243,7 @@ pub(crate) async fn try_filter(
 }
 
 /// Advice on the likely mistakes in a filter that has excluded events.
-fn hint(filter: &Filter, dry_run: &DryRun, recent: &RecentEvents) -> Option<String> {
+fn hint(filter: &Filter, dry_run: &FilterDryRun, recent: &RecentEvents) -> Option<String> {
     let preview = &dry_run.preview;
     if preview.matching == preview.checked {
         return None;

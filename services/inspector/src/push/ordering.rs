@@ -22,7 +22,7 @@ pub const PREVIEW_TIME: Duration = Duration::from_secs(5);
 
 /// The result of applying a subscription's ordering key and `debounce` to the newest events.
 #[derive(Debug, Default)]
-pub struct KeyFindings {
+pub struct KeyDryRun {
     /// Set if the subscription has an `ordering_key`.
     pub preview: Option<KeyPreview>,
     /// Warnings about settings that are probably a mistake.
@@ -36,26 +36,26 @@ pub(crate) async fn try_keys(
     context: &RequestContext,
     source: &str,
     settings: &SubscriptionSettings,
-) -> KeyFindings {
+) -> KeyDryRun {
     let Some(counter) = count_keys(context, source, settings).await else {
-        return KeyFindings::default();
+        return KeyDryRun::default();
     };
 
-    let mut findings = KeyFindings::default();
+    let mut dry_run = KeyDryRun::default();
     // A preset's key names a field for each kind of event, and some kinds may not have arrived yet.
     // So for such a key, warn only if no event has it at all.
     let fields = settings.ordering_key.clone().map(Vec::from);
     let is_presets_key = preset_key(context, source).map(|key| &key.fields) == fields.as_ref();
     if !is_presets_key || counter.preview.with_key == 0 {
-        findings.warnings.extend(counter.preview.warnings());
+        dry_run.warnings.extend(counter.preview.warnings());
     }
     if settings.debounce.is_some() {
-        findings.warnings.extend(counter.types.warning);
+        dry_run.warnings.extend(counter.types.warning);
     }
     if settings.ordering_key.is_some() {
-        findings.preview = Some(counter.preview);
+        dry_run.preview = Some(counter.preview);
     }
-    findings
+    dry_run
 }
 
 /// The ordering key that suits the source's provider.

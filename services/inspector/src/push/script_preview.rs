@@ -4,7 +4,7 @@ use super::{OperatorError, filter};
 use crate::event_log::store::erased;
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::ui::body::Body;
+use crate::ui::body::DisplayedBody;
 use bytes::Bytes;
 use hooks_core::event::Event;
 use hooks_core::{FieldError, Secret, Timestamp};
@@ -26,7 +26,7 @@ use url::Url;
 /// response then comes before the route's timeout of 30 seconds.
 const TIME_BUDGET: Duration = Duration::from_secs(15);
 /// How long an event waits for a child process that other previews use.
-const TURN_WAIT: Duration = Duration::from_secs(5);
+const CHILD_PROCESS_WAIT: Duration = Duration::from_secs(5);
 /// How much of each body is shown. Twenty of them keep the response near one megabyte.
 const MAX_SHOWN_BYTES: usize = 64 * 1024;
 /// When a script is saved, it is run on this many events, so that it meets several types.
@@ -297,7 +297,7 @@ fn runnable<'a>(
         runner: &context.state.scripts,
         key: &subscription.id,
         text,
-        wait: TURN_WAIT,
+        wait: CHILD_PROCESS_WAIT,
     }
 }
 
@@ -308,7 +308,7 @@ fn may_hide_credential(locations: &Locations, headers: &[Header], body: &Bytes) 
         return false;
     }
 
-    let converted = Body::read(headers, body, None, locations);
+    let converted = DisplayedBody::read(headers, body, None, locations);
     converted.format.is_compressed() || converted.is_masked_again()
 }
 

@@ -14,7 +14,7 @@ const NEWEST_OF_MANY: i64 = 20;
 
 /// The status of a subscription, in numbers and in words.
 #[derive(Debug)]
-pub struct Status {
+pub struct StatusDetails {
     pub activity: Activity,
     /// What the subscription is doing, or what holds it up.
     pub message: String,
@@ -25,7 +25,7 @@ pub(crate) async fn read(
     db: &Connection,
     subscriptions: &[Subscription],
     problems: &Problems,
-) -> Result<Vec<Status>, StoreError> {
+) -> Result<Vec<StatusDetails>, StoreError> {
     let ids: Vec<_> = subscriptions
         .iter()
         .map(|subscription| &subscription.id)
@@ -39,7 +39,7 @@ pub(crate) async fn read(
 
     let statuses = subscriptions.iter().map(|subscription| {
         let activity = activities.remove(&subscription.id).unwrap_or_default();
-        Status {
+        StatusDetails {
             message: status_message(subscription, &activity, problems),
             activity,
         }

@@ -2,9 +2,9 @@
 //! *subjects* are the sources, subscriptions or services for which it is sampled. A line has one
 //! point per *step*, which is a whole number of minutes.
 
-use super::store::samples::{self, Sample};
+use super::store::samples::{self, SeriesSample};
 use crate::ui::period;
-use crate::ui::plot::{MAX_POINTS, Span};
+use crate::ui::plot::{MAX_POINTS, SampledSpan};
 use hooks_core::Timestamp;
 use hooks_core::db::{Connection, StoreError};
 use hooks_inspector_api::overview::{Period, Point};
@@ -26,13 +26,13 @@ pub(crate) async fn span(
     series: &str,
     subjects: &[&str],
     period: Period,
-) -> Result<Span, StoreError> {
+) -> Result<SampledSpan, StoreError> {
     let length = period::length(period);
     let since = OffsetDateTime::now_utc() - length;
     let first = samples::beginning(db, series, subjects, since).await?;
 
     let points = (MAX_SAMPLES / subjects.len().max(1) as i64).clamp(MIN_POINTS, MAX_POINTS);
-    Ok(Span::fitted(length, first, points))
+    Ok(SampledSpan::fitted(length, first, points))
 }
 
 /// The combined growth per minute of these subjects' counters.
@@ -40,7 +40,7 @@ pub(crate) async fn rate(
     db: &Connection,
     series: &str,
     subjects: &[&str],
-    span: Span,
+    span: SampledSpan,
 ) -> Result<Vec<Point>, StoreError> {
     let samples = samples::steps(db, series, subjects, span.from..=span.to, span.step).await?;
 
@@ -59,7 +59,7 @@ pub(crate) async fn rate(
 }
 
 /// Events per minute between successive samples.
-pub fn rates(samples: &[Sample]) -> Vec<Point> {
+pub fn rates(samples: &[SeriesSample]) -> Vec<Point> {
     samples
         .windows(2)
         .filter(|pair| pair[0].subject == pair[1].subject)
@@ -67,7 +67,7 @@ pub fn rates(samples: &[Sample]) -> Vec<Point> {
         .collect()
 }
 
-fn rate_between(earlier: &Sample, later: &Sample) -> Point {
+fn rate_between(earlier: &SeriesSample, later: &SeriesSample) -> Point {
     let minutes = ((later.at - earlier.at).as_seconds_f64() / 60.0).max(1.0);
     let growth = (later.value - earlier.value).max(0.0);
     Point {
@@ -89,12 +89,12 @@ pub(crate) async fn values(
     db: &Connection,
     series: &str,
     subject: &str,
-    span: Span,
+    span: SampledSpan,
     aggregate: Aggregate,
 ) -> Result<Vec<Point>, StoreError> {
     let samples = samples::read(db, series, subject, span.from).await?;
 
-    let step_of = |sample: &Sample| sample.at.unix_timestamp() / span.step.whole_seconds();
+    let step_of = |sample: &SeriesSample| sample.at.unix_timestamp() / span.step.whole_seconds();
     let steps = samples.chunk_by(|a, b| step_of(a) == step_of(b));
     Ok(steps
         .filter_map(|step| summarize(step, aggregate))
@@ -102,7 +102,7 @@ pub(crate) async fn values(
 }
 
 /// Combines the samples of one step into a point at the time of the last one.
-fn summarize(step: &[Sample], aggregate: Aggregate) -> Option<Point> {
+fn summarize(step: &[SeriesSample], aggregate: Aggregate) -> Option<Point> {
     let values = step.iter().map(|sample| sample.value);
     let value = match aggregate {
         Aggregate::Max => values.reduce(f64::max)?,

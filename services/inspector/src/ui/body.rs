@@ -32,7 +32,7 @@ pub fn is_image(content_type: &str) -> bool {
 
 /// How a body is shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum View {
+pub enum BodyView {
     Json,
     /// JSON in which encoded values are replaced by their content.
     Decoded,
@@ -42,22 +42,22 @@ pub enum View {
     Hex,
 }
 
-impl View {
+impl BodyView {
     /// The name of the view in URLs.
     pub fn name(self) -> &'static str {
         match self {
-            View::Json => "json",
-            View::Decoded => "decoded",
-            View::Form => "form",
-            View::Image => "image",
-            View::Text => "text",
-            View::Hex => "hex",
+            BodyView::Json => "json",
+            BodyView::Decoded => "decoded",
+            BodyView::Form => "form",
+            BodyView::Image => "image",
+            BodyView::Text => "text",
+            BodyView::Hex => "hex",
         }
     }
 }
 
 /// A body as filters read it, with the source's credential masked.
-pub struct Body {
+pub struct DisplayedBody {
     pub format: BodyFormat,
     pub json: Option<Json>,
     /// The names and values of a form, in the order in which they were sent.
@@ -73,7 +73,7 @@ pub struct Body {
     stored: Option<Bytes>,
 }
 
-impl Body {
+impl DisplayedBody {
     /// Reads a body whose `stored` bytes are masked already.
     ///
     /// Masking sees only bytes, so it misses a credential in UTF-16, for example. The result of
@@ -140,47 +140,49 @@ impl Body {
     }
 
     /// The available views, the most useful first. There is at least one.
-    pub fn views(&self) -> Vec<View> {
+    pub fn views(&self) -> Vec<BodyView> {
         let mut views = Vec::new();
         // The browser loads the stored bytes, so they must not be compressed.
         if is_image(&self.format.media_type()) && self.decompressed_bytes.is_none() {
-            views.push(View::Image);
+            views.push(BodyView::Image);
         }
         if self.json.is_some() {
-            views.push(View::Json);
+            views.push(BodyView::Json);
         }
         if self.decoded.is_some() {
-            views.push(View::Decoded);
+            views.push(BodyView::Decoded);
         }
         if self.fields.is_some() {
-            views.push(View::Form);
+            views.push(BodyView::Form);
         }
 
         if let Some(text) = &self.text {
             let is_printable = !text.chars().any(|c| c.is_control() && !c.is_whitespace());
             if is_printable || self.stored.is_none() {
-                views.push(View::Text);
+                views.push(BodyView::Text);
             }
         }
         if self.stored.is_some() {
-            views.push(View::Hex);
+            views.push(BodyView::Hex);
         }
         views
     }
 
     /// The body in one of its views. A view that is not available is empty.
-    pub fn show(&self, view: View, image_address: &str) -> Markup {
-        if self.text.as_deref() == Some("") && view != View::Hex {
+    pub fn show(&self, view: BodyView, image_address: &str) -> Markup {
+        if self.text.as_deref() == Some("") && view != BodyView::Hex {
             return html! { p.quiet { "The body is empty." } };
         }
 
         let markup = match view {
-            View::Image => Some(html! { img.body src=(image_address) alt="The body, an image"; }),
-            View::Json => self.json.as_ref().map(json_block),
-            View::Decoded => self.decoded.as_ref().map(json_block),
-            View::Form => self.fields.as_deref().map(form),
-            View::Text => self.text.as_deref().map(text_block),
-            View::Hex => self.stored.as_deref().map(hex),
+            BodyView::Image => {
+                Some(html! { img.body src=(image_address) alt="The body, an image"; })
+            }
+            BodyView::Json => self.json.as_ref().map(json_block),
+            BodyView::Decoded => self.decoded.as_ref().map(json_block),
+            BodyView::Form => self.fields.as_deref().map(form),
+            BodyView::Text => self.text.as_deref().map(text_block),
+            BodyView::Hex => self.stored.as_deref().map(hex),
         };
         markup.unwrap_or_else(|| html! {})
     }
@@ -352,7 +354,7 @@ mod tests {
     const MULTIPART: &str = "multipart/form-data; boundary=xYzZY";
 
     /// Reads a body of a source that has its credential in the field `pin`.
-    fn read(content_type: &str, body: &[u8]) -> Body {
+    fn read(content_type: &str, body: &[u8]) -> DisplayedBody {
         let headers: [Header; 1] = [("Content-Type".into(), content_type.into())];
         let locations = Locations {
             credentials: vec!["json:/pin".to_owned(), "form:pin".to_owned()],
@@ -362,10 +364,10 @@ mod tests {
         let stored = locations
             .masked_body(&headers, body)
             .unwrap_or(body.to_vec());
-        Body::read(&headers, &Bytes::from(stored), None, &locations)
+        DisplayedBody::read(&headers, &Bytes::from(stored), None, &locations)
     }
 
-    fn views(content_type: &str, body: &[u8]) -> Vec<View> {
+    fn views(content_type: &str, body: &[u8]) -> Vec<BodyView> {
         read(content_type, body).views()
     }
 
@@ -392,7 +394,7 @@ mod tests {
     fn mail_with_a_photo_is_shown_as_a_form() {
         let body = mail("name=\"from\"", b"ada@example.com");
 
-        assert_eq!(views(MULTIPART, &body), [View::Form, View::Hex]);
+        assert_eq!(views(MULTIPART, &body), [BodyView::Form, BodyView::Hex]);
         let html = shown(MULTIPART, &body);
         assert!(html.contains("ada@example.com") && html.contains("cat.jpg"));
     }
@@ -410,7 +412,10 @@ mod tests {
         ] {
             let body = read(content_type, &bytes);
 
-            assert_eq!(body.views(), [View::Json, View::Text, View::Hex]);
+            assert_eq!(
+                body.views(),
+                [BodyView::Json, BodyView::Text, BodyView::Hex]
+            );
             assert!(shown(content_type, &bytes).contains("Zoë"));
             assert!(!body.is_stored_as_text());
         }
@@ -446,7 +451,7 @@ mod tests {
             let body = read(content_type, &bytes);
             let views = body.views();
             assert!(
-                !views.is_empty() && !views.contains(&View::Hex),
+                !views.is_empty() && !views.contains(&BodyView::Hex),
                 "{bytes:?}"
             );
 
@@ -470,7 +475,7 @@ mod tests {
     #[test]
     fn json_keeps_digits_repeated_names_and_half_surrogate_pairs() {
         let sent = r#"{"id":12345678901234567890123,"a":[{},10.10,"\u00e9"],"a":"x\ud83d"}"#;
-        assert_eq!(views("", sent.as_bytes())[0], View::Json);
+        assert_eq!(views("", sent.as_bytes())[0], BodyView::Json);
 
         let json = read_json(sent.as_bytes()).expect("JSON");
         let mut shown = String::new();
@@ -481,19 +486,25 @@ mod tests {
     #[test]
     fn deep_json_is_shown_as_text() {
         let deep = "[".repeat(100_000) + &"]".repeat(100_000);
-        assert_eq!(views("application/json", deep.as_bytes())[0], View::Text);
+        assert_eq!(
+            views("application/json", deep.as_bytes())[0],
+            BodyView::Text
+        );
     }
 
     #[test]
     fn what_is_claimed_but_not_so_is_not_offered() {
-        assert_eq!(views("application/json", b"{"), [View::Text, View::Hex]);
-        assert_eq!(views("application/json", b"\xff"), [View::Hex]);
+        assert_eq!(
+            views("application/json", b"{"),
+            [BodyView::Text, BodyView::Hex]
+        );
+        assert_eq!(views("application/json", b"\xff"), [BodyView::Hex]);
         assert_eq!(
             views("text/plain", b"[1]"),
-            [View::Json, View::Text, View::Hex]
+            [BodyView::Json, BodyView::Text, BodyView::Hex]
         );
-        assert_eq!(views(FORM, b"\xff\x00"), [View::Hex]);
-        assert_eq!(views(FORM, b"{\"hello\":\"world\"}")[0], View::Json);
-        assert_eq!(views(FORM, b"{a=1")[0], View::Form);
+        assert_eq!(views(FORM, b"\xff\x00"), [BodyView::Hex]);
+        assert_eq!(views(FORM, b"{\"hello\":\"world\"}")[0], BodyView::Json);
+        assert_eq!(views(FORM, b"{a=1")[0], BodyView::Form);
     }
 }

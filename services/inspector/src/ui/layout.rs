@@ -7,7 +7,7 @@ use super::wording::counted;
 use super::wording::{Tone, prose, sentence_case, sign};
 use crate::http::caller::Caller;
 use crate::http::error::Error;
-use crate::http::{Incoming, RequestContext, Response};
+use crate::http::{IncomingRequest, RequestContext, Response};
 use maud::{DOCTYPE, Markup, html};
 
 const TABS: [(&str, &str); 4] = [
@@ -233,7 +233,7 @@ pub fn anonymous_page(status: u16, title: &str, content: Markup) -> Response {
 }
 
 /// An error as a page. Signed-in users get the navigation, too.
-pub fn error_page(incoming: &Incoming, caller: &Caller, error: &Error) -> Response {
+pub fn error_page(incoming: &IncomingRequest, caller: &Caller, error: &Error) -> Response {
     let title = error_title(error);
     let content = html! {
         (error_note(error))

@@ -95,7 +95,7 @@ fn round_seconds_up(seconds: f64) -> f64 {
 
 /// The part of a chosen period that has samples.
 #[derive(Debug, Clone, Copy)]
-pub struct Span {
+pub struct SampledSpan {
     pub from: OffsetDateTime,
     pub to: OffsetDateTime,
     /// The time between two values of a line, in whole minutes.
@@ -104,7 +104,7 @@ pub struct Span {
     pub axis: Axis,
 }
 
-impl Span {
+impl SampledSpan {
     /// The span that ends now and lasts `chosen`, in at most `points` steps. If the `first` sample
     /// is more recent, the span begins there, so that a new installation has values within minutes.
     pub fn fitted(chosen: Duration, first: Option<OffsetDateTime>, points: i64) -> Self {
@@ -248,7 +248,7 @@ impl Axis {
 }
 
 /// A line over time. A click opens the events of that time.
-pub fn line(name: &str, points: &[Point], unit: Unit, span: Span) -> Plot {
+pub fn line(name: &str, points: &[Point], unit: Unit, span: SampledSpan) -> Plot {
     lines(name, points, ("", &[]), unit, span, &ListAddress::default())
 }
 
@@ -259,7 +259,7 @@ pub fn lines(
     points: &[Point],
     (second_name, second_points): (&str, &[Point]),
     unit: Unit,
-    span: Span,
+    span: SampledSpan,
     list: &ListAddress,
 ) -> Plot {
     let axis = span.axis;
@@ -656,7 +656,7 @@ fn empty_plot(name: &str, message: &str) -> Plot {
 }
 
 /// A line without labels, small enough for a row of a list.
-pub fn spark_line(points: &[Point], span: Span) -> Markup {
+pub fn spark_line(points: &[Point], span: SampledSpan) -> Markup {
     if points.is_empty() {
         return empty_spark();
     }
@@ -744,7 +744,7 @@ mod tests {
     #[test]
     fn a_line_breaks_where_no_samples_were_taken() {
         let to = OffsetDateTime::UNIX_EPOCH + Duration::days(1);
-        let span = Span {
+        let span = SampledSpan {
             from: to - Duration::HOUR,
             to: to - Duration::SECOND,
             step: Duration::MINUTE,
@@ -780,7 +780,7 @@ mod tests {
 
     #[test]
     fn first_sample_of_a_new_installation_is_not_drawn_as_an_empty_line() {
-        let span = Span::fitted(Duration::HOUR, None, MAX_POINTS);
+        let span = SampledSpan::fitted(Duration::HOUR, None, MAX_POINTS);
         let zero = [Point {
             at: Timestamp(span.to),
             value: 0.0,
@@ -803,7 +803,7 @@ mod tests {
 
     /// Plots a rate of 4 beside a rate of rejected requests.
     fn plot_with_rejected(value: f64) -> String {
-        let span = Span::fitted(Duration::HOUR, None, MAX_POINTS);
+        let span = SampledSpan::fitted(Duration::HOUR, None, MAX_POINTS);
         let at = Timestamp(span.to);
         let first = [Point { at, value: 4.0 }];
         let second = [Point { at, value }];

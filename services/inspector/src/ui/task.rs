@@ -53,14 +53,14 @@ pub fn command(id: &str, text: &str) -> Markup {
 
 /// One of the numbered steps of a task.
 #[derive(Debug)]
-pub struct Step {
+pub struct TaskStep {
     pub title: String,
     pub is_done: bool,
     pub content: Markup,
 }
 
 /// Renders steps in their order. The first that isn't done is the current one.
-pub fn steps(steps: &[Step]) -> Markup {
+pub fn steps(steps: &[TaskStep]) -> Markup {
     let current = steps.iter().position(|step| !step.is_done);
 
     html! { ol.steps { @for (index, step) in steps.iter().enumerate() {

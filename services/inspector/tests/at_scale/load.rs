@@ -1,9 +1,9 @@
 //! Creates the large database with a few big statements.
 
 use hooks_core::Secret;
-use hooks_core::db::{ConnectionOptions, Target, connect};
+use hooks_core::db::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_core::event::encode_headers;
-use hooks_core::secrets::sealed::{Keyring, Location};
+use hooks_core::secrets::sealed::{Keyring, SecretLocation};
 use hooks_filter::EventParts;
 use hooks_inspector::events::search::postings::{Postings, block_end};
 use hooks_inspector::events::search::{self, Search};
@@ -112,7 +112,7 @@ pub async fn store_signing_secrets(db: &TestDb) {
 
     for row in db.query("select id from fixture.subscriptions", &[]).await {
         let id: &str = row.get(0);
-        let location = Location {
+        let location = SecretLocation {
             row: id,
             column: "secret",
         };
@@ -129,7 +129,7 @@ fn term(text: &str) -> search::Term {
 
 /// Creates the search index of the events in `log.sql`.
 async fn index(db: &TestDb) {
-    let target = Target::parse(&Secret::from(db.url())).expect("an address");
+    let target = DatabaseTarget::parse(&Secret::from(db.url())).expect("an address");
     let session = connect(&target, &ConnectionOptions::service("fixture"))
         .await
         .expect("connects");

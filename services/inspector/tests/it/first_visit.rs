@@ -4,13 +4,13 @@ use crate::support::event_pages::assert_order;
 use crate::support::first_visit::first_page;
 use crate::support::test_app::{Stored, TestApp};
 use hooks_inspector::app::Dependencies;
-use hooks_inspector_api::dev::{Dev, SignInLinks};
+use hooks_inspector_api::dev::{DevSettings, SignInLinks};
 use hooks_testkit::db::TestDb;
 use std::path::Path;
 
 #[tokio::test]
 async fn only_administrators_get_the_steps_and_they_outlast_a_sample() {
-    let dev = Dev {
+    let dev = DevSettings {
         in_compose: false,
         links: SignInLinks::in_folder(Path::new("/nowhere")),
         ingest_url: Some("http://localhost:8080".to_owned()),

@@ -3,7 +3,7 @@
 use crate::support::test_app::{As, Browser, PASSWORD, TestApp};
 use hooks_core::ExposeSecret as _;
 use hooks_inspector::app::Dependencies;
-use hooks_inspector_api::dev::{Dev, SignInLinks};
+use hooks_inspector_api::dev::{DevSettings, SignInLinks};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::RawResponse;
 use std::fs::File;
@@ -21,7 +21,7 @@ impl DevInspector {
     async fn start() -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let links = SignInLinks::in_folder(folder.path());
-        let dev = Dev {
+        let dev = DevSettings {
             in_compose: false,
             links: links.clone(),
             ingest_url: Some("http://localhost:7700".into()),

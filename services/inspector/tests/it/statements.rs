@@ -1,14 +1,14 @@
 //! Prepares every statement and checks the permissions of the inspector's database role.
 
 use hooks_core::Secret;
-use hooks_core::db::{ConnectionOptions, Target, connect};
+use hooks_core::db::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_testkit::db::TestDb;
 use tokio_postgres::error::SqlState;
 
 #[tokio::test]
 async fn every_statement_prepares_as_the_inspectors_role() {
     let db = TestDb::create().await;
-    let target = Target::parse(&Secret::from(db.url_for("inspector"))).expect("a URL");
+    let target = DatabaseTarget::parse(&Secret::from(db.url_for("inspector"))).expect("a URL");
     let session = connect(&target, &ConnectionOptions::service("test"))
         .await
         .expect("connects");

@@ -301,10 +301,13 @@ async fn token_can_revoke_itself_and_only_tokens_of_its_owner() {
 async fn revocation_notifies_the_subscribe_service() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
-    let target =
-        hooks_core::db::Target::parse(&hooks_core::Secret::from(app.db.url())).expect("a URL");
+    let target = hooks_core::db::DatabaseTarget::parse(&hooks_core::Secret::from(app.db.url()))
+        .expect("a URL");
     let (mut hints, _state) = hooks_core::db::listen(target, "test");
-    assert_eq!(hints.recv().await, Some(hooks_core::db::Hint::Everything));
+    assert_eq!(
+        hints.recv().await,
+        Some(hooks_core::db::ChangeHint::Everything)
+    );
 
     let created = app
         .call(
@@ -325,5 +328,5 @@ async fn revocation_notifies_the_subscribe_service() {
     assert_eq!(response.status, 204);
 
     let hint = tokio::time::timeout(Duration::from_secs(10), hints.recv()).await;
-    assert_eq!(hint, Ok(Some(hooks_core::db::Hint::Tokens)));
+    assert_eq!(hint, Ok(Some(hooks_core::db::ChangeHint::Tokens)));
 }

@@ -3,13 +3,13 @@
 use crate::support::event_pages::{assert_order, page_text, subscribe};
 use crate::support::forward_results::{BUTTON, EVENT, Team};
 use crate::support::test_app::As;
-use hooks_inspector_api::dev::{Dev, SignInLinks};
+use hooks_inspector_api::dev::{DevSettings, SignInLinks};
 use std::path::Path;
 use uuid::Uuid;
 
 #[tokio::test]
 async fn in_development_administrators_own_the_built_in_tokens_and_choose_one() {
-    let team = Team::with(Some(Dev {
+    let team = Team::with(Some(DevSettings {
         in_compose: false,
         links: SignInLinks::in_folder(Path::new("/nowhere")),
         ingest_url: None,

@@ -3,7 +3,7 @@
 use super::event_pages::page_text;
 use super::test_app::{As, Browser, Stored, TestApp};
 use hooks_inspector::app::Dependencies;
-use hooks_inspector_api::dev::Dev;
+use hooks_inspector_api::dev::DevSettings;
 use hooks_testkit::db::TestDb;
 use uuid::Uuid;
 
@@ -26,7 +26,7 @@ pub struct Team {
 }
 
 impl Team {
-    pub async fn with(dev: Option<Dev>) -> Self {
+    pub async fn with(dev: Option<DevSettings>) -> Self {
         let dependencies = Dependencies {
             dev,
             ..Dependencies::default()

@@ -61,7 +61,7 @@ pub enum Outage {
 
 /// What happens to the retry schedule of the deliveries that are made due.
 #[derive(Clone, Copy)]
-enum Change {
+enum RescheduleMode {
     NewCycle,
     ExtraAttempt,
 }
@@ -77,7 +77,7 @@ pub async fn restart(connection: &Connection, subscription: &str) -> Result<u64,
         max_extra_attempts: i32::MAX
     });
     let rows = connection.rows(query).await?;
-    make_due(connection, subscription, &rows, Change::NewCycle).await
+    make_due(connection, subscription, &rows, RescheduleMode::NewCycle).await
 }
 
 /// Makes the deliveries that an outage has delayed due now, and returns their number. Must run
@@ -103,7 +103,13 @@ pub async fn end_outage(
                 max_extra_attempts
             });
             let rows = connection.rows(query).await?;
-            make_due(connection, subscription, &rows, Change::ExtraAttempt).await
+            make_due(
+                connection,
+                subscription,
+                &rows,
+                RescheduleMode::ExtraAttempt,
+            )
+            .await
         }
         Outage::Long => {
             let query = query!(WAITING {
@@ -111,7 +117,7 @@ pub async fn end_outage(
                 max_extra_attempts
             });
             let rows = connection.rows(query).await?;
-            make_due(connection, subscription, &rows, Change::NewCycle).await
+            make_due(connection, subscription, &rows, RescheduleMode::NewCycle).await
         }
     }
 }
@@ -121,7 +127,7 @@ async fn make_due(
     connection: &Connection,
     subscription: &str,
     rows: &[Row],
-    change: Change,
+    change: RescheduleMode,
 ) -> Result<u64, Error> {
     let ids: Vec<&str> = rows.iter().map(|row| row.get("id")).collect();
 
@@ -130,8 +136,10 @@ async fn make_due(
         let batch = async {
             connection.run(query!(LOCK_CURSOR { subscription })).await?;
             match change {
-                Change::NewCycle => connection.run(query!(RESTART { delivery_ids })).await,
-                Change::ExtraAttempt => connection.run(query!(RETRY_EARLY { delivery_ids })).await,
+                RescheduleMode::NewCycle => connection.run(query!(RESTART { delivery_ids })).await,
+                RescheduleMode::ExtraAttempt => {
+                    connection.run(query!(RETRY_EARLY { delivery_ids })).await
+                }
             }
         };
         count += transaction(connection, batch).await?;

@@ -2,7 +2,7 @@
 
 use crate::RetrySchedule;
 use hooks_core::FieldError;
-use hooks_core::config::{Retention, Table};
+use hooks_core::config::{ConfigTable, Retention};
 use hooks_core::service::dev;
 use hooks_http1::Proxy;
 use hooks_http1::destination::Policy;
@@ -51,7 +51,7 @@ pub struct PushSettings {
 impl PushSettings {
     /// Reads the section, and reports errors to `table`. `retention` is the top-level setting, on
     /// which the default backlog limit depends.
-    pub fn read(table: Table<'_>, retention: &Retention) -> Self {
+    pub fn read(table: ConfigTable<'_>, retention: &Retention) -> Self {
         let duration_or = |key, default| table.duration(key).unwrap_or(default);
         let default_backlog_limit = match retention {
             Retention::For(period) => (7 * DAY).max(*period * 2),
@@ -86,7 +86,7 @@ impl PushSettings {
 
     /// Checks the invariant "send only under a valid claim": the lease must be longer than an
     /// attempt and its recording, and `drain` must not be longer than the lease.
-    fn check(&self, table: &Table<'_>) {
+    fn check(&self, table: &ConfigTable<'_>) {
         let limits = &self.limits;
         if limits.attempt_timeout.is_zero() || self.connect_timeout.is_zero() {
             table.reject(
@@ -144,7 +144,7 @@ pub struct TimeLimits {
 
 impl TimeLimits {
     /// Reads the keys from the section `push`.
-    pub fn read(table: &Table<'_>) -> Self {
+    pub fn read(table: &ConfigTable<'_>) -> Self {
         let defaults = Self::default();
         let duration = |key, default| table.duration(key).unwrap_or(default);
         Self {
@@ -208,7 +208,7 @@ pub fn parse_destinations(entry: &str) -> Result<Vec<String>, FieldError> {
 
 impl DeliverySettings {
     /// Reads these keys of the section, and leaves the others alone.
-    pub fn read(table: &Table<'_>) -> Self {
+    pub fn read(table: &ConfigTable<'_>) -> Self {
         let retry = match table.value("retry") {
             None => RetrySchedule::default(),
             Some(value) => RetrySchedule::from_value(&value).unwrap_or_else(|error| {
@@ -239,7 +239,7 @@ impl DeliverySettings {
     }
 
     /// Rejects the proxy settings with which a worker would not start.
-    fn check_proxy(&self, table: &Table<'_>) {
+    fn check_proxy(&self, table: &ConfigTable<'_>) {
         if let Some(url) = &self.proxy
             && let Err(error) = Proxy::parse(url, ProxiedHosts::default())
         {

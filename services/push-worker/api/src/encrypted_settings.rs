@@ -2,7 +2,7 @@
 //! [`EncryptedSettings`] as JSON.
 
 use crate::encrypted::EncryptedSettings;
-use hooks_core::secrets::sealed::{Keyring, Location, OpenError};
+use hooks_core::secrets::sealed::{Keyring, OpenError, SecretLocation};
 use hooks_core::{ExposeSecret as _, Secret};
 
 /// The name of the column. Each encrypted value is bound to it, and to its row.
@@ -37,8 +37,8 @@ pub fn open(
     serde_json::from_str(text.expose_secret()).map_err(|_| OpenError::Malformed)
 }
 
-fn location(id: &str) -> Location<'_> {
-    Location {
+fn location(id: &str) -> SecretLocation<'_> {
+    SecretLocation {
         row: id,
         column: COLUMN,
     }

@@ -61,7 +61,7 @@ impl RemovedCredential {
         if credential.expires {
             return format!(
                 "The subscription removes the provider's credential, {credential}. {}",
-                SourceCredential::INSTEAD
+                SourceCredential::EXPIRY_ADVICE
             );
         }
 

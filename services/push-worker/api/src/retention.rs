@@ -5,10 +5,10 @@
 //! cannot delete data early (ADR 44).
 
 use crate::config::PushSettings;
-use hooks_core::config::{Config, Retention, Table};
+use hooks_core::config::{Config, ConfigTable, Retention};
 use hooks_core::db::{Connection, Query, StoreError};
 use hooks_core::query;
-use hooks_core::sources::Snapshot;
+use hooks_core::sources::SourcesSnapshot;
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ hooks_core::statements! {
 
 /// Reads `audit_retention` from the section `inspector`. Maintenance applies it, so it is defined
 /// here.
-pub fn read_audit_retention(inspector: &Table<'_>) -> Retention {
+pub fn read_audit_retention(inspector: &ConfigTable<'_>) -> Retention {
     inspector
         .parsed("audit_retention", Retention::parse)
         .unwrap_or(Retention::For(DEFAULT_AUDIT_RETENTION))
@@ -91,7 +91,7 @@ impl Retentions {
         audit: Retention,
         on_conflict: OnConflict,
     ) -> Result<Self, StoreError> {
-        let mut comparison = Comparison {
+        let mut comparison = RetentionComparison {
             on_conflict,
             settings: read_recorded(connection, query!(OF_SETTINGS)).await?,
             conflicts: Vec::new(),
@@ -102,7 +102,7 @@ impl Retentions {
         let history = comparison.duration(HISTORY, push.history);
         let audit = comparison.setting(AUDIT, audit);
 
-        let snapshot = Snapshot::load(config, connection, None).await?;
+        let snapshot = SourcesSnapshot::load(config, connection, None).await?;
         let mut by_source = read_recorded(connection, query!(OF_SOURCES)).await?;
         for source in snapshot.iter() {
             let subject = format!("the retention of {}", source.name);
@@ -158,13 +158,13 @@ async fn read_recorded(
 }
 
 /// Chooses between the file's values and the recorded ones, and notes where they differ.
-struct Comparison {
+struct RetentionComparison {
     on_conflict: OnConflict,
     settings: HashMap<String, Retention>,
     conflicts: Vec<String>,
 }
 
-impl Comparison {
+impl RetentionComparison {
     /// Chooses the value of the setting `key`.
     fn setting(&mut self, key: &str, in_file: Retention) -> Retention {
         let recorded = self.settings.get(key).copied();

@@ -466,7 +466,7 @@ impl SubscriptionSettings {
             if has_nul(filter) {
                 reject("where", "must not contain the character U+0000".into());
             }
-            for (path, problem) in hooks_filter::check(filter) {
+            for (path, problem) in hooks_filter::check_setting(filter) {
                 errors.push(FieldError::new(&path, problem));
             }
         }

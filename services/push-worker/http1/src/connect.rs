@@ -22,7 +22,7 @@ use tokio_rustls::TlsConnector;
 use url::Url;
 
 /// How long to wait for one address before also trying the next (RFC 8305, section 5).
-const HEAD_START: Duration = Duration::from_millis(300);
+const NEXT_ADDRESS_DELAY: Duration = Duration::from_millis(300);
 
 /// TLS settings that a route can use instead of those of the [`Connector`]. Pooled connections and
 /// TLS sessions are shared only between clones of the same client.
@@ -368,7 +368,7 @@ async fn open(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), Conne
                 }
                 Err(error) => failures.push(ConnectError::Tcp(address, error)),
             },
-            () = sleep(HEAD_START), if untried.len() > 0 => {}
+            () = sleep(NEXT_ADDRESS_DELAY), if untried.len() > 0 => {}
         }
     }
 
@@ -378,28 +378,30 @@ async fn open(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), Conne
 
 /// How far a failed connection got.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Progress {
+enum ConnectProgress {
     /// This machine cannot use the address, for example because it has no IPv6.
     NotSent,
     Sent,
     ReachedHost,
 }
 
-fn progress(failure: &ConnectError) -> Progress {
+fn progress(failure: &ConnectError) -> ConnectProgress {
     let ConnectError::Tcp(_, error) = failure else {
-        return Progress::NotSent;
+        return ConnectProgress::NotSent;
     };
     match error.kind() {
-        io::ErrorKind::ConnectionRefused | io::ErrorKind::ConnectionReset => Progress::ReachedHost,
-        io::ErrorKind::TimedOut | io::ErrorKind::HostUnreachable => Progress::Sent,
-        _ => Progress::NotSent,
+        io::ErrorKind::ConnectionRefused | io::ErrorKind::ConnectionReset => {
+            ConnectProgress::ReachedHost
+        }
+        io::ErrorKind::TimedOut | io::ErrorKind::HostUnreachable => ConnectProgress::Sent,
+        _ => ConnectProgress::NotSent,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Pem;
+    use crate::PemSettings;
     use hooks_testkit::receiver::{Certificate, Receiver, Script};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -501,11 +503,11 @@ mod tests {
 
         let cert = client.pem();
         let key = client.key_pem();
-        let machine = Pem {
+        let machine = PemSettings {
             ca: Some(&ca),
-            ..Pem::default()
+            ..PemSettings::default()
         };
-        let with_certificate = Pem {
+        let with_certificate = PemSettings {
             cert: Some(&cert),
             key: Some(&key),
             ..machine

@@ -66,7 +66,7 @@ pub struct Policy {
 
 /// Why a URL or an address is not allowed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Blocked {
+pub enum BlockReason {
     /// The URL does not parse. Contains the parser's message.
     #[error(
         "the URL is invalid ({0}); write it in full, such as https://shop.example.com/webhooks"
@@ -143,7 +143,7 @@ pub enum AddressKind {
 pub enum ResolveError {
     /// The policy forbids the URL or its addresses.
     #[error(transparent)]
-    Blocked(#[from] Blocked),
+    Blocked(#[from] BlockReason),
     /// The lookup failed or returned no address. A later one may succeed.
     #[error("the host name {name} cannot be resolved: {reason}")]
     Unresolved {
@@ -222,17 +222,17 @@ impl Policy {
     /// # Errors
     /// When the URL is invalid, is not HTTP, has credentials, or has an address that is not
     /// allowed.
-    pub fn check_url(&self, text: &str) -> Result<Url, Blocked> {
-        let url = Url::parse(text).map_err(|error| Blocked::Unreadable(error.to_string()))?;
+    pub fn check_url(&self, text: &str) -> Result<Url, BlockReason> {
+        let url = Url::parse(text).map_err(|error| BlockReason::Unreadable(error.to_string()))?;
         if !matches!(url.scheme(), "http" | "https") {
-            return Err(Blocked::Scheme(url.scheme().to_owned()));
+            return Err(BlockReason::Scheme(url.scheme().to_owned()));
         }
         if !url.username().is_empty() || url.password().is_some() {
-            return Err(Blocked::UserInfo);
+            return Err(BlockReason::UserInfo);
         }
 
         match url.host() {
-            None | Some(Host::Domain("")) => return Err(Blocked::NoHost),
+            None | Some(Host::Domain("")) => return Err(BlockReason::NoHost),
             Some(Host::Domain(_)) => {}
             Some(Host::Ipv4(address)) => self.check_address(address.into())?,
             Some(Host::Ipv6(address)) => self.check_address(address.into())?,
@@ -244,12 +244,12 @@ impl Policy {
     ///
     /// # Errors
     /// When the address, or an IPv4 address embedded in it, is neither public nor allowed.
-    pub fn check_address(&self, address: IpAddr) -> Result<(), Blocked> {
+    pub fn check_address(&self, address: IpAddr) -> Result<(), BlockReason> {
         let embedded = embedded_ipv4(address);
         let target = embedded.unwrap_or(address);
         let is_listed_alone = self.networks.contains(&IpNet::from(target));
         if METADATA.contains(&target) && !is_listed_alone {
-            return Err(Blocked::Address {
+            return Err(BlockReason::Address {
                 address,
                 kind: AddressKind::Metadata,
             });
@@ -270,10 +270,10 @@ impl Policy {
             if kind == AddressKind::Loopback
                 && let Some(host) = self.container_host
             {
-                return Err(Blocked::OwnContainer { host });
+                return Err(BlockReason::OwnContainer { host });
             }
             if !self.allows_kind(kind) {
-                return Err(Blocked::Address { address, kind });
+                return Err(BlockReason::Address { address, kind });
             }
         }
         Ok(())
@@ -307,7 +307,7 @@ impl Policy {
     ) -> Result<Vec<SocketAddr>, ResolveError> {
         let port = url.port_or_known_default().unwrap_or(80);
         let addresses = match url.host() {
-            None => return Err(Blocked::NoHost.into()),
+            None => return Err(BlockReason::NoHost.into()),
             Some(Host::Ipv4(address)) => vec![address.into()],
             Some(Host::Ipv6(address)) => vec![address.into()],
             Some(Host::Domain(name)) if is_localhost(name) => LOOPBACK.to_vec(),
@@ -435,7 +435,7 @@ mod tests {
 
     fn rejected_kind(policy: &Policy, url: &str) -> Option<AddressKind> {
         match policy.check_url(url) {
-            Err(Blocked::Address { kind, .. }) => Some(kind),
+            Err(BlockReason::Address { kind, .. }) => Some(kind),
             Ok(_) => None,
             Err(other) => panic!("{url}: {other}"),
         }
@@ -578,9 +578,9 @@ mod tests {
     fn unsupported_urls_are_rejected_with_the_reason() {
         let strict = Policy::default();
         for (url, expected) in [
-            ("ftp://example.com", Blocked::Scheme("ftp".into())),
-            ("http://user@example.com", Blocked::UserInfo),
-            ("http://:pw@example.com", Blocked::UserInfo),
+            ("ftp://example.com", BlockReason::Scheme("ftp".into())),
+            ("http://user@example.com", BlockReason::UserInfo),
+            ("http://:pw@example.com", BlockReason::UserInfo),
         ] {
             assert_eq!(strict.check_url(url), Err(expected), "{url}");
         }
@@ -593,7 +593,7 @@ mod tests {
             "https://example.com:port/",
         ] {
             assert!(
-                matches!(strict.check_url(url), Err(Blocked::Unreadable(_))),
+                matches!(strict.check_url(url), Err(BlockReason::Unreadable(_))),
                 "{url}"
             );
         }

@@ -32,10 +32,10 @@ pub struct DnsCache {
     #[debug(skip)]
     resolver: Arc<dyn Resolver>,
     #[debug(skip)]
-    names: Mutex<Names>,
+    names: Mutex<LookupTable>,
 }
 
-struct Names {
+struct LookupTable {
     lookups: HashMap<String, Lookup>,
     swept_at: Instant,
 }
@@ -58,7 +58,7 @@ struct Answer {
 impl DnsCache {
     /// Creates an empty cache in front of `resolver`.
     pub fn new(resolver: Arc<dyn Resolver>) -> Self {
-        let names = Names {
+        let names = LookupTable {
             lookups: HashMap::new(),
             swept_at: Instant::now(),
         };
@@ -113,7 +113,7 @@ impl Resolver for DnsCache {
     }
 }
 
-impl Names {
+impl LookupTable {
     /// Removes the names that are no longer in use, at most once per [`KEEP_FALLBACK`].
     fn sweep(&mut self, now: Instant) {
         if now < self.swept_at + KEEP_FALLBACK {

@@ -41,13 +41,13 @@ fn is_hop_by_hop(lowercase_name: &[u8]) -> bool {
 
 fn is_relay_header(name: &[u8]) -> bool {
     name.get(..RELAY_PREFIX.len())
-        .is_some_and(|prefix| reads_as(prefix, RELAY_PREFIX))
+        .is_some_and(|prefix| can_be_mistaken_for(prefix, RELAY_PREFIX))
 }
 
 /// Whether an application could mistake the header `candidate` for `name`. CGI, WSGI, Rack and PHP
 /// turn `X_Hooks_Source` and `X-Hooks-Source` into the same variable. Some servers treat every
 /// non-alphanumeric character that way.
-pub(crate) fn reads_as(candidate: &[u8], name: &[u8]) -> bool {
+pub(crate) fn can_be_mistaken_for(candidate: &[u8], name: &[u8]) -> bool {
     if candidate.len() != name.len() {
         return false;
     }

@@ -1,7 +1,7 @@
 //! TLS clients with their own certificate authorities and client certificate.
 
 use crate::stream::{builder, connector, machine_roots};
-use hooks_core::net::lenient::{Checks, LenientVerifier, TrustedCertificates, provider};
+use hooks_core::net::lenient::{CertificateChecks, LenientVerifier, TrustedCertificates, provider};
 use hooks_core::net::tls_error::other_format;
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
@@ -14,7 +14,7 @@ use x509_cert::der::{Decode as _, Encode as _};
 
 /// The TLS settings of a client, each in PEM format.
 #[derive(Clone, Copy, Default, derive_more::Debug)]
-pub struct Pem<'a> {
+pub struct PemSettings<'a> {
     /// The CA certificates to trust instead of the system trust store. A server that presents one
     /// of these certificates itself is accepted whatever its names and dates, because certificates
     /// from `openssl req -x509` fail the ordinary checks.
@@ -26,16 +26,16 @@ pub struct Pem<'a> {
     pub key: Option<&'a str>,
 }
 
-/// A field of [`Pem`]. Displays as its name.
+/// A field of [`PemSettings`]. Displays as its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, derive_more::Display)]
 pub enum PemField {
-    /// [`Pem::ca`].
+    /// [`PemSettings::ca`].
     #[display("ca")]
     Ca,
-    /// [`Pem::cert`].
+    /// [`PemSettings::cert`].
     #[display("cert")]
     Cert,
-    /// [`Pem::key`].
+    /// [`PemSettings::key`].
     #[display("key")]
     Key,
 }
@@ -98,7 +98,7 @@ impl PemError {
     }
 }
 
-impl Pem<'_> {
+impl PemSettings<'_> {
     /// Checks settings before they are saved. Unlike [`Self::connector`], it rejects a private key
     /// in `ca` or `cert`, because users can read those fields back.
     ///
@@ -200,7 +200,7 @@ fn verifier(ca: &str, mut roots: RootCertStore) -> Result<LenientVerifier, PemEr
     Ok(LenientVerifier::trusting(TrustedCertificates {
         authorities: roots,
         listed,
-        checks: Checks::UnlessListed,
+        checks: CertificateChecks::UnlessListed,
     }))
 }
 
@@ -267,14 +267,14 @@ mod tests {
         let (_, other_key) = pair(2090);
         let garbage = block("CERTIFICATE", "AAAA");
         let both = format!("{cert}{key}");
-        let valid = Pem {
+        let valid = PemSettings {
             ca: Some(&cert),
             cert: Some(&cert),
             key: Some(&key),
         };
 
         assert_eq!(valid.check(), Ok(()));
-        assert_eq!(Pem::default().check(), Ok(()));
+        assert_eq!(PemSettings::default().check(), Ok(()));
         assert!(valid.connector().is_ok());
         assert!(!format!("{valid:?}").contains("PRIVATE"));
 
@@ -284,71 +284,71 @@ mod tests {
         );
         for (pem, expected) in [
             (
-                Pem {
+                PemSettings {
                     ca: Some("ca.pem"),
                     ..valid
                 },
                 InvalidCertificate(PemField::Ca),
             ),
             (
-                Pem {
+                PemSettings {
                     ca: Some(&garbage),
                     ..valid
                 },
                 InvalidCertificate(PemField::Ca),
             ),
             (
-                Pem {
+                PemSettings {
                     cert: Some(&garbage),
                     ..valid
                 },
                 InvalidCertificate(PemField::Cert),
             ),
             (
-                Pem {
+                PemSettings {
                     cert: Some(&both),
                     ..valid
                 },
                 MisplacedKey(PemField::Cert),
             ),
             (
-                Pem {
+                PemSettings {
                     cert: None,
                     ..valid
                 },
                 MissingCertificate,
             ),
-            (Pem { key: None, ..valid }, MissingKey),
+            (PemSettings { key: None, ..valid }, MissingKey),
             (
-                Pem {
+                PemSettings {
                     key: Some(&cert),
                     ..valid
                 },
                 InvalidKey,
             ),
             (
-                Pem {
+                PemSettings {
                     key: Some(&block("ENCRYPTED PRIVATE KEY", "AAAA")),
                     ..valid
                 },
                 EncryptedKey,
             ),
             (
-                Pem {
+                PemSettings {
                     key: Some(&old_format),
                     ..valid
                 },
                 EncryptedKey,
             ),
             (
-                Pem {
+                PemSettings {
                     key: Some(&block("PRIVATE KEY", "AAAA")),
                     ..valid
                 },
                 UnsupportedKey,
             ),
             (
-                Pem {
+                PemSettings {
                     key: Some(&other_key),
                     ..valid
                 },

@@ -1,6 +1,6 @@
 //! Builds the bytes of a request.
 
-use crate::hop::reads_as;
+use crate::hop::can_be_mistaken_for;
 use bytes::Bytes;
 use hooks_verify::Header;
 use std::io::{Error, Result};
@@ -37,7 +37,7 @@ impl Request {
     /// it, such as `X_Tenant` for `X-Tenant`.
     pub fn remove(&mut self, name: &str) {
         self.headers
-            .retain(|(existing, _)| !reads_as(existing, name.as_bytes()));
+            .retain(|(existing, _)| !can_be_mistaken_for(existing, name.as_bytes()));
     }
 
     /// Whether there is a header of this name, in any case.

@@ -27,7 +27,7 @@ const MAX_SINGLE_WRITE_BYTES: usize = 16 << 10;
 
 /// The status and the headers of a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Head {
+pub struct ResponseHead {
     /// The final status code. The only possible 1xx is 101.
     pub status: u16,
     /// The headers in the order received. Invalid UTF-8 in values is replaced.
@@ -45,7 +45,7 @@ enum Framing {
     UntilClose,
 }
 
-impl Head {
+impl ResponseHead {
     /// The header's first value.
     pub fn header(&self, name: &str) -> Option<&str> {
         let (_, value) = self
@@ -83,7 +83,7 @@ impl Head {
 #[derive(Debug)]
 pub struct Response<S> {
     /// The status and the headers.
-    pub head: Head,
+    pub head: ResponseHead,
     stream: S,
     /// Bytes received but not yet parsed.
     buffer: Vec<u8>,
@@ -99,7 +99,7 @@ pub struct Response<S> {
 /// # Errors
 /// When no complete head arrives.
 pub async fn send<S: Io>(mut stream: S, head: &[u8], body: &[u8]) -> Result<Response<S>> {
-    set_closing(&stream, Closing::Reset);
+    set_close_mode(&stream, CloseMode::Reset);
 
     let is_head_request = head.starts_with(b"HEAD ");
     let mut buffer = Vec::new();
@@ -128,7 +128,7 @@ pub async fn send<S: Io>(mut stream: S, head: &[u8], body: &[u8]) -> Result<Resp
     }
 
     let head = read_result?;
-    set_closing(&stream, Closing::Graceful);
+    set_close_mode(&stream, CloseMode::Graceful);
 
     Ok(Response {
         head,
@@ -139,7 +139,7 @@ pub async fn send<S: Io>(mut stream: S, head: &[u8], body: &[u8]) -> Result<Resp
 }
 
 /// What the kernel does with unacknowledged bytes when a socket is closed.
-enum Closing {
+enum CloseMode {
     /// The kernel discards the bytes and resets the connection.
     Reset,
     /// The kernel keeps trying to send the bytes for minutes. That is unsafe until the response has
@@ -148,10 +148,10 @@ enum Closing {
     Graceful,
 }
 
-fn set_closing(stream: &impl Io, closing: Closing) {
-    let linger = match closing {
-        Closing::Reset => Some(Duration::ZERO),
-        Closing::Graceful => None,
+fn set_close_mode(stream: &impl Io, mode: CloseMode) {
+    let linger = match mode {
+        CloseMode::Reset => Some(Duration::ZERO),
+        CloseMode::Graceful => None,
     };
     if let Some(socket) = stream.socket() {
         // This fails only if the connection is broken, and then nothing is left to send.
@@ -173,7 +173,7 @@ async fn read_final_head(
     stream: &mut (impl AsyncRead + Unpin),
     buffer: &mut Vec<u8>,
     is_head_request: bool,
-) -> Result<Head> {
+) -> Result<ResponseHead> {
     loop {
         let mut head = read_head(stream, buffer).await?;
         if is_interim(head.status) {
@@ -187,7 +187,10 @@ async fn read_final_head(
     }
 }
 
-async fn read_head(stream: &mut (impl AsyncRead + Unpin), buffer: &mut Vec<u8>) -> Result<Head> {
+async fn read_head(
+    stream: &mut (impl AsyncRead + Unpin),
+    buffer: &mut Vec<u8>,
+) -> Result<ResponseHead> {
     let mut scanned = 0;
     loop {
         // The SETTINGS frame with which an HTTP/2 server begins (RFC 9113, section 3.4).
@@ -209,7 +212,7 @@ async fn read_head(stream: &mut (impl AsyncRead + Unpin), buffer: &mut Vec<u8>) 
 }
 
 /// Parses and removes the head at the start of the buffer. Returns None if it needs more bytes.
-fn take_head(buffer: &mut Vec<u8>) -> Result<Option<Head>> {
+fn take_head(buffer: &mut Vec<u8>) -> Result<Option<ResponseHead>> {
     let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let mut response = httparse::Response::new(&mut headers);
 
@@ -226,7 +229,7 @@ fn take_head(buffer: &mut Vec<u8>) -> Result<Option<Head>> {
 
     // If a final status was read, it counts even though the headers are broken.
     match response.code {
-        Some(status) if !is_interim(status) => Ok(Some(Head::from_status(status))),
+        Some(status) if !is_interim(status) => Ok(Some(ResponseHead::from_status(status))),
         _ => Err(invalid(problem)),
     }
 }
@@ -236,14 +239,14 @@ fn is_interim(status: u16) -> bool {
     (100..200).contains(&status) && status != 101
 }
 
-fn parse_head(response: &httparse::Response<'_, '_>) -> Head {
+fn parse_head(response: &httparse::Response<'_, '_>) -> ResponseHead {
     let headers = response.headers.iter().map(|header| {
         let value = String::from_utf8_lossy(header.value).trim().to_owned();
         (header.name.to_owned(), value)
     });
-    let mut head = Head {
+    let mut head = ResponseHead {
         headers: headers.collect(),
-        ..Head::from_status(response.code.unwrap_or(0))
+        ..ResponseHead::from_status(response.code.unwrap_or(0))
     };
 
     let connection = head.list("connection");
@@ -268,7 +271,7 @@ struct BodyEnd {
 }
 
 impl BodyEnd {
-    fn of(head: &Head) -> Self {
+    fn of(head: &ResponseHead) -> Self {
         let codings = head.list("transfer-encoding");
         let lengths = head.list("content-length");
         let length = common_length(&lengths);

@@ -3,7 +3,7 @@
 
 use crate::overrides::is_override_header;
 use crate::plan::{CREDENTIAL_HEADERS, OutgoingEvent, RequestPlan, SendReason, is_among};
-use crate::script::{Input, Outcome, Run, Runner, TransformedRequest};
+use crate::script::{Outcome, Runner, ScriptInput, ScriptRun, TransformedRequest};
 use crate::signing::{Signing, apply_signature, hooks_signature};
 use crate::sub_path::{SubPath, UnsafePath};
 use hooks_core::net::hops::{HOPS, hops};
@@ -113,9 +113,9 @@ impl Draft {
         event: &OutgoingEvent<'_>,
         plan: &RequestPlan,
         script: Script<'_>,
-    ) -> Run<Self> {
+    ) -> ScriptRun<Self> {
         let locations = event.locations;
-        let input = Input {
+        let input = ScriptInput {
             request: &self.request,
             // This URL's query may contain the source's credentials. The runner hides them from the
             // script, and puts them back if the script returns a new URL.
@@ -138,7 +138,7 @@ impl Draft {
             }
             Outcome::Cancel => Outcome::Cancel,
         });
-        Run {
+        ScriptRun {
             result,
             logs: run.logs,
             duration: run.duration,

@@ -18,14 +18,14 @@
 //!
 //! No transaction and no lock is open during a request.
 
-use crate::attempt::job::{FinishedAttempt, Halt, Job, JobReport, SkipReason};
+use crate::attempt::job::{EarlyExit, FinishedAttempt, Job, JobReport, SkipReason};
 use crate::attempt::network::Network;
 use crate::attempt::recheck::ErasureCheck;
 use crate::attempt::renewal::WaitForSecrets;
 use crate::attempt::request::{self, ReadyRequest};
 use crate::attempt::script::{self, Scripts};
 use crate::attempt::{outcome, span};
-use crate::limits::script_queue::Reservation;
+use crate::limits::script_queue::ScriptReservation;
 use crate::store::AttemptRecord;
 use crate::work::result::AttemptResult;
 use futures_util::FutureExt;
@@ -44,7 +44,7 @@ use tokio_util::sync::CancellationToken;
 /// How long to wait before releasing a delivery that needs a provider's secret which ingest has not
 /// stored yet. A released delivery is due at once, so without this wait it would be claimed in a
 /// tight loop.
-const SECRETS_INTERVAL: Duration = Duration::from_millis(500);
+const WAIT_FOR_SECRETS: Duration = Duration::from_millis(500);
 
 /// What all attempts share.
 #[derive(Debug)]
@@ -69,8 +69,8 @@ pub async fn deliver(deliverer: &Deliverer, mut job: Job) -> JobReport {
         .await;
     let result = match ending {
         Ok(Ok(result)) => result,
-        Ok(Err(Halt::Fail(failure))) => *failure,
-        Ok(Err(Halt::Skip(reason))) => return JobReport::Skipped(reason, job.claim, job.slot),
+        Ok(Err(EarlyExit::Fail(failure))) => *failure,
+        Ok(Err(EarlyExit::Skip(reason))) => return JobReport::Skipped(reason, job.claim, job.slot),
         Err(_panic) => AttemptResult::without_response(
             Outcome::Unsendable,
             "an internal error interrupted the request",
@@ -116,7 +116,7 @@ fn finish(
             token: job.claim.token,
             result,
             verdict,
-            url: job.subscription.shown_url.clone(),
+            url: job.subscription.history_url.clone(),
             duration,
             age: Duration::ZERO,
         },
@@ -134,8 +134,8 @@ fn finish(
 async fn attempt(
     deliverer: &Deliverer,
     job: &Job,
-    reservation: Option<Reservation>,
-) -> Result<AttemptResult, Halt> {
+    reservation: Option<ScriptReservation>,
+) -> Result<AttemptResult, EarlyExit> {
     let (mut request, signature) = tokio::select! {
         biased;
         prepared = prepare(deliverer, job, reservation) => prepared?,
@@ -160,8 +160,8 @@ async fn attempt(
 async fn prepare<'a>(
     deliverer: &Deliverer,
     job: &'a Job,
-    reservation: Option<Reservation>,
-) -> Result<(ReadyRequest<'a>, Option<SignatureRenewal>), Halt> {
+    reservation: Option<ScriptReservation>,
+) -> Result<(ReadyRequest<'a>, Option<SignatureRenewal>), EarlyExit> {
     let network = &deliverer.network;
     let scripts = &deliverer.scripts;
     let subscription = &job.subscription;
@@ -184,7 +184,7 @@ async fn prepare<'a>(
     let signature =
         renew_signature(&network.clock, job, &mut event, script_output.as_mut()).await?;
 
-    let label = SendReason::Attempt {
+    let send_reason = SendReason::Attempt {
         delivery: &job.claim.id,
         number: job.claim.attempts.saturating_add(1),
         replay: job.claim.replayed,
@@ -195,7 +195,7 @@ async fn prepare<'a>(
         destination,
         &event,
         script_output,
-        label,
+        send_reason,
     )
     .await?;
     Ok((request, signature))
@@ -228,7 +228,7 @@ async fn renew_signature(
             Ok(signature)
         }
         Err(WaitForSecrets) => {
-            tokio::time::sleep(SECRETS_INTERVAL).await;
+            tokio::time::sleep(WAIT_FOR_SECRETS).await;
             Err(SkipReason::Release)
         }
     }

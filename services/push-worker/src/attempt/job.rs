@@ -2,9 +2,9 @@
 
 use crate::attempt::recheck::Recheck;
 use crate::attempt::subscription::PreparedSubscription;
-use crate::limits::script_queue::Reservation;
+use crate::limits::script_queue::ScriptReservation;
 use crate::limits::slots::Slot;
-use crate::limits::window::{PendingSample, Sample};
+use crate::limits::window::{PendingSample, RequestSample};
 use crate::store::{AttemptRecord, ClaimedDelivery, FetchedEvent};
 use crate::work::result::AttemptResult;
 use hooks_core::event::delivery::SubscriptionId;
@@ -30,7 +30,7 @@ pub struct Job {
     /// which has no window.
     pub pending_sample: Option<PendingSample>,
     /// The delivery's reservation in the script queue, if the subscription has a script.
-    pub reservation: Option<Reservation>,
+    pub reservation: Option<ScriptReservation>,
     pub slot: Slot,
 }
 
@@ -59,7 +59,7 @@ pub enum SkipReason {
 impl JobReport {
     /// Whether recording this report can make a delivery claimable: either the same delivery, or
     /// the next one with its ordering key (invariant "one request per key").
-    pub fn may_leave_work(&self) -> bool {
+    pub fn may_make_claimable(&self) -> bool {
         match self {
             Self::Finished(finished) => finished.subscription.settings.has_keys(),
             Self::Skipped(..) => true,
@@ -76,20 +76,20 @@ impl JobReport {
 
 /// Why a job ended before it sent its request.
 #[derive(Debug)]
-pub enum Halt {
+pub enum EarlyExit {
     /// The job has no result, and doesn't count against the delivery's retries.
     Skip(SkipReason),
     /// The request cannot be built, or the destination cannot be used.
     Fail(Box<AttemptResult>),
 }
 
-impl From<SkipReason> for Halt {
+impl From<SkipReason> for EarlyExit {
     fn from(reason: SkipReason) -> Self {
         Self::Skip(reason)
     }
 }
 
-impl From<AttemptResult> for Halt {
+impl From<AttemptResult> for EarlyExit {
     fn from(failure: AttemptResult) -> Self {
         Self::Fail(Box::new(failure))
     }
@@ -125,7 +125,7 @@ impl FinishedAttempt {
             result.status
         };
 
-        pending_sample.finish(Sample {
+        pending_sample.finish(RequestSample {
             status,
             response_time: result.response_time,
             retry_after: result.retry_after,

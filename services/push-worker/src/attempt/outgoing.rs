@@ -129,11 +129,11 @@ impl RequestTemplate {
         draft: Draft,
         token: Option<&Token>,
         event: &Event,
-        label: SendReason<'_>,
+        send_reason: SendReason<'_>,
         now: OffsetDateTime,
     ) -> Result<OutgoingRequest, FieldError> {
         let bearer = token.map(|token| token.value.expose());
-        let finished = draft.finish(&self.event(event), &self.plan, bearer, label, now);
+        let finished = draft.finish(&self.event(event), &self.plan, bearer, send_reason, now);
         let (url, request) = finished.map_err(|error| error.to_string())?;
 
         Ok(self.outgoing(url, request))

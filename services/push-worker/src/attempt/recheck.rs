@@ -48,7 +48,7 @@ pub struct Recheck {
 struct SharedRead {
     began: Instant,
     /// None if the read failed.
-    snapshot: Option<Snapshot>,
+    snapshot: Option<RecheckSnapshot>,
 }
 
 impl SharedRead {
@@ -64,7 +64,7 @@ impl SharedRead {
 
 /// Which of a claim's subscriptions are active, and which of its events are erased.
 #[derive(Debug)]
-struct Snapshot {
+struct RecheckSnapshot {
     active: HashMap<SubscriptionId, i64>,
     erased: HashSet<EventKey>,
 }
@@ -99,7 +99,11 @@ impl Recheck {
     /// Applies `passes` to a snapshot that is at most `max_age` old, and reads a new snapshot if
     /// necessary. Returns false if that read fails or takes too long, and true without any read if
     /// the claim itself is younger than `max_age`.
-    async fn check(&self, max_age: Duration, passes: impl FnOnce(&Snapshot) -> bool) -> bool {
+    async fn check(
+        &self,
+        max_age: Duration,
+        passes: impl FnOnce(&RecheckSnapshot) -> bool,
+    ) -> bool {
         let called_at = Instant::now();
         if called_at < self.confirmed_at + max_age {
             return true;
@@ -132,16 +136,16 @@ impl Recheck {
         read.snapshot.as_ref().is_some_and(passes)
     }
 
-    async fn read(&self) -> Option<Snapshot> {
+    async fn read(&self) -> Option<RecheckSnapshot> {
         let connection = self.pool.get().await.ok()?;
         let subscriptions = Vec::from_iter(&self.subscriptions);
 
         let (active, erased) = tokio::join!(
-            store::confirm(&connection, &subscriptions),
+            store::confirm_active(&connection, &subscriptions),
             store::find_erased(&connection, &self.events)
         );
 
-        Some(Snapshot {
+        Some(RecheckSnapshot {
             active: active.ok()?,
             erased: erased.ok()?,
         })

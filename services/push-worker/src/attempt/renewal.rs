@@ -6,8 +6,8 @@
 
 use crate::store::StoredSubscription;
 use hooks_core::event::Event;
-use hooks_core::secrets::sealed::{Keyring, Location};
-use hooks_core::sources::Snapshot;
+use hooks_core::secrets::sealed::{Keyring, SecretLocation};
+use hooks_core::sources::SourcesSnapshot;
 use hooks_push_api::SignatureRenewal;
 use hooks_verify::{Renewer, Request, signature_lifetime};
 use serde_json::Value;
@@ -16,7 +16,7 @@ use time::{Duration, OffsetDateTime};
 
 /// How long ingest may take to hand over secrets after a change to a subscription or to ingest's
 /// configuration.
-const HAND_OVER: Duration = Duration::MINUTE;
+const HANDOVER_TIME: Duration = Duration::MINUTE;
 
 /// The delivery must wait, because ingest is probably about to hand over the provider's secrets.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub struct Renewal {
     renew_after: Value,
     /// The age beyond which a signature could expire during the attempt: its lifetime minus the
     /// attempt's timeout. None if the lifetime is unknown, or is no longer than the timeout.
-    expires_in_attempt_after: Option<std::time::Duration>,
+    max_safe_age: Option<std::time::Duration>,
     keyring: Keyring,
     sealed_secrets: Option<Vec<u8>>,
     /// The signer that uses `sealed_secrets`, which are decrypted on first use.
@@ -51,7 +51,7 @@ impl Renewal {
     pub fn new(
         stored: &StoredSubscription,
         keyring: &Keyring,
-        sources: &Snapshot,
+        sources: &SourcesSnapshot,
         timeout: std::time::Duration,
     ) -> Option<Self> {
         let settings = &stored.columns.settings;
@@ -71,16 +71,15 @@ impl Renewal {
         };
 
         let source = sources.get(&stored.source);
-        let expires_in_attempt_after =
-            match source.and_then(|source| signature_lifetime(&source.verifier)) {
-                Some(lifetime) if timeout < lifetime => lifetime.checked_sub(timeout),
-                _ => None,
-            };
+        let max_safe_age = match source.and_then(|source| signature_lifetime(&source.verifier)) {
+            Some(lifetime) if timeout < lifetime => lifetime.checked_sub(timeout),
+            _ => None,
+        };
 
         Some(Self {
             source: stored.source.clone(),
             renew_after: stored.renew_after.clone(),
-            expires_in_attempt_after,
+            max_safe_age,
             keyring: keyring.clone(),
             sealed_secrets: stored.for_renewal.clone(),
             renewer: OnceLock::new(),
@@ -102,7 +101,7 @@ impl Renewal {
             return Err(SignatureRenewal::SecretMissing);
         };
 
-        let location = Location::for_renewal(&self.source);
+        let location = SecretLocation::for_renewal(&self.source);
         match self.keyring.open(sealed, location) {
             Ok(secrets) => Ok(Renewer::read(&secrets)),
             Err(_) => Err(SignatureRenewal::SecretUnreadable),
@@ -112,7 +111,7 @@ impl Renewal {
     /// Whether the subscription was changed, or the secrets were revoked, so recently that ingest
     /// may not have noticed yet.
     pub fn is_new(&self, database_now: OffsetDateTime) -> bool {
-        database_now - self.updated_at < HAND_OVER
+        database_now - self.updated_at < HANDOVER_TIME
     }
 
     /// Whether an event that matches none of the current secrets may have been signed with a
@@ -125,7 +124,7 @@ impl Renewal {
         let Some(revoked_at) = self.revoked_at else {
             return false;
         };
-        self.has_first_secret || event.received_at < revoked_at + HAND_OVER
+        self.has_first_secret || event.received_at < revoked_at + HANDOVER_TIME
     }
 
     /// Whether the event's signature may be too old for the provider's SDK by the time that the
@@ -139,9 +138,7 @@ impl Renewal {
         };
 
         let age = now - signed_at;
-        let expires_in_attempt = self
-            .expires_in_attempt_after
-            .is_some_and(|limit| age > limit);
+        let expires_in_attempt = self.max_safe_age.is_some_and(|limit| age > limit);
         age.as_seconds_f64() > max_age_seconds || expires_in_attempt
     }
 
@@ -182,18 +179,20 @@ impl Renewal {
         });
 
         // Ingest may have verified the event with a secret that it has not handed over yet.
-        let may_be_behind = claimed_at - event.received_at < HAND_OVER
+        let secrets_may_be_outdated = claimed_at - event.received_at < HANDOVER_TIME
             && self.configured_at < Some(event.received_at);
 
         let renewed = match renewed {
             Ok(renewed) => renewed,
             Err(reason @ SignatureRenewal::SecretUnreadable) => return Ok(Some(reason)),
-            Err(_) if may_be_behind || self.is_new(claimed_at) => return Err(WaitForSecrets),
+            Err(_) if secrets_may_be_outdated || self.is_new(claimed_at) => {
+                return Err(WaitForSecrets);
+            }
             Err(reason) => return Ok(Some(reason)),
         };
 
         if !renewed.has_same_secret {
-            if may_be_behind {
+            if secrets_may_be_outdated {
                 return Err(WaitForSecrets);
             }
             if self.may_be_forged(event) {

@@ -17,7 +17,7 @@ use crate::work::result::{AttemptResult, storable};
 use hooks_core::Clock;
 use hooks_core::event::Event;
 use hooks_core::net::{redirect, retry_after};
-use hooks_http1::destination::{Blocked, ResolveError};
+use hooks_http1::destination::{BlockReason, ResolveError};
 use hooks_outgoing::{Draft, SendReason};
 use hooks_push_api::{ErrorKind, Outcome};
 use hooks_verify::mask::{Secrets, masked};
@@ -79,7 +79,7 @@ pub async fn resolve(
 fn resolve_failure(error: ResolveError) -> AttemptResult {
     let text = error.to_string();
     match error {
-        ResolveError::Blocked(Blocked::Unreadable(_)) => AttemptResult::unsendable(text),
+        ResolveError::Blocked(BlockReason::Unreadable(_)) => AttemptResult::unsendable(text),
         ResolveError::Blocked(_) => AttemptResult::unsent(Outcome::NotAllowed, text),
         ResolveError::Unresolved { .. } => AttemptResult::network_error(Some(ErrorKind::Dns), text),
     }
@@ -94,7 +94,7 @@ pub async fn compose<'a>(
     destination: Destination,
     event: &Event,
     script_output: Option<Draft>,
-    label: SendReason<'_>,
+    send_reason: SendReason<'_>,
 ) -> Result<ReadyRequest<'a>, AttemptResult> {
     let config = &subscription.config;
     let template = subscription
@@ -119,7 +119,7 @@ pub async fn compose<'a>(
         .map_err(token_failure)?;
 
     // A test request always stores its response, because the operator wants to see it.
-    let stored_bytes = if matches!(label, SendReason::Test) {
+    let stored_bytes = if matches!(send_reason, SendReason::Test) {
         StoredBytes {
             of_success: MAX_STORED_RESPONSE_BYTES,
             of_failure: MAX_STORED_RESPONSE_BYTES,
@@ -131,7 +131,13 @@ pub async fn compose<'a>(
         }
     };
     let mut outgoing = template
-        .finish(draft, token.as_deref(), event, label, network.clock.now())
+        .finish(
+            draft,
+            token.as_deref(),
+            event,
+            send_reason,
+            network.clock.now(),
+        )
         .map_err(|error| AttemptResult::unsendable(error.message))?;
     outgoing.error_recording = ErrorRecording::new(
         stored_bytes.of_failure,

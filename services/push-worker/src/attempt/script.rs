@@ -7,14 +7,14 @@
 //! cancelled a delivery. The source's secret signs only the stored event: if a script changes what
 //! the provider has signed, that signature is removed and not renewed.
 
-use crate::attempt::job::{Halt, SkipReason};
+use crate::attempt::job::{EarlyExit, SkipReason};
 use crate::attempt::subscription::PreparedSubscription;
-use crate::limits::script_queue::Reservation;
+use crate::limits::script_queue::ScriptReservation;
 use crate::metrics::Metrics;
 use crate::work::result::AttemptResult;
 use hooks_core::event::Event;
 use hooks_http1::request_target;
-use hooks_outgoing::script::{Error, Outcome, Run, Runner};
+use hooks_outgoing::script::{Error, Outcome, Runner, ScriptRun};
 use hooks_outgoing::{Draft, Script};
 use hooks_verify::mask::Secrets;
 use std::time::Duration;
@@ -34,8 +34,8 @@ pub async fn run(
     subscription: &PreparedSubscription,
     event: &Event,
     wait: Duration,
-    reservation: Option<Reservation>,
-) -> Result<Option<Draft>, Halt> {
+    reservation: Option<ScriptReservation>,
+) -> Result<Option<Draft>, EarlyExit> {
     let Some(script) = &subscription.settings.transform else {
         return Ok(None);
     };
@@ -58,8 +58,8 @@ async fn transform(
     text: &str,
     event: &Event,
     wait: Duration,
-    reservation: Option<Reservation>,
-) -> Result<Draft, Halt> {
+    reservation: Option<ScriptReservation>,
+) -> Result<Draft, EarlyExit> {
     let template = subscription.template.as_ref().map_err(unsendable)?;
     let script = Script {
         runner: &scripts.runner,
@@ -78,22 +78,22 @@ async fn transform(
 /// Records the metrics of a script run, and returns the request that the script has built.
 fn finish_run(
     metrics: &Metrics,
-    run: Run<Draft>,
-    reservation: Option<Reservation>,
+    run: ScriptRun<Draft>,
+    reservation: Option<ScriptReservation>,
     url: &Url,
-) -> Result<Draft, Halt> {
+) -> Result<Draft, EarlyExit> {
     let result = match run.result {
         Ok(Outcome::Send(draft)) => Ok(*draft),
-        Ok(Outcome::Cancel) => Err(Halt::Skip(SkipReason::Cancelled)),
+        Ok(Outcome::Cancel) => Err(EarlyExit::Skip(SkipReason::Cancelled)),
         Err(Error::Script(error)) => {
             metrics.script_failures.inc();
             let message = without_url(&error.to_string(), url);
-            Err(Halt::from(AttemptResult {
+            Err(EarlyExit::from(AttemptResult {
                 is_script_error: true,
                 ..AttemptResult::unsendable(format!("the script failed: {message}"))
             }))
         }
-        Err(Error::NoTurn) => return Err(Halt::Skip(SkipReason::Release)),
+        Err(Error::NoFreeChild) => return Err(EarlyExit::Skip(SkipReason::Release)),
         Err(error @ Error::Unavailable(_)) => return Err(unsendable(error)),
     };
 
@@ -104,8 +104,8 @@ fn finish_run(
     result
 }
 
-fn unsendable(error: impl ToString) -> Halt {
-    Halt::from(AttemptResult::unsendable(error.to_string()))
+fn unsendable(error: impl ToString) -> EarlyExit {
+    EarlyExit::from(AttemptResult::unsendable(error.to_string()))
 }
 
 /// Masks the path and query of the subscription's URL in a message, because they can contain a

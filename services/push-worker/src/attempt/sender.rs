@@ -26,7 +26,7 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to keep waiting for a response after the deadline. When a worker wakes up from a stall,
 /// the deadline can fire before the worker has seen a response that arrived in time. Tokio reads
 /// its sockets before it fires the next timer, so any short time is enough.
-const LAST_LOOK: Duration = Duration::from_millis(5);
+const DEADLINE_GRACE: Duration = Duration::from_millis(5);
 
 /// What to do about a receiver's untrusted certificate.
 const TRUST_ADVICE: &str = "if it is your own authority, add its certificate to the subscription's \
@@ -195,7 +195,7 @@ impl HttpSender {
             biased;
             result = &mut sending => result,
             reason = interruption(deadline, cut_off) => {
-                timeout(LAST_LOOK, sending).await.map_err(|_| reason)?
+                timeout(DEADLINE_GRACE, sending).await.map_err(|_| reason)?
             }
         };
 

@@ -6,8 +6,8 @@ use crate::attempt::recording::MAX_STORED_RESPONSE_BYTES;
 use crate::attempt::renewal::Renewal;
 use crate::store::StoredSubscription;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::secrets::sealed::{Keyring, Location};
-use hooks_core::sources::Snapshot;
+use hooks_core::secrets::sealed::{Keyring, SecretLocation};
+use hooks_core::sources::SourcesSnapshot;
 use hooks_core::{FieldError, Secret};
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{RetrySchedule, encrypted_settings};
@@ -23,7 +23,7 @@ pub struct PreparedSubscription {
     /// All settings. The encrypted ones may be missing if `template` is an error.
     pub settings: SubscriptionSettings,
     /// The URL that is stored with each attempt. It has no query, user name or password.
-    pub shown_url: String,
+    pub history_url: String,
     /// How to build the subscription's requests. An error means that nothing can be sent, for
     /// example because a secret cannot be decrypted.
     pub template: Result<RequestTemplate, FieldError>,
@@ -41,7 +41,7 @@ impl PreparedSubscription {
     pub fn new(
         stored: &StoredSubscription,
         keyring: &Keyring,
-        sources: &Snapshot,
+        sources: &SourcesSnapshot,
         config: Arc<WorkerConfig>,
     ) -> Self {
         let settings = &stored.columns.settings;
@@ -59,7 +59,7 @@ impl PreparedSubscription {
 
         Self {
             id: stored.id.clone(),
-            shown_url: without_query(&settings.url),
+            history_url: without_query(&settings.url),
             template,
             schedule: schedule.unwrap_or_else(|| config.push.delivery.retry.clone()),
             timeout,
@@ -98,7 +98,7 @@ fn request_template(
     stored: &StoredSubscription,
     settings: &SubscriptionSettings,
     keyring: &Keyring,
-    sources: &Snapshot,
+    sources: &SourcesSnapshot,
 ) -> Result<RequestTemplate, FieldError> {
     let mut locations = Locations {
         credentials: stored.credentials.clone(),
@@ -132,7 +132,7 @@ fn decrypt_secret(
     sealed: &[u8],
 ) -> Result<Secret, FieldError> {
     keyring
-        .open(sealed, Location { row: id, column })
+        .open(sealed, SecretLocation { row: id, column })
         .map_err(|error| {
             format!(
                 "cannot decrypt the signing secret: {error}; restore the key, or set the secret \

@@ -3,12 +3,12 @@
 //! else.
 
 use crate::attempt::config::LiveConfig;
-use crate::attempt::job::{Halt, SkipReason};
+use crate::attempt::job::{EarlyExit, SkipReason};
 use crate::attempt::network::Network;
 use crate::attempt::request;
 use crate::attempt::script::{self, Scripts};
 use crate::attempt::subscription::PreparedSubscription;
-use crate::store::{self, Test};
+use crate::store::{self, TestRequest};
 use crate::work::result::AttemptResult;
 use bytes::Bytes;
 use hooks_core::db::{ListenState, Pool, StoreError};
@@ -80,12 +80,12 @@ pub async fn run(
     }
 }
 
-async fn start(pool: &Pool, limit: usize) -> Result<Vec<Test>, StoreError> {
+async fn start(pool: &Pool, limit: usize) -> Result<Vec<TestRequest>, StoreError> {
     let connection = pool.get().await?;
     Ok(store::start_tests(&connection, limit).await?)
 }
 
-async fn send(tester: Arc<Tester>, test: Test) {
+async fn send(tester: Arc<Tester>, test: TestRequest) {
     if let Err(error) = try_send(&tester, &test).await {
         log::warn!(
             subscription = test.subscription.id.as_str();
@@ -95,7 +95,7 @@ async fn send(tester: Arc<Tester>, test: Test) {
 }
 
 /// Sends a test and stores its result, or postpones it.
-async fn try_send(tester: &Tester, test: &Test) -> Result<(), StoreError> {
+async fn try_send(tester: &Tester, test: &TestRequest) -> Result<(), StoreError> {
     let Tester {
         network,
         scripts,
@@ -136,11 +136,13 @@ async fn try_send(tester: &Tester, test: &Test) -> Result<(), StoreError> {
             }
             exchange(network, &subscription, &event, script_output).await
         }
-        Err(Halt::Fail(failure)) => *failure,
-        Err(Halt::Skip(SkipReason::Cancelled)) => {
+        Err(EarlyExit::Fail(failure)) => *failure,
+        Err(EarlyExit::Skip(SkipReason::Cancelled)) => {
             AttemptResult::unsendable("the script cancelled the request")
         }
-        Err(Halt::Skip(_)) => AttemptResult::unsendable("other scripts are running; try again"),
+        Err(EarlyExit::Skip(_)) => {
+            AttemptResult::unsendable("other scripts are running; try again")
+        }
     };
     let duration = began.elapsed();
 
@@ -150,7 +152,7 @@ async fn try_send(tester: &Tester, test: &Test) -> Result<(), StoreError> {
 
 /// Whether ingest has yet to hand over the provider's secrets for a new subscription, and the test
 /// can still wait for them.
-fn must_wait_for_secrets(test: &Test, subscription: &PreparedSubscription) -> bool {
+fn must_wait_for_secrets(test: &TestRequest, subscription: &PreparedSubscription) -> bool {
     let Some(renewal) = &subscription.renewal else {
         return false;
     };
@@ -187,7 +189,7 @@ async fn exchange(
     }
 }
 
-fn test_event(test: &Test) -> Event {
+fn test_event(test: &TestRequest) -> Event {
     Event {
         source: test.subscription.source.clone(),
         sequence: 0,

@@ -16,14 +16,13 @@
 //! `lost_claims` counts consecutive losses, so a recorded attempt or a released claim resets it.
 
 use crate::claim::isolation::group_by_position;
-use crate::claim::plan::{self, MAX_PER_SUBSCRIPTION, Quota, Revisit, SEARCH_LIMITS, Taken};
+use crate::claim::plan::{self, AmountTaken, MAX_PER_SUBSCRIPTION, Quota, Revisit, SEARCH_LIMITS};
 use crate::limits::script_queue::ScriptQueue;
-use crate::limits::slots::Capacity;
+use crate::limits::slots::ClaimCapacity;
 use crate::limits::window::Windows;
 use crate::store::{
-    self, ClaimedDelivery, EventKey, FetchedEvent, KeyAdvance, Lease, LockRequest,
-    LockedSubscription, Plan, ReclaimOutcome, Replacements, Selection, StoredSubscription,
-    TakeRequest,
+    self, ClaimPlan, ClaimedDelivery, EventKey, FetchedEvent, KeyAdvance, Lease, LockOutcome,
+    LockRequest, LockedSubscription, ReclaimOutcome, Replacements, StoredSubscription, TakeRequest,
 };
 use hooks_core::db::{self, Connection, Transaction};
 use hooks_core::event::delivery::SubscriptionId;
@@ -57,7 +56,7 @@ pub struct ClaimRequest {
     /// Whether to wait only briefly for locks. Setting that timeout costs extra round trips.
     pub has_short_lock_timeout: bool,
     pub paused_sources: Vec<String>,
-    pub capacity: Capacity,
+    pub capacity: ClaimCapacity,
     pub windows: Windows,
     pub script_queue: ScriptQueue,
     /// How many lone claims a delivery may lose before it is given up (invariant
@@ -69,13 +68,13 @@ pub struct ClaimRequest {
 
 /// The result of a committed claim.
 #[derive(Debug)]
-pub struct Batch {
+pub struct ClaimedBatch {
     /// A time just before the claim began. Counting a lease from here never overestimates how long
     /// it lasts.
     pub started_at: Instant,
     pub claims: Vec<ClaimedDelivery>,
     /// Each locked subscription as it was measured, and how much the claim then took from it.
-    pub subscriptions: HashMap<SubscriptionId, (LockedSubscription, Taken)>,
+    pub subscriptions: HashMap<SubscriptionId, (LockedSubscription, AmountTaken)>,
     /// The settings of the subscriptions that were missing from the worker's cache, or outdated.
     pub loaded_subscriptions: Vec<StoredSubscription>,
     /// The events of the claimed deliveries. An event is missing only if it no longer exists.
@@ -129,8 +128,8 @@ pub async fn claim(
     connection: &Connection,
     request: &ClaimRequest,
     is_cached: impl Fn(&LockedSubscription) -> bool,
-) -> Result<Batch, ClaimError> {
-    let mut batch = Batch::empty();
+) -> Result<ClaimedBatch, ClaimError> {
+    let mut batch = ClaimedBatch::empty();
 
     // The first round trip begins the transaction, locks subscriptions and measures them.
     let limit = request.capacity.budget.min(MAX_SUBSCRIPTIONS);
@@ -147,7 +146,7 @@ pub async fn claim(
     let (transaction, selection) =
         tokio::join!(biased; Transaction::begin(connection), store::lock(connection, &lock));
     let transaction = transaction?;
-    let Selection { locked, skipped } = selection?;
+    let LockOutcome { locked, skipped } = selection?;
 
     // If the limit was reached, the skipped subscriptions may simply not have fitted, so the next
     // claim can take them at once. Otherwise other transactions hold their locks.
@@ -191,7 +190,7 @@ struct OpenClaim<'a> {
     quotas: Vec<Quota>,
     /// Every token that may have reached the database.
     used_tokens: Vec<Uuid>,
-    batch: Batch,
+    batch: ClaimedBatch,
 }
 
 impl OpenClaim<'_> {
@@ -311,7 +310,7 @@ impl OpenClaim<'_> {
         transaction: Transaction<'_>,
         is_cached: impl Fn(&LockedSubscription) -> bool,
     ) -> Result<(), tokio_postgres::Error> {
-        let mut plans: Vec<Plan<'_>> = Vec::new();
+        let mut plans: Vec<ClaimPlan<'_>> = Vec::new();
         let mut uncached_ids = Vec::new();
         for (subscription, quota) in self.locked.iter().zip(&self.quotas) {
             plans.push(plan::plan(subscription, *quota));
@@ -362,7 +361,7 @@ impl OpenClaim<'_> {
 
     /// Completes the batch with how much was taken from each subscription, and when to look at the
     /// subscription again.
-    fn into_batch(self) -> Batch {
+    fn into_batch(self) -> ClaimedBatch {
         let mut batch = self.batch;
 
         // With `debounce`, one claim replaces only part of a key's long backlog, so look again at
@@ -411,8 +410,8 @@ impl OpenClaim<'_> {
 
 /// Counts the claimed deliveries of each subscription. A delivery that was claimed alone is left
 /// out, because its subscription was measured again afterwards and already counts it as in flight.
-fn count_taken(claims: &[ClaimedDelivery]) -> HashMap<&SubscriptionId, Taken> {
-    let mut by_id: HashMap<&SubscriptionId, Taken> = HashMap::new();
+fn count_taken(claims: &[ClaimedDelivery]) -> HashMap<&SubscriptionId, AmountTaken> {
+    let mut by_id: HashMap<&SubscriptionId, AmountTaken> = HashMap::new();
     for claim in claims.iter().filter(|claim| !claim.is_alone()) {
         let taken = by_id.entry(&claim.subscription).or_default();
         taken.deliveries += 1;
@@ -475,7 +474,7 @@ fn local_window(windows: &Windows, subscription: &LockedSubscription) -> usize {
     )
 }
 
-impl Batch {
+impl ClaimedBatch {
     /// Whether the worker is under load but keeps up: this claim has taken many deliveries, and has
     /// left no work behind.
     pub fn keeps_up_with_load(&self) -> bool {

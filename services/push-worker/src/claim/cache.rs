@@ -3,7 +3,7 @@
 
 use crate::attempt::config::{LiveConfig, WorkerConfig};
 use crate::attempt::subscription::PreparedSubscription;
-use crate::claim::batch::Batch;
+use crate::claim::batch::ClaimedBatch;
 use crate::limits::Limits;
 use crate::store::{self, LockedSubscription, StoredSubscription};
 use hooks_core::db::{Connection, StoreError};
@@ -90,7 +90,7 @@ impl SubscriptionCache {
     pub async fn reload_sources(
         &mut self,
         connection: &Connection,
-        batch: &mut Batch,
+        batch: &mut ClaimedBatch,
     ) -> Result<(), StoreError> {
         if batch.loaded_subscriptions.is_empty() {
             return Ok(());
@@ -107,7 +107,12 @@ impl SubscriptionCache {
     /// Prepares the subscriptions that a claim has loaded, and disables those whose settings cannot
     /// be read. From time to time, also removes idle subscriptions from the cache and from
     /// `limits`.
-    pub async fn update(&mut self, connection: &Connection, batch: &mut Batch, limits: &Limits) {
+    pub async fn update(
+        &mut self,
+        connection: &Connection,
+        batch: &mut ClaimedBatch,
+        limits: &Limits,
+    ) {
         let now = Instant::now();
 
         for stored in batch.loaded_subscriptions.drain(..) {

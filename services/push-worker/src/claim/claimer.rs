@@ -2,12 +2,12 @@
 //! subscriptions on the work list, and starts their attempts.
 
 use crate::claim::batch::{
-    Batch, ClaimError, ClaimRequest, InterruptedCommit, MAX_SUBSCRIPTIONS, claim,
+    ClaimError, ClaimRequest, ClaimedBatch, InterruptedCommit, MAX_SUBSCRIPTIONS, claim,
 };
 use crate::claim::cache::SubscriptionCache;
 use crate::claim::isolation::{IsolatedBatch, Isolation, can_isolate};
 use crate::claim::plan::Revisit;
-use crate::claim::start::Starter;
+use crate::claim::start::AttemptStarter;
 use crate::limits::{Limits, bodies};
 use crate::store::{self, Lease, LockedSubscription};
 use crate::work::identity::WorkerIdentity;
@@ -40,7 +40,7 @@ pub struct Claimer {
     pub work: Arc<WorkList>,
     pub limits: Limits,
     pub subscriptions: SubscriptionCache,
-    pub starter: Starter,
+    pub starter: AttemptStarter,
     pub readiness: Readiness,
     pub state: ClaimerState,
 }
@@ -179,7 +179,7 @@ impl Claimer {
     }
 
     /// Puts the subscriptions that may have more to send back on the work list.
-    fn requeue_unfinished(&self, batch: &Batch) {
+    fn requeue_unfinished(&self, batch: &ClaimedBatch) {
         for (subscription, revisit) in &batch.unfinished {
             match revisit {
                 Revisit::After(delay) => self.work.add_at(subscription, Instant::now() + *delay),
@@ -192,7 +192,7 @@ impl Claimer {
     async fn start_attempts(
         &mut self,
         connection: &Connection,
-        mut batch: Batch,
+        mut batch: ClaimedBatch,
     ) -> Result<(), StoreError> {
         let cache = &mut self.subscriptions;
 

@@ -3,7 +3,7 @@
 use crate::attempt::deliver::{Deliverer, deliver};
 use crate::attempt::job::{Job, JobReport, SkipReason};
 use crate::attempt::recheck::Recheck;
-use crate::claim::batch::Batch;
+use crate::claim::batch::ClaimedBatch;
 use crate::claim::cache::SubscriptionCache;
 use crate::limits::Limits;
 use crate::limits::slots::SlotKind;
@@ -17,7 +17,7 @@ use tokio_util::task::TaskTracker;
 
 /// Starts attempts, and sends their reports to the recorder.
 #[derive(Debug)]
-pub struct Starter {
+pub struct AttemptStarter {
     pub deliverer: Arc<Deliverer>,
     pub tasks: TaskTracker,
     /// The recorder stops when this sender and its clones in the attempts are dropped.
@@ -26,14 +26,19 @@ pub struct Starter {
     pub metrics: Metrics,
 }
 
-impl Starter {
+impl AttemptStarter {
     /// Starts the attempts of a batch. If a delivery cannot be started, its report goes straight to
     /// the recorder.
-    pub async fn start(&self, batch: Batch, subscriptions: &SubscriptionCache, limits: &Limits) {
+    pub async fn start(
+        &self,
+        batch: ClaimedBatch,
+        subscriptions: &SubscriptionCache,
+        limits: &Limits,
+    ) {
         let metrics = &self.metrics;
         if let Some(failed) = &batch.failed {
             metrics.lost_to_ceiling.inc();
-            let update = HealthUpdate::unsent_failure(failed, FailureReason::LostClaims);
+            let update = HealthUpdate::failed_without_request(failed, FailureReason::LostClaims);
             let _ = self.health.send(update).await;
         }
 
@@ -79,7 +84,7 @@ impl Starter {
 /// its report for the recorder.
 fn build_job(
     claim: ClaimedDelivery,
-    batch: &Batch,
+    batch: &ClaimedBatch,
     recheck: Arc<Recheck>,
     subscriptions: &SubscriptionCache,
     limits: &Limits,

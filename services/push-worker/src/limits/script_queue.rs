@@ -49,7 +49,7 @@ struct QueueState {
 
 /// Counts one delivery as being in the queue, until the reservation is dropped.
 #[derive(Debug)]
-pub struct Reservation {
+pub struct ScriptReservation {
     queue: ScriptQueue,
     subscription: SubscriptionId,
 }
@@ -113,13 +113,13 @@ impl ScriptQueue {
 
     /// Adds a delivery to the queue. The caller must have claimed no more than [`Self::admit`]
     /// allowed.
-    pub fn enter(&self, subscription: &SubscriptionId) -> Reservation {
+    pub fn enter(&self, subscription: &SubscriptionId) -> ScriptReservation {
         let mut state = self.state.lock();
         state.total += 1;
         counts::increment(&mut state.waiting, subscription);
         self.length.inc();
 
-        Reservation {
+        ScriptReservation {
             queue: self.clone(),
             subscription: subscription.clone(),
         }
@@ -136,7 +136,7 @@ impl ScriptQueue {
     }
 }
 
-impl Reservation {
+impl ScriptReservation {
     /// Leaves the queue, and adds `duration` to the script's moving average.
     pub fn finish(self, duration: Duration) {
         let mut state = self.queue.state.lock();
@@ -149,7 +149,7 @@ impl Reservation {
     }
 }
 
-impl Drop for Reservation {
+impl Drop for ScriptReservation {
     fn drop(&mut self) {
         let mut state = self.queue.state.lock();
         state.total -= 1;

@@ -49,7 +49,7 @@ pub struct Slot {
 
 /// How many deliveries the next claim may take, based on the slots that are free.
 #[derive(Debug, Clone)]
-pub struct Capacity {
+pub struct ClaimCapacity {
     /// How many deliveries the claim may take in all.
     pub budget: usize,
     /// Whether only the slots that are reserved for proven subscriptions are free.
@@ -65,7 +65,7 @@ pub struct Capacity {
     pub may_reclaim: bool,
 }
 
-impl Capacity {
+impl ClaimCapacity {
     /// Returns how many deliveries a proven subscription may take, in a claim for `count`
     /// subscriptions.
     pub fn share(&self, subscription: &SubscriptionId, count: usize) -> usize {
@@ -126,7 +126,7 @@ impl Slots {
     /// cannot fill a worker. Each unproven subscription may take one slot, and beyond that they
     /// share another quarter of all slots. That leaves room for other subscriptions to make their
     /// first attempt.
-    pub fn capacity(&self) -> Capacity {
+    pub fn capacity(&self) -> ClaimCapacity {
         let usage = self.lock();
         let quarter = self.total / 4;
         let free = self.total.saturating_sub(usage.total);
@@ -138,7 +138,7 @@ impl Slots {
         let free_unreserved = unreserved.saturating_sub(unproven_slots).min(free);
         let only_proven = free_unreserved == 0;
 
-        Capacity {
+        ClaimCapacity {
             budget: if only_proven { free } else { free_unreserved },
             only_proven,
             free,

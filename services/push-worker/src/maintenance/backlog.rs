@@ -14,7 +14,7 @@ use time::OffsetDateTime;
 
 /// What one subscription has lost to the backlog limit.
 #[derive(FromRow)]
-struct Loss {
+struct BacklogLoss {
     subscription_id: SubscriptionId,
     /// How many open deliveries have failed.
     deliveries: i64,
@@ -22,7 +22,7 @@ struct Loss {
     events: i64,
 }
 
-impl Loss {
+impl BacklogLoss {
     fn total(&self) -> i64 {
         self.deliveries + self.events
     }
@@ -60,7 +60,7 @@ pub async fn expire(
             received_from: from,
             received_before: before
         });
-        let mut losses: Vec<Loss> = connection.list(query).await?;
+        let mut losses: Vec<BacklogLoss> = connection.list(query).await?;
         losses.retain(|loss| loss.total() > 0);
 
         let with_skipped_events: Vec<&SubscriptionId> = losses
@@ -94,7 +94,7 @@ pub async fn expire(
 async fn count_for_alert(
     connection: &Connection,
     source: &str,
-    loss: &Loss,
+    loss: &BacklogLoss,
 ) -> Result<(), tokio_postgres::Error> {
     let details = json!({"source": source, "deliveries": loss.deliveries, "events": loss.events});
     let occurrences = i32::try_from(loss.total()).unwrap_or(i32::MAX);
@@ -113,7 +113,7 @@ async fn announce(
     connection: &Connection,
     settings: &MaintenanceSettings,
     source: &str,
-    loss: &Loss,
+    loss: &BacklogLoss,
 ) {
     let subscription = loss.subscription_id.as_str();
     log::warn!(

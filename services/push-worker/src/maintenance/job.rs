@@ -2,27 +2,27 @@
 //! opens no port, sends no request and needs no encryption key.
 
 use super::run::RunResult;
-use super::task::{RETRY_INTERVAL, Schedule, log_report};
+use super::task::{MaintenanceSchedule, RETRY_INTERVAL, log_report};
 use hooks_core::config::{self, Service};
-use hooks_core::service::{StartError, Task, TaskResult, cancel_on_signals};
+use hooks_core::service::{OneOffTask, StartError, TaskResult, cancel_on_signals};
 use hooks_push_api::retention::OnConflict;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// The command-line flags that run maintenance instead of the worker.
-pub const JOBS: &[Task] = &[
-    Task {
+pub const JOBS: &[OneOffTask] = &[
+    OneOffTask {
         flag: "maintain",
         help: "Only run maintenance, every push.maintenance_every, and deliver nothing",
         run: |file| Box::pin(maintain(file)),
     },
-    Task {
+    OneOffTask {
         flag: "maintain-once",
         help: "Delete expired data and create the partitions of the next days, then exit",
         run: |file| Box::pin(maintain_once(file, OnConflict::KeepLonger)),
     },
-    Task {
+    OneOffTask {
         flag: "force-retention",
         help: "Like --maintain-once, but apply the file's retention even where the services have \
                a longer one",
@@ -85,10 +85,10 @@ async fn maintain_once(file: PathBuf, on_conflict: OnConflict) -> TaskResult {
     }
 }
 
-fn read_schedule(file: &Path) -> Result<Schedule, StartError> {
+fn read_schedule(file: &Path) -> Result<MaintenanceSchedule, StartError> {
     let config = config::load_with(file, Service::PushWorker, &read_variable)
         .map_err(|error| error.to_string())?;
-    Schedule::new(&config)
+    MaintenanceSchedule::new(&config)
 }
 
 /// Reads an environment variable. If `HOOKS_MAINTENANCE_DATABASE_URL` is set, it also stands in for

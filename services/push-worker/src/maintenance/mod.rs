@@ -31,4 +31,4 @@ pub use report::MaintenanceReport;
 pub use run::{RunResult, open, run_once};
 pub use settings::MaintenanceSettings;
 pub use statements::STATEMENTS;
-pub use task::{CONDITION, Schedule, spawn, target};
+pub use task::{CONDITION, MaintenanceSchedule, spawn, target};

@@ -6,7 +6,7 @@ use super::report::MaintenanceReport;
 use super::settings::MaintenanceSettings;
 use super::{compaction, history, partition, retention, statements};
 use hooks_core::config::Retention;
-use hooks_core::db::{Connection, ConnectionOptions, Query, Target, connect};
+use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, Query, connect};
 use hooks_core::query;
 use hooks_push_api::retention::Retentions;
 use std::time::Duration;
@@ -36,7 +36,7 @@ pub enum RunResult {
 
 /// Opens a connection that acts as the owner of the tables. Do not connect through a transaction
 /// pooler, because locks and roles belong to the session.
-pub async fn open(target: &Target) -> Result<Connection, Error> {
+pub async fn open(target: &DatabaseTarget) -> Result<Connection, Error> {
     let options = ConnectionOptions {
         lock_timeout: LOCK_TIMEOUT,
         ..ConnectionOptions::without_limits("hooks-maintenance")

@@ -7,7 +7,7 @@ use super::report::MaintenanceReport;
 use super::run::{RunResult, open, run_once};
 use super::settings::MaintenanceSettings;
 use crate::config::PushConfig;
-use hooks_core::db::Target;
+use hooks_core::db::DatabaseTarget;
 use hooks_core::service::StartError;
 use hooks_core::tasks::restarting;
 use hooks_core::telemetry::admin::Readiness;
@@ -24,15 +24,15 @@ pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Where, how and how often maintenance runs. A reload replaces it.
 #[derive(Debug)]
-pub struct Schedule {
-    target: Target,
+pub struct MaintenanceSchedule {
+    target: DatabaseTarget,
     /// Whether `target` is `HOOKS_MAINTENANCE_DATABASE_URL`, so that its role is meant to own the
     /// tables.
     has_own_url: bool,
     pub(super) settings: MaintenanceSettings,
 }
 
-impl Schedule {
+impl MaintenanceSchedule {
     /// Reads the schedule from the configuration.
     ///
     /// # Errors
@@ -75,7 +75,7 @@ impl Schedule {
 /// Runs maintenance until shutdown. If the role of the maintenance URL lacks permissions, `/readyz`
 /// mentions it but stays ready, because the push-worker itself still works.
 pub fn spawn(
-    mut schedules: watch::Receiver<Arc<Schedule>>,
+    mut schedules: watch::Receiver<Arc<MaintenanceSchedule>>,
     readiness: Readiness,
     shutdown: CancellationToken,
 ) -> tokio::task::JoinHandle<()> {
@@ -100,7 +100,7 @@ pub fn spawn(
     }))
 }
 
-fn log_missing_role(schedule: &Schedule, error: &Error) {
+fn log_missing_role(schedule: &MaintenanceSchedule, error: &Error) {
     if schedule.has_own_url {
         log::warn!("maintenance is off: {error}");
     } else {
@@ -110,7 +110,7 @@ fn log_missing_role(schedule: &Schedule, error: &Error) {
 
 /// Shows the result of a run in the log and in `/readyz`. Returns the pause before the next run.
 fn publish_result(
-    schedule: &Schedule,
+    schedule: &MaintenanceSchedule,
     readiness: &Readiness,
     result: Result<RunResult, Error>,
 ) -> Duration {
@@ -145,11 +145,12 @@ fn publish_result(
 ///
 /// # Errors
 /// If the URL is invalid.
-pub fn target(config: &PushConfig) -> Result<Target, StartError> {
+pub fn target(config: &PushConfig) -> Result<DatabaseTarget, StartError> {
     let Some(url) = &config.maintenance_url else {
-        return Ok(Target::primary(config)?);
+        return Ok(DatabaseTarget::primary(config)?);
     };
-    Ok(Target::parse(url).map_err(|error| format!("HOOKS_MAINTENANCE_DATABASE_URL: {error}"))?)
+    Ok(DatabaseTarget::parse(url)
+        .map_err(|error| format!("HOOKS_MAINTENANCE_DATABASE_URL: {error}"))?)
 }
 
 pub(super) fn log_report(report: &MaintenanceReport) {

@@ -8,7 +8,7 @@
 
 use crate::attempt::config::LiveConfig;
 use crate::attempt::job::FinishedAttempt;
-use crate::store::{self, ClaimedDelivery, Health, LastFailure, Receipt};
+use crate::store::{self, ClaimedDelivery, HealthSummary, LastFailure, Receipt};
 use crate::work::list::WorkList;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Connection, Pool, StoreError, notify_or_log};
@@ -94,7 +94,7 @@ impl HealthUpdate {
 
     /// Creates the update for a delivery that was given up without a request, because its event had
     /// expired or it had lost too many claims.
-    pub fn unsent_failure(claim: &ClaimedDelivery, reason: FailureReason) -> Self {
+    pub fn failed_without_request(claim: &ClaimedDelivery, reason: FailureReason) -> Self {
         let details = json!({
             "delivery_id": claim.id,
             "source": claim.source,
@@ -242,8 +242,8 @@ async fn update_health(
 
 /// Summarises the updates of each subscription. The order of the updates matters, because a success
 /// resets the count of failures.
-fn health_by_subscription(batch: &[HealthUpdate]) -> Vec<(SubscriptionId, Health)> {
-    let mut by_subscription: BTreeMap<&SubscriptionId, Health> = BTreeMap::new();
+fn health_by_subscription(batch: &[HealthUpdate]) -> Vec<(SubscriptionId, HealthSummary)> {
+    let mut by_subscription: BTreeMap<&SubscriptionId, HealthSummary> = BTreeMap::new();
     for update in batch {
         let Some(outcome) = update.outcome else {
             continue;
@@ -251,9 +251,9 @@ fn health_by_subscription(batch: &[HealthUpdate]) -> Vec<(SubscriptionId, Health
 
         let health = by_subscription.entry(&update.subscription).or_default();
         if outcome == Outcome::Succeeded {
-            *health = Health {
+            *health = HealthSummary {
                 succeeded: true,
-                ..Health::default()
+                ..HealthSummary::default()
             };
         } else {
             let retry_after = health.last.retry_after.max(update.last_failure.retry_after);
@@ -341,7 +341,7 @@ async fn report_suppressed(pool: &Pool, config: &LiveConfig) -> Result<(), Store
     let connection = pool.get().await?;
 
     let mut has_new_event = false;
-    for notice in store::suppressed(&connection).await? {
+    for notice in store::list_suppressed_notices(&connection).await? {
         let sequence = store::announce(
             &connection,
             &notice.subscription,

@@ -125,7 +125,7 @@ impl Recorder {
         let subscriptions: Vec<SubscriptionId> = subscriptions.into_iter().cloned().collect();
         let with_work: HashSet<SubscriptionId> = reports
             .iter()
-            .filter(|report| report.may_leave_work())
+            .filter(|report| report.may_make_claimable())
             .map(JobReport::subscription)
             .cloned()
             .collect();
@@ -328,7 +328,7 @@ impl Recorder {
         };
 
         for claim in claims.iter().filter(|claim| failed_ids.contains(&claim.id)) {
-            let update = HealthUpdate::unsent_failure(claim, FailureReason::Expired);
+            let update = HealthUpdate::failed_without_request(claim, FailureReason::Expired);
             let _ = self.health.send(update).await;
         }
     }

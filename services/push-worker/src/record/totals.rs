@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 const WRITE_INTERVAL: Duration = Duration::from_secs(3);
 /// How many times a stopping worker tries to write. Once is not enough, because a broken connection
 /// is noticed only when it is used.
-const TRIES_AT_STOP: usize = 3;
+const MAX_FINAL_WRITES: usize = 3;
 /// The most tallies in one statement, which keeps its locks short.
 const MAX_BATCH: usize = 1_000;
 /// The most tallies to keep while the totals cannot be written, which is about 30 MB. Beyond that,
@@ -103,7 +103,7 @@ impl TotalsWriter {
             }
         }
 
-        for _ in 0..TRIES_AT_STOP {
+        for _ in 0..MAX_FINAL_WRITES {
             match self.write().await {
                 Ok(()) => return,
                 Err(error) => log::warn!("cannot add the last attempts to the plots: {error}"),

@@ -10,7 +10,7 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::{decode_headers, stored_body};
 use hooks_core::query;
 use hooks_core::timing::day::Day;
-use hooks_filter::{Document, EventParts, Index};
+use hooks_filter::{Document, DocumentIndex, EventParts};
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 use uuid::Uuid;
@@ -35,7 +35,7 @@ pub struct FilteredSubscription {
 /// Lists the subscriptions whose filters must be applied to new events.
 ///
 /// `full_subscription_ids` are those that recently had no room for more deliveries.
-pub async fn filtered(
+pub async fn list_filtered_subscriptions(
     connection: &Connection,
     protocol: i32,
     paused_sources: &[String],
@@ -74,7 +74,7 @@ pub async fn load_filters(
 
 /// An event to which filters are applied.
 #[derive(Debug)]
-pub struct Candidate {
+pub struct CandidateEvent {
     pub sequence: i64,
     pub received_at: OffsetDateTime,
     pub document: Document,
@@ -84,21 +84,21 @@ pub struct Candidate {
 
 /// All events of a source with a sequence above `after`, up to and including `last`.
 #[derive(Debug)]
-pub struct Page {
+pub struct EventPage {
     pub after: i64,
     pub last: i64,
-    pub events: Vec<Candidate>,
+    pub events: Vec<CandidateEvent>,
     /// An index of the values in `events`, with which a filter skips events that cannot match.
-    pub index: Index,
+    pub index: DocumentIndex,
 }
 
-impl Page {
-    fn new(after: i64, last: i64, events: Vec<Candidate>) -> Self {
+impl EventPage {
+    fn new(after: i64, last: i64, events: Vec<CandidateEvent>) -> Self {
         Self {
             after,
             last,
             events,
-            index: Index::default(),
+            index: DocumentIndex::default(),
         }
     }
 
@@ -123,14 +123,14 @@ pub async fn next_events(
     after: i64,
     newest: i64,
     limit: PageLimit,
-) -> Result<Page, Error> {
+) -> Result<EventPage, Error> {
     let query = query!(NEXT_DAY {
         source,
         after_sequence: after
     });
     let Some(next_day) = connection.row(query).await? else {
         // All events up to the newest one have expired.
-        return Ok(Page::new(after, newest.max(after), Vec::new()));
+        return Ok(EventPage::new(after, newest.max(after), Vec::new()));
     };
     let day: Day = next_day.get("day");
     let last_of_day: Option<i64> = next_day.get("last_sequence");
@@ -155,7 +155,7 @@ pub async fn next_events(
         let Some(body) = whole_body(connection, row, source, last, day).await? else {
             continue;
         };
-        let event = Candidate::read(row, body)?;
+        let event = CandidateEvent::read(row, body)?;
 
         // Apply the size limit again, because the statement saw only the compressed size of a
         // compressed body.
@@ -171,7 +171,7 @@ pub async fn next_events(
     if is_end_of_day(&rows, events.len(), limit) {
         last = last.max(last_of_day.unwrap_or(newest));
     }
-    Ok(Page::new(after, last, events))
+    Ok(EventPage::new(after, last, events))
 }
 
 /// Returns the event's body from the row, or loads it separately if it was too large for the row.
@@ -204,7 +204,7 @@ fn is_end_of_day(rows: &[Row], page_length: usize, limit: PageLimit) -> bool {
     available < limit.events && available == page_length as i64
 }
 
-impl Candidate {
+impl CandidateEvent {
     fn read(row: &Row, body: Bytes) -> Result<Self, Error> {
         let target: &[u8] = row.try_get("target")?;
         let headers: &[u8] = row.try_get("headers")?;
@@ -240,11 +240,11 @@ pub struct CursorMove<'a> {
     pub subscription: &'a SubscriptionId,
     pub filter_id: Uuid,
     /// The cursor from which the worker started to apply the filter.
-    pub began: i64,
+    pub old_cursor: i64,
     /// The sequence up to which the worker has applied the filter.
-    pub reached: i64,
+    pub new_cursor: i64,
     /// Whether the filter has reached the newest event of the source.
-    pub is_newest: bool,
+    pub is_caught_up: bool,
     pub matching: &'a [MatchingEvent],
 }
 
@@ -286,9 +286,9 @@ pub async fn pass_events(
             log_version,
             subscription_ids: column(moves, |cursor_move| cursor_move.subscription),
             filter_ids: column(moves, |cursor_move| cursor_move.filter_id),
-            old_cursors: column(moves, |cursor_move| cursor_move.began),
-            new_cursors: column(moves, |cursor_move| cursor_move.reached),
-            is_caught_up: column(moves, |cursor_move| cursor_move.is_newest),
+            old_cursors: column(moves, |cursor_move| cursor_move.old_cursor),
+            new_cursors: column(moves, |cursor_move| cursor_move.new_cursor),
+            is_caught_up: column(moves, |cursor_move| cursor_move.is_caught_up),
             delivery_ids: new_ids(matches.len()),
             match_subscription_ids,
             match_sequences: column(&matches, |event| event.sequence),

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 /// What a batch of results says about a receiver.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Health {
+pub struct HealthSummary {
     /// Whether any attempt succeeded.
     pub succeeded: bool,
     /// The number of failures after the last success, including unsent failures.
@@ -38,7 +38,7 @@ pub struct LastFailure {
 pub async fn update_health(
     connection: &Connection,
     disable_after: Duration,
-    health: &[(SubscriptionId, Health)],
+    health: &[(SubscriptionId, HealthSummary)],
 ) -> Result<Vec<(SubscriptionId, Outage)>, Error> {
     let subscription_ids = column(health, |(id, _)| id);
     let succeeded = column(health, |(_, health)| health.succeeded);

@@ -46,7 +46,7 @@ pub struct SearchLimits {
 
 /// The requested subscriptions that have work.
 #[derive(Debug, Default)]
-pub struct Selection {
+pub struct LockOutcome {
     pub locked: Vec<LockedSubscription>,
     /// The subscriptions that exceeded the limit, or that another transaction had locked.
     pub skipped: Vec<SubscriptionId>,
@@ -165,7 +165,10 @@ fn stored_duration(seconds: f64) -> Duration {
 }
 
 /// Selects subscriptions with work, locks their cursors, and measures them.
-pub async fn lock(connection: &Connection, request: &LockRequest<'_>) -> Result<Selection, Error> {
+pub async fn lock(
+    connection: &Connection,
+    request: &LockRequest<'_>,
+) -> Result<LockOutcome, Error> {
     let query = query!(LOCK {
         protocol: request.protocol,
         sources: request.sources,
@@ -179,7 +182,7 @@ pub async fn lock(connection: &Connection, request: &LockRequest<'_>) -> Result<
         max_waiting: request.search.waiting,
     });
 
-    let mut selection = Selection::default();
+    let mut selection = LockOutcome::default();
     for row in connection.rows(query).await? {
         let measured_at: Option<OffsetDateTime> = row.try_get("measured_at")?;
         if measured_at.is_some() {

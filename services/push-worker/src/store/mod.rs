@@ -32,25 +32,25 @@ mod unsent;
 pub use claimed::{ClaimedDelivery, EventKey};
 pub use events::{FetchedEvent, fetch_events, find_erased};
 pub use filters::{
-    Candidate, CursorMove, FilteredSubscription, MatchingEvent, MovedCursor, Page, PageLimit,
-    filtered, has_filters, load_filters, next_events, pass_events,
+    CandidateEvent, CursorMove, EventPage, FilteredSubscription, MatchingEvent, MovedCursor,
+    PageLimit, has_filters, list_filtered_subscriptions, load_filters, next_events, pass_events,
 };
 pub use health::{
-    FailingSubscription, Health, LastFailure, list_longest_failing, report_stopped_evaluation,
-    save_windows, update_health,
+    FailingSubscription, HealthSummary, LastFailure, list_longest_failing,
+    report_stopped_evaluation, save_windows, update_health,
 };
 pub use key_heads::{KeyAdvance, Replacements};
-pub use lock::{LockRequest, LockedSubscription, SearchLimits, Selection, lock, measure};
+pub use lock::{LockOutcome, LockRequest, LockedSubscription, SearchLimits, lock, measure};
 pub use probes::{Probe, finish_probe, start_probes};
 pub use results::{AttemptRecord, Receipt, record};
 pub use subscriptions::{
-    StoredSubscription, confirm, disable_unusable, report_quarantined, with_work,
+    StoredSubscription, confirm_active, disable_unusable, report_quarantined, with_work,
 };
 pub use take::{
-    Ceilings, CommittedClaim, Lease, Plan, ReclaimOutcome, TakeRequest, put_newest_first, reclaim,
-    take,
+    Ceilings, ClaimPlan, CommittedClaim, Lease, ReclaimOutcome, TakeRequest, put_newest_first,
+    reclaim, take,
 };
-pub use test_requests::{Test, finish_test, postpone_test, start_tests};
+pub use test_requests::{TestRequest, finish_test, postpone_test, start_tests};
 pub use totals::{Tally, TallyKey, add_totals};
 pub use unsent::{cancel, cancel_erased, fail_unsent, release, release_unknown};
 
@@ -342,6 +342,8 @@ pub struct SuppressedNotice {
 }
 
 /// Lists the unreported occurrences whose rate limit allows a report now.
-pub async fn suppressed(connection: &Connection) -> Result<Vec<SuppressedNotice>, Error> {
+pub async fn list_suppressed_notices(
+    connection: &Connection,
+) -> Result<Vec<SuppressedNotice>, Error> {
     connection.list(query!(SUPPRESSED)).await
 }

@@ -132,7 +132,7 @@ async fn record_owned(
         .map(|record| &record.subscription)
         .collect();
 
-    let columns = Columns::new(batch);
+    let columns = AttemptColumns::new(batch);
     let states = column(batch, |record| record.verdict.state());
     let waits_ms = column(batch, |record| millis(record.verdict.wait()));
     let due_reasons = column(batch, |record| record.verdict.due_reason());
@@ -166,7 +166,7 @@ async fn record_late(
     connection.statement(LOCK_DELIVERIES).await?;
     connection.statement(RECORD_LATE).await?;
 
-    let columns = Columns::new(batch);
+    let columns = AttemptColumns::new(batch);
     let lock_query = query!(LOCK_DELIVERIES {
         delivery_ids: columns.delivery_ids
     });
@@ -190,7 +190,7 @@ async fn record_late(
 
 /// The attempts of a batch as parameters for `RECORD_OWNED` and `RECORD_LATE`, with one array for
 /// each column.
-struct Columns<'a> {
+struct AttemptColumns<'a> {
     delivery_ids: Vec<&'a DeliveryId>,
     tokens: Vec<Uuid>,
     ages_ms: Vec<f64>,
@@ -206,7 +206,7 @@ struct Columns<'a> {
     error_keys: Vec<Option<i64>>,
 }
 
-impl<'a> Columns<'a> {
+impl<'a> AttemptColumns<'a> {
     fn new(batch: &[&'a AttemptRecord]) -> Self {
         Self {
             delivery_ids: column(batch, |record| &record.delivery),

@@ -76,7 +76,7 @@ pub async fn report_quarantined(
 
 /// Returns which of the subscriptions are still active, with their cursors. Claimed deliveries may
 /// be sent only for those (invariant "send only under a valid claim").
-pub async fn confirm(
+pub async fn confirm_active(
     connection: &Connection,
     subscriptions: &[&SubscriptionId],
 ) -> Result<HashMap<SubscriptionId, i64>, Error> {

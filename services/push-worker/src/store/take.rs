@@ -4,7 +4,7 @@
 use super::claimed::ClaimedDelivery;
 use super::events::FetchedEvent;
 use super::lock::LockedSubscription;
-use super::subscriptions::{StoredSubscription, confirm};
+use super::subscriptions::{StoredSubscription, confirm_active};
 use super::{
     CLAIM_DUE, CLAIM_OLDEST, CONFIRM, Error, FAN_OUT, FETCH_CLAIMED, LOAD_SUBSCRIPTIONS,
     NEWEST_UNTRIED, PUT_FIRST, QueryResult, RECLAIM, column, new_ids, read_rows,
@@ -48,7 +48,7 @@ pub struct Ceilings {
 /// A subscription with its ceilings, and with the values that the statements need to update its
 /// window and rate limit after claiming.
 #[derive(Debug)]
-pub struct Plan<'a> {
+pub struct ClaimPlan<'a> {
     pub subscription: &'a LockedSubscription,
     pub ceilings: Ceilings,
     /// How many more requests it takes to fill the window.
@@ -57,7 +57,7 @@ pub struct Plan<'a> {
     pub rate_left: Option<f32>,
 }
 
-impl Plan<'_> {
+impl ClaimPlan<'_> {
     fn takes_anything(&self) -> bool {
         let ceilings = &self.ceilings;
         ceilings.due > 0 || ceilings.new_events > 0 || ceilings.oldest
@@ -68,7 +68,7 @@ impl Plan<'_> {
 #[derive(Debug)]
 pub struct TakeRequest<'a> {
     pub lease: &'a Lease,
-    pub plans: &'a [Plan<'a>],
+    pub plans: &'a [ClaimPlan<'a>],
     /// The subscriptions whose settings the worker does not have, or has in an older version.
     pub to_load: &'a [&'a SubscriptionId],
     /// The size of the largest body to load with the claim.
@@ -103,10 +103,10 @@ pub async fn take(
     // Prepare every statement first. A statement that still had to be prepared would be sent late,
     // so the statements would run out of order.
     let all_plans = request.plans;
-    let max_due = |plan: &Plan<'_>| plan.ceilings.due;
+    let max_due = |plan: &ClaimPlan<'_>| plan.ceilings.due;
     let due_claim =
         DeliveryClaim::prepare(connection, CLAIM_DUE, all_plans, max_due, used_tokens).await?;
-    let max_oldest = |plan: &Plan<'_>| usize::from(plan.ceilings.oldest);
+    let max_oldest = |plan: &ClaimPlan<'_>| usize::from(plan.ceilings.oldest);
     let oldest_claim =
         DeliveryClaim::prepare(connection, CLAIM_OLDEST, all_plans, max_oldest, used_tokens)
             .await?;
@@ -146,7 +146,7 @@ pub async fn take(
         transaction.commit(),
         load_settings,
         load_events,
-        confirm(connection, &subscription_ids),
+        confirm_active(connection, &subscription_ids),
     );
 
     let claims = read_rows(due.into_iter().chain(oldest).chain(new))?;
@@ -163,7 +163,7 @@ pub async fn take(
 /// exist.
 struct DeliveryClaim<'a> {
     /// Never empty.
-    plans: Vec<&'a Plan<'a>>,
+    plans: Vec<&'a ClaimPlan<'a>>,
     tokens: Vec<Uuid>,
 }
 
@@ -173,8 +173,8 @@ impl<'a> DeliveryClaim<'a> {
     async fn prepare(
         connection: &Connection,
         statement: Sql,
-        all_plans: &'a [Plan<'a>],
-        ceiling: fn(&Plan<'_>) -> usize,
+        all_plans: &'a [ClaimPlan<'a>],
+        ceiling: fn(&ClaimPlan<'_>) -> usize,
         used_tokens: &mut Vec<Uuid>,
     ) -> Result<Option<Self>, Error> {
         let plans = Vec::from_iter(all_plans.iter().filter(|plan| ceiling(plan) > 0));
@@ -235,7 +235,7 @@ struct FanOut<'a> {
     statement: Statement,
     day: Day,
     /// Never empty.
-    plans: Vec<&'a Plan<'a>>,
+    plans: Vec<&'a ClaimPlan<'a>>,
     delivery_ids: Vec<DeliveryId>,
     tokens: Vec<Uuid>,
 }
@@ -244,7 +244,7 @@ impl<'a> FanOut<'a> {
     async fn prepare(
         connection: &Connection,
         day: Day,
-        plans: Vec<&'a Plan<'a>>,
+        plans: Vec<&'a ClaimPlan<'a>>,
         used_tokens: &mut Vec<Uuid>,
     ) -> Result<Self, Error> {
         let statement = connection.statement_for_day(FAN_OUT, day).await?;
@@ -368,12 +368,12 @@ impl<'a> SettingsLoad<'a> {
 }
 
 /// Groups the plans that take new events by the day of their next event.
-fn by_day_of_next_event<'a>(plans: &'a [Plan<'a>]) -> BTreeMap<Day, Vec<&'a Plan<'a>>> {
+fn by_day_of_next_event<'a>(plans: &'a [ClaimPlan<'a>]) -> BTreeMap<Day, Vec<&'a ClaimPlan<'a>>> {
     // There is no next event if the source's head was raised without new events, as after a
     // failover. The cursor must still move up to the head, and any day will do for that.
     let any_day = Day::containing(OffsetDateTime::UNIX_EPOCH);
 
-    let mut by_day: BTreeMap<Day, Vec<&Plan<'_>>> = BTreeMap::new();
+    let mut by_day: BTreeMap<Day, Vec<&ClaimPlan<'_>>> = BTreeMap::new();
     for plan in plans.iter().filter(|plan| plan.ceilings.new_events > 0) {
         let day = plan.subscription.day.unwrap_or(any_day);
         by_day.entry(day).or_default().push(plan);
@@ -386,7 +386,7 @@ fn by_day_of_next_event<'a>(plans: &'a [Plan<'a>]) -> BTreeMap<Day, Vec<&'a Plan
 ///
 /// For new events, the day is known. Otherwise this guesses today, which is right for most due
 /// deliveries.
-fn by_day_to_load<'a>(plans: &[Plan<'a>]) -> BTreeMap<Day, Vec<&'a LockedSubscription>> {
+fn by_day_to_load<'a>(plans: &[ClaimPlan<'a>]) -> BTreeMap<Day, Vec<&'a LockedSubscription>> {
     let mut by_day: BTreeMap<Day, Vec<&LockedSubscription>> = BTreeMap::new();
     for plan in plans.iter().filter(|plan| plan.takes_anything()) {
         let subscription = plan.subscription;
@@ -459,7 +459,7 @@ pub enum ReclaimOutcome {
 pub async fn reclaim(
     connection: &Connection,
     lease: &Lease,
-    plans: &[Plan<'_>],
+    plans: &[ClaimPlan<'_>],
     max_losses: i32,
     used_tokens: &mut Vec<Uuid>,
 ) -> Result<Option<ReclaimOutcome>, Error> {

@@ -10,7 +10,7 @@ use time::OffsetDateTime;
 
 /// A test request that this worker has started.
 #[derive(Debug, FromRow)]
-pub struct Test {
+pub struct TestRequest {
     #[from_row(rename = "test_id")]
     pub id: String,
     pub requested_at: OffsetDateTime,
@@ -19,7 +19,7 @@ pub struct Test {
 }
 
 /// Claims at most `limit` test requests that no worker has started.
-pub async fn start_tests(connection: &Connection, limit: usize) -> Result<Vec<Test>, Error> {
+pub async fn start_tests(connection: &Connection, limit: usize) -> Result<Vec<TestRequest>, Error> {
     let max_tests = limit as i64;
     connection
         .poll_list(query!(START_TESTS { max_tests }))

@@ -29,13 +29,13 @@ pub struct ReadyWork {
 /// The sources and subscriptions that may have something to send.
 #[derive(Debug, Default)]
 pub struct WorkList {
-    items: Mutex<Items>,
+    items: Mutex<WorkItems>,
     wake: Notify,
     scan_now: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Items {
+struct WorkItems {
     sources: HashSet<String>,
     /// For each subscription, the earliest time at which a claim should look at it.
     subscriptions: HashMap<SubscriptionId, Instant>,
@@ -45,7 +45,7 @@ struct Items {
     with_new_result: HashSet<SubscriptionId>,
 }
 
-impl Items {
+impl WorkItems {
     /// Adds a subscription. If it is listed already, the earlier time applies.
     fn add_at(&mut self, subscription: &SubscriptionId, at: Instant) {
         let listed_at = self.subscriptions.entry(subscription.clone()).or_insert(at);
@@ -54,7 +54,7 @@ impl Items {
 }
 
 impl WorkList {
-    fn lock(&self) -> MutexGuard<'_, Items> {
+    fn lock(&self) -> MutexGuard<'_, WorkItems> {
         self.items.lock()
     }
 

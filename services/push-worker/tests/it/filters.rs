@@ -58,7 +58,7 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
     let id = subscribe(&rig, "one", "http://127.0.0.1:9/", json!({"type": "a"})).await;
     rig.events(2).await;
     let filter = async || {
-        let waiting = store::filtered(&connection, PROTOCOL_VERSION, &[], &[])
+        let waiting = store::list_filtered_subscriptions(&connection, PROTOCOL_VERSION, &[], &[])
             .await
             .expect("subscriptions");
         waiting.first().map(|subscription| subscription.filter_id)
@@ -69,7 +69,7 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
 
     let at = time::OffsetDateTime::now_utc();
     let log_version = rig.db.query_one("select log_version()", &[]).await.get(0);
-    let pass = async |filter_id, began, protocol| {
+    let pass = async |filter_id, old_cursor, protocol| {
         let matching = &[store::MatchingEvent {
             sequence: 1,
             received_at: at,
@@ -78,9 +78,9 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
         let passing = CursorMove {
             subscription: &id,
             filter_id,
-            began,
-            reached: 2,
-            is_newest: true,
+            old_cursor,
+            new_cursor: 2,
+            is_caught_up: true,
             matching,
         };
         store::pass_events(&connection, protocol, log_version, &[passing])

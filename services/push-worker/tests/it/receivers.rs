@@ -7,7 +7,7 @@ use crate::support::rig::{
 use hooks_inspector_domain::push::{deliveries, subscriptions};
 use hooks_push_api::RetrySchedule;
 use hooks_push_api::settings::NewSubscription;
-use hooks_push_worker::store::{self, Health};
+use hooks_push_worker::store::{self, HealthSummary};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};
@@ -68,9 +68,9 @@ async fn subscription_that_fails_for_days_is_disabled_and_keeps_its_deliveries()
 
     let health_changes = [(
         claimed.subscription.clone(),
-        Health {
+        HealthSummary {
             failures: 1,
-            ..Health::default()
+            ..HealthSummary::default()
         },
     )];
     store::update_health(

@@ -63,7 +63,10 @@ async fn every_kind_of_failure_stops_an_ordered_subscription_at_once() {
         );
         assert_eq!(state(&rig).await, "disabled", "{kind}");
         assert_eq!(
-            store::suppressed(&connection).await.expect("reports").len(),
+            store::list_suppressed_notices(&connection)
+                .await
+                .expect("reports")
+                .len(),
             1,
             "any worker can announce it"
         );

@@ -4,7 +4,9 @@
 use crate::support::rig::{
     Rig, SOURCE, backlog_size, claim_request, claim_up_to, count_claims_of, release,
 };
-use hooks_core::db::{Connection, ConnectionOptions, PROTOCOL_VERSION, Sql, Target, connect};
+use hooks_core::db::{
+    Connection, ConnectionOptions, DatabaseTarget, PROTOCOL_VERSION, Sql, connect,
+};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_push_worker::claim::batch::ClaimRequest;
 use hooks_push_worker::claim::plan::SEARCH_LIMITS;
@@ -225,7 +227,7 @@ async fn claim_reads_nothing_of_subscriptions_that_are_idle_or_wait_for_a_retry(
 async fn slow_claims_are_planned_again_but_not_each_time() {
     let db = TestDb::create().await;
     let proxy = Proxy::to_database(&db.url()).await;
-    let target = Target::parse(&proxy.url(&db.url()).into()).expect("a URL");
+    let target = DatabaseTarget::parse(&proxy.url(&db.url()).into()).expect("a URL");
     let connection = connect(&target, &ConnectionOptions::service("test"))
         .await
         .expect("a session");
@@ -252,7 +254,8 @@ async fn new_event_needs_two_round_trips() {
     let rig = Rig::new().await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
     let proxy = Proxy::to_database(&rig.db.url_for("push_worker")).await;
-    let target = Target::parse(&proxy.url(&rig.db.url_for("push_worker")).into()).expect("a URL");
+    let target =
+        DatabaseTarget::parse(&proxy.url(&rig.db.url_for("push_worker")).into()).expect("a URL");
     let connection = connect(&target, &ConnectionOptions::without_limits("test"))
         .await
         .expect("a session");

@@ -64,7 +64,7 @@ impl Meter {
 
     /// Creates the deliveries of the next events, if the subscription has a filter or a key.
     async fn pass(&self, events: i32, key: fn(i64) -> Option<Uuid>) {
-        let waiting = store::filtered(
+        let waiting = store::list_filtered_subscriptions(
             &self.filtering,
             PROTOCOL_VERSION,
             &[],
@@ -86,9 +86,9 @@ impl Meter {
             "deliveries that wait for their turn count towards no limit"
         );
 
-        let reached = cursor + i64::from(events);
+        let new_cursor = cursor + i64::from(events);
         let received_at = OffsetDateTime::now_utc();
-        let matching: Vec<_> = (cursor + 1..=reached)
+        let matching: Vec<_> = (cursor + 1..=new_cursor)
             .map(|sequence| MatchingEvent {
                 sequence,
                 received_at,
@@ -99,15 +99,15 @@ impl Meter {
         let passing = CursorMove {
             subscription,
             filter_id,
-            began: cursor,
-            reached,
-            is_newest: true,
+            old_cursor: cursor,
+            new_cursor,
+            is_caught_up: true,
             matching: &matching,
         };
         let passed = store::pass_events(&self.filtering, PROTOCOL_VERSION, log_version, &[passing])
             .await
             .expect("passed");
-        assert_eq!(passed[0].cursor, reached);
+        assert_eq!(passed[0].cursor, new_cursor);
     }
 
     async fn deliver(&self, events: i32, key: fn(i64) -> Option<Uuid>) {

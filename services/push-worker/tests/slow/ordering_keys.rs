@@ -7,7 +7,7 @@ use crate::support::rig::{
     retryable, success, tester,
 };
 use futures_util::future::join_all;
-use hooks_core::db::{ConnectionOptions, Target, connect};
+use hooks_core::db::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_core::event::delivery::DeliveryId;
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_domain::push::error::OperatorError;
@@ -341,7 +341,7 @@ async fn next_event_of_a_key_needs_two_round_trips_and_one_claim() {
 
     let url = keyed.rig.db.url_for("push_worker");
     let proxy = Proxy::to_database(&url).await;
-    let target = Target::parse(&proxy.url(&url).into()).expect("a URL");
+    let target = DatabaseTarget::parse(&proxy.url(&url).into()).expect("a URL");
     let connection = connect(&target, &ConnectionOptions::without_limits("test"))
         .await
         .expect("a session");

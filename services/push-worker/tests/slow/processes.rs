@@ -169,7 +169,7 @@ async fn database_restarts_lose_no_deliveries() {
     rig.many_events(400).await;
     let mut config =
         rig.config("lease: 4s, attempt_timeout: 1s, connect_timeout: 1s, margin: 1s, drain: 2s");
-    config.common.listen = hooks_core::config::Listen::Off;
+    config.common.listen = hooks_core::config::ListenSetting::Off;
     let first = rig.start(config.clone(), |dependencies| dependencies).await;
     let second = rig.start(config, |dependencies| dependencies).await;
 
@@ -356,7 +356,7 @@ async fn nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
         let (acted, ()) = tokio::join!(act, commit);
         acted.expect("the operator's action");
 
-        let sendable = store::confirm(&connection, &[&subscription])
+        let sendable = store::confirm_active(&connection, &[&subscription])
             .await
             .expect("asked");
         assert!(sendable.is_empty(), "none may be sent");

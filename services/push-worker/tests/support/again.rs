@@ -9,7 +9,7 @@ use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_domain::event_log::filter_input;
 use hooks_inspector_domain::event_log::store::events;
 use hooks_inspector_domain::push::OperatorError;
-use hooks_inspector_domain::push::batch_replay::{Candidate, find_recipients, replay_batch};
+use hooks_inspector_domain::push::batch_replay::{ReplayCandidate, find_recipients, replay_batch};
 use hooks_inspector_domain::push::deliveries::{BATCH_SIZE, BulkFilter, retry_where};
 
 /// Returns whether the delivery was retried.
@@ -48,7 +48,7 @@ pub async fn replay(
     for recipient in find_recipients(db, &tester(), source, &push).await? {
         let candidate = {
             let document = Document::event(&filter_input(&event));
-            Candidate {
+            ReplayCandidate {
                 sequence,
                 received_at: event.received_at,
                 is_match: recipient.accepts(&document),

@@ -81,13 +81,13 @@ impl KeyedSubscription {
 
     /// Reads the next events, runs `meanwhile`, and creates their deliveries.
     pub async fn create_after(&self, events: i64, meanwhile: impl Future<Output = ()>) {
-        let mut all = store::filtered(&self.polling, PROTOCOL_VERSION, &[], &[])
+        let mut all = store::list_filtered_subscriptions(&self.polling, PROTOCOL_VERSION, &[], &[])
             .await
             .expect("subscriptions");
         let Some(store::FilteredSubscription {
             log_version,
             filter_id,
-            cursor: began,
+            cursor: old_cursor,
             newest,
             ..
         }) = all.pop()
@@ -99,7 +99,7 @@ impl KeyedSubscription {
             events,
             bytes: 1 << 20,
         };
-        let page = store::next_events(&self.worker, SOURCE, began, newest, limit)
+        let page = store::next_events(&self.worker, SOURCE, old_cursor, newest, limit)
             .await
             .expect("events");
         let key = self.key_rule().await;
@@ -114,9 +114,9 @@ impl KeyedSubscription {
         let passing = CursorMove {
             subscription: &self.id,
             filter_id,
-            began,
-            reached: page.last,
-            is_newest: false,
+            old_cursor,
+            new_cursor: page.last,
+            is_caught_up: false,
             matching,
         };
         store::pass_events(&self.worker, PROTOCOL_VERSION, log_version, &[passing])

@@ -2,7 +2,7 @@
 
 use hooks_core::Secret;
 use hooks_core::config::{Service, parse};
-use hooks_core::db::{Connection, Target};
+use hooks_core::db::{Connection, DatabaseTarget};
 use hooks_push_worker::config::PushConfig;
 use hooks_push_worker::maintenance::{self, MaintenanceReport, MaintenanceSettings, RunResult};
 use hooks_testkit::db::TestDb;
@@ -36,8 +36,8 @@ pub fn settings() -> MaintenanceSettings {
     MaintenanceSettings::from(&config())
 }
 
-pub fn target(url: &str) -> Target {
-    Target::parse(&Secret::from(url)).expect("a URL")
+pub fn target(url: &str) -> DatabaseTarget {
+    DatabaseTarget::parse(&Secret::from(url)).expect("a URL")
 }
 
 pub async fn open(db: &TestDb) -> Connection {

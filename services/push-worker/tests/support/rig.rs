@@ -4,7 +4,7 @@
 use futures_util::future::BoxFuture;
 use hooks_core::Secret;
 use hooks_core::config::{Service, parse};
-use hooks_core::db::{Connection, ConnectionOptions, PROTOCOL_VERSION, Target, connect};
+use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, PROTOCOL_VERSION, connect};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::encode_headers;
 use hooks_core::secrets::sealed::Keyring;
@@ -15,12 +15,12 @@ use hooks_inspector_domain::push::{SettingsContext, subscriptions};
 use hooks_push_api::settings::{NewSubscription, StartPosition};
 use hooks_push_api::{DueReason, Outcome};
 use hooks_push_worker::app::{self, Running};
-use hooks_push_worker::claim::batch::{Batch, ClaimError, ClaimRequest};
+use hooks_push_worker::claim::batch::{ClaimError, ClaimRequest, ClaimedBatch};
 use hooks_push_worker::claim::plan::Revisit;
 use hooks_push_worker::config::PushConfig;
 use hooks_push_worker::dependencies::Dependencies;
 use hooks_push_worker::limits::script_queue::ScriptQueue;
-use hooks_push_worker::limits::slots::Capacity;
+use hooks_push_worker::limits::slots::ClaimCapacity;
 use hooks_push_worker::limits::window::Windows;
 use hooks_push_worker::store::{self, AttemptRecord, ClaimedDelivery, Lease, Receipt};
 use hooks_push_worker::work::result::AttemptResult;
@@ -112,7 +112,8 @@ impl Rig {
 
     /// The same with the settings of the claiming loop, which plans each statement once.
     pub async fn claiming_session(&self) -> Connection {
-        let target = Target::parse(&Secret::from(self.db.url_for("push_worker"))).expect("a URL");
+        let target =
+            DatabaseTarget::parse(&Secret::from(self.db.url_for("push_worker"))).expect("a URL");
         let options = ConnectionOptions {
             generic_plans: true,
             ..ConnectionOptions::service("test")
@@ -126,7 +127,7 @@ impl Rig {
     }
 
     async fn session_as(&self, role: &str) -> Connection {
-        let target = Target::parse(&Secret::from(self.db.url_for(role))).expect("a URL");
+        let target = DatabaseTarget::parse(&Secret::from(self.db.url_for(role))).expect("a URL");
         connect(&target, &ConnectionOptions::service("test"))
             .await
             .expect("a connection")
@@ -472,7 +473,7 @@ pub fn claim_request(budget: usize) -> ClaimRequest {
         sources: Vec::new(),
         subscriptions: Vec::new(),
         paused_sources: Vec::new(),
-        capacity: Capacity {
+        capacity: ClaimCapacity {
             budget,
             only_proven: false,
             free: 100_000,
@@ -491,7 +492,10 @@ pub fn claim_request(budget: usize) -> ClaimRequest {
 
 /// Claims after a scan, as a worker does without notifications. If the first subscriptions yield
 /// nothing, it goes on to the others.
-pub async fn claim(connection: &Connection, request: &ClaimRequest) -> Result<Batch, ClaimError> {
+pub async fn claim(
+    connection: &Connection,
+    request: &ClaimRequest,
+) -> Result<ClaimedBatch, ClaimError> {
     let request = ClaimRequest {
         subscriptions: store::with_work(connection, &[]).await?,
         ..request.clone()
@@ -537,7 +541,7 @@ pub fn count_claims_of(claims: &[ClaimedDelivery], subscription: &SubscriptionId
         .count()
 }
 
-pub fn only_claim(batch: Batch) -> ClaimedDelivery {
+pub fn only_claim(batch: ClaimedBatch) -> ClaimedDelivery {
     let [claimed] = <[ClaimedDelivery; 1]>::try_from(batch.claims)
         .unwrap_or_else(|all| panic!("not one: {all:?}"));
     claimed

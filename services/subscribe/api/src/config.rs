@@ -2,7 +2,7 @@
 //! keys for users.
 
 use hooks_core::FieldError;
-use hooks_core::config::Table;
+use hooks_core::config::ConfigTable;
 use std::time::Duration;
 
 // The defaults and limits that the configuration reference documents.
@@ -36,7 +36,7 @@ pub struct SubscribeSettings {
 
 impl SubscribeSettings {
     /// Reads the section. Invalid values are reported through `table`, which collects the errors.
-    pub fn read(table: Table<'_>) -> Self {
+    pub fn read(table: ConfigTable<'_>) -> Self {
         let backfill_reads = table.count("backfill_reads", 1, 1024).unwrap_or(16) as usize;
         let settings = Self {
             keepalive: table.duration("keepalive").unwrap_or(DEFAULT_KEEPALIVE),

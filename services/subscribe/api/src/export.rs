@@ -30,7 +30,7 @@ const LAST_ENDING: &[u8] = b",\"last\":true}\n";
 /// No member is ever omitted, because DuckDB infers the columns from the first lines, and rejects
 /// later lines that have other members.
 #[derive(Serialize)]
-struct LineHead<'a> {
+struct LineMetadata<'a> {
     source: &'a str,
     sequence: i64,
     event_id: &'a str,
@@ -73,7 +73,7 @@ impl OpenLine {
     }
 
     /// Puts the ending of the previous line, if there is one, in front of this line.
-    pub fn after(mut self, endings: &mut Endings) -> Self {
+    pub fn after(mut self, endings: &mut LineEndings) -> Self {
         let start = self.before_body.unwrap_or_default();
         self.before_body = Some([endings.before_line(), &start].concat().into());
         self
@@ -122,7 +122,7 @@ impl Iterator for OpenLine {
 /// Builds the line of an event, with the credentials in its headers and query masked.
 pub fn open_line(event: &Event, locations: &Locations) -> OpenLine {
     let headers = locations.masked_headers(&event.target, &event.headers);
-    let head = LineHead {
+    let head = LineMetadata {
         source: &event.source,
         sequence: event.sequence,
         event_id: &event.event_id,
@@ -172,11 +172,11 @@ pub fn reopen(lines: &[u8]) -> Option<&[u8]> {
 
 /// Supplies the bytes between open lines, and after the last one.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Endings {
+pub struct LineEndings {
     is_open: bool,
 }
 
-impl Endings {
+impl LineEndings {
     /// Creates the endings for output that already ends with an open line.
     pub fn after_open_line() -> Self {
         Self { is_open: true }

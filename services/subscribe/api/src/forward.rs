@@ -22,7 +22,7 @@ const MAX_ORIGIN_BYTES: usize = 300;
 
 text_enum! {
     /// What subscribe wants a forwarder to report.
-    Wanted {
+    WantedReports {
         /// The status or the error of each request.
         Results = "results",
         /// Also the text of error responses.
@@ -55,7 +55,7 @@ text_enum! {
 
 /// The body of `POST /subscribe/{source}/results`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Report {
+pub struct ForwardReport {
     /// The target's [`origin`].
     pub target: String,
     /// At most [`MAX_RESULTS`].
@@ -81,7 +81,7 @@ pub struct ForwardResult {
     pub response: Option<String>,
 }
 
-impl Report {
+impl ForwardReport {
     /// Checks the limits.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 //! that it stays outside the pool. The pool checks a connection before each use, and may be busy
 //! with backfill reads.
 
-use hooks_core::db::{Connection, ConnectionOptions, Target, connect, describe};
+use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, connect, describe};
 use hooks_core::timing::backoff::ReconnectBackoff;
 use parking_lot::Mutex;
 use std::future::Future;
@@ -15,14 +15,14 @@ use tokio::sync::watch;
 /// statements are pipelined.
 #[derive(Debug, Clone)]
 pub struct PinnedConnection {
-    target: Target,
+    target: DatabaseTarget,
     connection: watch::Sender<Option<Arc<Connection>>>,
     /// The last error that was logged as a warning. If it recurs, it is logged at debug level.
     last_error: Arc<Mutex<String>>,
 }
 
 impl PinnedConnection {
-    pub fn new(target: Target) -> Self {
+    pub fn new(target: DatabaseTarget) -> Self {
         Self {
             target,
             connection: watch::Sender::new(None),

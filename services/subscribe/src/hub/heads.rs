@@ -4,7 +4,7 @@
 
 use super::Hub;
 use crate::store::{self, SourceHead};
-use hooks_core::db::{Connection, Hint, ListenState};
+use hooks_core::db::{ChangeHint, Connection, ListenState};
 use hooks_core::timing::backoff::ReconnectBackoff;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ const STABLE_AFTER: Duration = Duration::from_secs(3);
 pub(super) struct HeadWatcher {
     pub hub: Arc<Hub>,
     /// The notifications from LISTEN. None if the service only polls.
-    pub hints: Option<mpsc::Receiver<Hint>>,
+    pub hints: Option<mpsc::Receiver<ChangeHint>>,
     pub listen: ListenState,
     /// The heads that this task read last. A lower head means that a failover has lost events.
     pub last_heads: HashMap<String, SourceHead>,
@@ -106,16 +106,16 @@ impl HeadWatcher {
 
             tokio::select! {
                 hint = next_hint(&mut self.hints) => match hint {
-                    Hint::Sources(names) => return WakeUp::Sources(names),
-                    Hint::Everything => {
+                    ChangeHint::Sources(names) => return WakeUp::Sources(names),
+                    ChangeHint::Everything => {
                         self.hub.replay_hint.notify_one();
                         self.hub.token_hint.notify_one();
                         return WakeUp::AllSources;
                     }
-                    Hint::Replay => self.hub.replay_hint.notify_one(),
-                    Hint::Tokens => self.hub.token_hint.notify_one(),
-                    Hint::ManagedSources => self.hub.live.hint(),
-                    Hint::Push => {}
+                    ChangeHint::Replay => self.hub.replay_hint.notify_one(),
+                    ChangeHint::Tokens => self.hub.token_hint.notify_one(),
+                    ChangeHint::ManagedSources => self.hub.live.hint(),
+                    ChangeHint::Push => {}
                 },
                 () = self.hub.pinned.lost(connection) => return WakeUp::ConnectionLost,
                 () = sleep_until(next_poll) => {}
@@ -176,7 +176,7 @@ impl HeadWatcher {
 }
 
 /// Waits for the next hint; for ever if LISTEN is off.
-async fn next_hint(hints: &mut Option<mpsc::Receiver<Hint>>) -> Hint {
+async fn next_hint(hints: &mut Option<mpsc::Receiver<ChangeHint>>) -> ChangeHint {
     if let Some(receiver) = hints {
         match receiver.recv().await {
             Some(hint) => return hint,

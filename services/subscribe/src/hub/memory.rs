@@ -3,7 +3,7 @@
 
 use super::prepared::PreparedPage;
 use crate::frame::MAX_MESSAGE_BYTES;
-use hooks_core::server::quota::{Quota, Share};
+use hooks_core::server::quota::{Quota, QuotaShare};
 use tokio_util::task::AbortOnDropHandle;
 use uuid::Uuid;
 
@@ -17,13 +17,13 @@ const UNCOUNTED_MESSAGE_BYTES: usize = 32 << 10;
 #[derive(Debug)]
 pub struct ReservedPage {
     pub page: PreparedPage,
-    pub memory: Share,
+    pub memory: QuotaShare,
 }
 
 impl ReservedPage {
     /// Resizes `memory` to what the page needs. That includes the copy of its largest message, so
     /// that listeners never wait for each other's pages.
-    pub(super) fn new(page: PreparedPage, mut memory: Share) -> Self {
+    pub(super) fn new(page: PreparedPage, mut memory: QuotaShare) -> Self {
         let sizes = page.events.iter().map(|event| event.memory_bytes());
         let lengths = page.events.iter().map(|event| event.message.len());
         memory.resize(sizes.sum::<usize>() + lengths.max().unwrap_or(0));
@@ -37,10 +37,10 @@ impl ReservedPage {
 pub struct MessageMemory {
     quota: Quota,
     client: Uuid,
-    reserved: Option<Share>,
+    reserved: Option<QuotaShare>,
     /// Waits for the quota. This is a task, because nobody polls a stalled listener, whose place in
     /// the quota's queue would then block the other streams of its client.
-    waiting: Option<AbortOnDropHandle<Share>>,
+    waiting: Option<AbortOnDropHandle<QuotaShare>>,
 }
 
 impl MessageMemory {
@@ -55,7 +55,7 @@ impl MessageMemory {
 
     /// Reserves memory for a message. If it returns false, call [`Self::wait`], and then this again.
     pub fn try_reserve(&mut self, bytes: usize) -> bool {
-        let reserved_bytes = self.reserved.as_ref().map_or(0, Share::amount);
+        let reserved_bytes = self.reserved.as_ref().map_or(0, QuotaShare::amount);
         if bytes <= reserved_bytes.max(UNCOUNTED_MESSAGE_BYTES) {
             return true;
         }

@@ -25,12 +25,12 @@ pub use ring::Lookup;
 
 use crate::document::document;
 use crate::metrics::SubscribeMetrics;
-use crate::rules::Rules;
+use crate::rules::RulesBySource;
 use crate::store::{self, Database, SourceHead, Token};
 use connection::PinnedConnection;
 use erasures::ErasureCheck;
 use heads::HeadWatcher;
-use hooks_core::db::{ListenState, StoreError, Target, listen};
+use hooks_core::db::{DatabaseTarget, ListenState, StoreError, listen};
 use hooks_core::event::body_memory;
 use hooks_core::server::quota::Quota;
 use hooks_core::sources::LiveSources;
@@ -63,9 +63,9 @@ pub struct HubSettings {
     pub ring_bytes: u64,
     pub ring_idle: Duration,
     pub backfill_reads: usize,
-    pub target: Target,
+    pub target: DatabaseTarget,
     /// The database for LISTEN. None if the service only polls.
-    pub listen_target: Option<Target>,
+    pub listen_target: Option<DatabaseTarget>,
 }
 
 /// The feeds of all sources, and the connections that fill them.
@@ -75,7 +75,7 @@ pub struct Hub {
     live: LiveSources,
     /// The rules of each source. Locked during an update, so that an older snapshot never replaces
     /// a newer one.
-    rules: Mutex<Rules>,
+    rules: Mutex<RulesBySource>,
     /// Whether `feeds` includes the managed sources.
     is_loaded: watch::Sender<bool>,
     settings: HubSettings,
@@ -354,7 +354,7 @@ async fn load_and_check(
     let mut pause = ReconnectBackoff::default();
 
     let (body, permit) = loop {
-        let permit = body_memory::permit().await;
+        let permit = body_memory::large_body_permit().await;
 
         // Another listener may have checked the event while this one waited for the permit.
         if event.filter_matches.get(&shared_filter).is_some() {

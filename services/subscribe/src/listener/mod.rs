@@ -212,7 +212,7 @@ impl Listener {
         if let Some(window) = window
             && let Some(age) = window.age_if_stale(event.provider_timestamp)
         {
-            self.skip_stale(event, age, window.skew());
+            self.skip_stale(event, age, window.max_age());
             return;
         }
 

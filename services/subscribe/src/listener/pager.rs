@@ -2,7 +2,7 @@
 //! from the database, one page at a time and for this listener alone.
 
 use crate::hub::{Feed, Hub, PageRequest, PreparedEvent, ReservedPage};
-use hooks_core::server::quota::Share;
+use hooks_core::server::quota::QuotaShare;
 use hooks_subscribe_api::MissedEvents;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub struct Pager {
     /// The feed's generation when the page was read.
     generation: u64,
     /// The page's memory, which stays reserved until its last message is written.
-    memory: Option<Share>,
+    memory: Option<QuotaShare>,
     running_read: Option<AbortOnDropHandle<ReservedPage>>,
     /// The cursor with which the client has reconnected, until the first page is read. None if it
     /// started at 0, because such a client asks for whatever is stored, and so misses nothing.

@@ -52,6 +52,6 @@ pub(super) async fn valid_token(
 
     admission::admit(request, token.client_id, kind)
         .await
-        .map_err(|_| RequestError::Exhausted)?;
+        .map_err(|_| RequestError::TooManyConnections)?;
     Ok(token)
 }

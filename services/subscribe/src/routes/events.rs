@@ -5,7 +5,7 @@ use super::input::{EventPath, FilterHeader, Query, RequestContext, SourcePath};
 use super::output::{Download, JsonLines, LargeJson, OCTET_STREAM};
 use crate::error::RequestError;
 use crate::frame::{self, MAX_INLINE_BODY_BYTES};
-use crate::search::{self, Conditions, Scan, ScanPage};
+use crate::search::{self, ContentConditions, EventScan, ScanPage};
 use crate::store::{self, ListedEvent, StoredEvent, Token};
 use actix_web::HttpResponse;
 use actix_web::body::{MessageBody, SizedStream};
@@ -20,7 +20,7 @@ use hooks_core::server::admission::RequestKind;
 use hooks_core::timing::day::Day;
 use hooks_filter::EventSearch;
 use hooks_subscribe_api::duplicates::{self, Duplicates};
-use hooks_subscribe_api::export::{self, Endings, OpenLine};
+use hooks_subscribe_api::export::{self, LineEndings, OpenLine};
 use hooks_subscribe_api::{
     CountQuery, EventCount, EventDelivery, EventDetail, EventSummary, ListQuery, Order,
 };
@@ -44,7 +44,7 @@ pub(super) async fn list(
 
     let scan_query = query.clone();
     let reading = context.service.database.read(async move |connection| {
-        let scan = Scan::new(&connection, &source, &scan_query, conditions).await?;
+        let scan = EventScan::new(&connection, &source, &scan_query, conditions).await?;
         let page = scan.list().await?;
         let hints = scan.hints(&page).await?;
         Ok((page, hints, scan.locations))
@@ -78,7 +78,7 @@ pub(super) async fn export(
 
     let page = read_export(&context, &token, &path.source, &query, conditions).await?;
 
-    let mut endings = Endings::default();
+    let mut endings = LineEndings::default();
     let lines: Vec<_> = page
         .items
         .into_iter()
@@ -104,7 +104,7 @@ async fn read_export(
     token: &Token,
     source: &str,
     query: &ListQuery,
-    conditions: Arc<Conditions>,
+    conditions: Arc<ContentConditions>,
 ) -> Result<ScanPage<OpenLine>, RequestError> {
     let database = &context.service.database;
     let source = source.to_owned();
@@ -125,7 +125,7 @@ async fn read_export(
     let memory = reserve_memory(context, token, bytes).await?;
 
     let reading = database.read(async move |connection| {
-        let scan = Scan::new(&connection, &source, &query, conditions).await?;
+        let scan = EventScan::new(&connection, &source, &query, conditions).await?;
         scan.export(candidates).await
     });
     let mut page = reading.await?;
@@ -139,12 +139,17 @@ async fn read_export(
 /// delay streams.
 async fn measure(lines: Vec<OpenLine>) -> Result<usize, RequestError> {
     let measuring = tokio::task::spawn_blocking(move || lines.iter().map(OpenLine::measure).sum());
-    measuring.await.map_err(|_| RequestError::Exhausted)
+    measuring
+        .await
+        .map_err(|_| RequestError::TooManyConnections)
 }
 
-fn conditions(query: &ListQuery, header: &FilterHeader) -> Result<Arc<Conditions>, RequestError> {
+fn conditions(
+    query: &ListQuery,
+    header: &FilterHeader,
+) -> Result<Arc<ContentConditions>, RequestError> {
     let search = EventSearch::parse(query.q.as_deref().unwrap_or_default())?;
-    Ok(Arc::new(Conditions {
+    Ok(Arc::new(ContentConditions {
         filter: header.compile(query.filter.as_deref())?,
         search,
     }))

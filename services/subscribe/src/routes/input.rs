@@ -1,7 +1,7 @@
 //! The arguments of handlers. Each type reads a part of the request and describes that part in the
 //! OpenAPI document.
 
-use super::Service;
+use super::AppState;
 use crate::cursor::CursorError;
 use crate::error::RequestError;
 use actix_web::dev::Payload;
@@ -47,7 +47,7 @@ input_tuple!(A, B, C, D, E);
 /// The request and the state of the service.
 pub struct RequestContext {
     pub request: HttpRequest,
-    pub service: web::Data<Service>,
+    pub service: web::Data<AppState>,
 }
 
 impl FromRequest for RequestContext {

@@ -11,7 +11,7 @@ mod request_id;
 mod stream;
 
 pub use cors::cors;
-pub use reports::Reports;
+pub use reports::ReportPolicy;
 pub use request_id::request_id;
 pub use stream::WaitingStreams;
 
@@ -34,7 +34,7 @@ use utoipa::openapi::{Content, ResponseBuilder};
 
 /// Shared state of the routes.
 #[derive(Debug)]
-pub struct Service {
+pub struct AppState {
     pub hub: Arc<Hub>,
     pub registry: Registry,
     pub database: Database,
@@ -43,7 +43,7 @@ pub struct Service {
     pub token_use: TokenUse,
     pub download_memory: DownloadMemory,
     pub waiting_streams: WaitingStreams,
-    pub reports: Arc<Reports>,
+    pub reports: Arc<ReportPolicy>,
     pub shutdown: CancellationToken,
 }
 

@@ -11,7 +11,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use hooks_core::FieldError;
 use hooks_core::server::admission::RequestKind;
 use hooks_subscribe_api::forward::{
-    MAX_REPORT_BYTES, Report, TARGET_HEADER, WANTED_HEADER, Wanted, check_origin,
+    ForwardReport, MAX_REPORT_BYTES, TARGET_HEADER, WANTED_HEADER, WantedReports, check_origin,
 };
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -22,13 +22,13 @@ use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
 /// How long to wait for the body of a report, and then for the permit to store it.
-const BODY_TIME: Duration = Duration::from_secs(10);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many reports a client may send in a second. One forwarder sends up to four.
 const MAX_REPORTS_PER_SECOND: u32 = 20;
 
 /// Decides what forwarders should report, and limits the load that their reports cause.
 #[derive(Debug)]
-pub struct Reports {
+pub struct ReportPolicy {
     stores_responses: AtomicBool,
     /// When the current second began, and how many reports each client has sent in it.
     recent: Mutex<(Instant, HashMap<Uuid, u32>)>,
@@ -36,7 +36,7 @@ pub struct Reports {
     connection: Semaphore,
 }
 
-impl Reports {
+impl ReportPolicy {
     pub fn new(stores_responses: bool) -> Self {
         Self {
             stores_responses: AtomicBool::new(stores_responses),
@@ -50,25 +50,25 @@ impl Reports {
             .store(stores_responses, Ordering::Relaxed);
     }
 
-    fn wanted(&self) -> Wanted {
+    fn wanted(&self) -> WantedReports {
         if self.stores_responses.load(Ordering::Relaxed) {
-            Wanted::Responses
+            WantedReports::Responses
         } else {
-            Wanted::Results
+            WantedReports::Results
         }
     }
 
     /// Adds the response header that tells a forwarder what to report, when it opens its stream.
-    pub(super) fn invite(&self, headers: &mut HeaderMap) {
+    pub(super) fn request_reports(&self, headers: &mut HeaderMap) {
         let wanted = HeaderValue::from_static(self.wanted().as_str());
         headers.insert(HeaderName::from_static(WANTED_HEADER), wanted);
     }
 
     /// Counts a report, and fails if the client has exceeded its limit for this second.
     fn count(&self, client: Uuid) -> Result<(), RequestError> {
-        let (began, counts) = &mut *self.recent.lock();
-        if began.elapsed() >= Duration::from_secs(1) {
-            *began = Instant::now();
+        let (second_started_at, counts) = &mut *self.recent.lock();
+        if second_started_at.elapsed() >= Duration::from_secs(1) {
+            *second_started_at = Instant::now();
             counts.clear();
         }
 
@@ -109,7 +109,7 @@ pub(super) async fn record(
         .ok_or(RequestError::UnknownSource)?;
 
     let mut report = read(body).await?;
-    let stores_responses = service.reports.wanted() == Wanted::Responses;
+    let stores_responses = service.reports.wanted() == WantedReports::Responses;
     for result in &mut report.results {
         let text = result
             .response
@@ -119,7 +119,7 @@ pub(super) async fn record(
         result.response = text.map(|text| text.replace('\0', ""));
     }
 
-    let waiting = timeout(BODY_TIME, service.reports.connection.acquire());
+    let waiting = timeout(REPORT_TIMEOUT, service.reports.connection.acquire());
     let _permit = waiting.await.map_err(|_| RequestError::TooManyReports)?;
     let recording = service.database.run(async move |connection| {
         store::record_forward_results(&connection, token.id, &source, &report).await
@@ -128,17 +128,17 @@ pub(super) async fn record(
     Ok(HttpResponse::NoContent().finish())
 }
 
-async fn read(body: Payload) -> Result<Report, RequestError> {
+async fn read(body: Payload) -> Result<ForwardReport, RequestError> {
     let invalid = |message: &str| RequestError::InvalidReport(message.to_owned().into());
 
-    let bytes = match timeout(BODY_TIME, body.to_bytes_limited(MAX_REPORT_BYTES)).await {
+    let bytes = match timeout(REPORT_TIMEOUT, body.to_bytes_limited(MAX_REPORT_BYTES)).await {
         Ok(Ok(Ok(bytes))) => bytes,
         Ok(Err(_)) => return Err(RequestError::ReportTooLarge),
         Ok(Ok(Err(_))) | Err(_) => return Err(invalid("the body did not arrive in time")),
     };
 
     // The parser's message can quote a value, so report only the position of the error.
-    let report: Report = serde_json::from_slice(&bytes).map_err(|error| {
+    let report: ForwardReport = serde_json::from_slice(&bytes).map_err(|error| {
         invalid(&format!(
             "unexpected JSON in line {}, column {}",
             error.line(),

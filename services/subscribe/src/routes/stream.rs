@@ -3,7 +3,7 @@
 
 use super::input::{FilterHeader, LastEventId, Query, RequestContext, SourcePath};
 use super::output::EventStream;
-use super::{Service, auth, reports};
+use super::{AppState, auth, reports};
 use crate::backfill::FreshnessWindow;
 use crate::cursor::{StartPosition, excerpt};
 use crate::error::RequestError;
@@ -176,7 +176,7 @@ async fn respond(
             error
         }
         // The cause was logged where it occurred.
-        Err(error @ RequestError::Exhausted) => error,
+        Err(error @ RequestError::TooManyConnections) => error,
         other => return other,
     };
 
@@ -234,7 +234,7 @@ async fn open(
     let socket = context
         .request
         .conn_data::<Arc<StreamSocket>>()
-        .ok_or(RequestError::Exhausted)?;
+        .ok_or(RequestError::TooManyConnections)?;
 
     let mut listeners = Vec::with_capacity(feeds.len());
     for (feed, start) in feeds.into_iter().zip(starts) {
@@ -243,11 +243,11 @@ async fn open(
         let stream = OpenStream::new(&token, Arc::clone(&feed.source), cursor, Arc::clone(socket))
             .with_forward_target(forward_target.clone());
 
-        let skew = feed.rules().skew;
+        let max_age = feed.rules().max_age;
         let options = StreamOptions {
             cursor,
             head,
-            window: skew.map(|skew| FreshnessWindow::open(service.clock.now(), skew)),
+            window: max_age.map(|max_age| FreshnessWindow::open(service.clock.now(), max_age)),
             filter: filter.clone(),
             notices,
             is_one_of_several: request.is_merged,
@@ -265,13 +265,13 @@ async fn open(
     let only_stream = stream::iter(listeners).flat_map(Listener::into_stream);
     let mut response = response(service, only_stream);
     if forward_target.is_some() {
-        service.reports.invite(response.0.headers_mut());
+        service.reports.request_reports(response.0.headers_mut());
     }
     Ok(response)
 }
 
 async fn find_feed(
-    service: &Service,
+    service: &AppState,
     source: &str,
     request: &StreamRequest,
 ) -> Result<Arc<Feed>, RequestError> {
@@ -283,7 +283,7 @@ async fn find_feed(
 }
 
 fn response(
-    service: &Service,
+    service: &AppState,
     stream: impl Stream<Item = Result<Bytes, Infallible>> + 'static,
 ) -> EventStream {
     let response = HttpResponse::Ok()

@@ -2,7 +2,7 @@
 
 use hooks_core::db::Connection;
 use hooks_core::query;
-use hooks_subscribe_api::forward::Report;
+use hooks_subscribe_api::forward::ForwardReport;
 use tokio_postgres::Error;
 use tokio_postgres::types::Json;
 use uuid::Uuid;
@@ -17,7 +17,7 @@ pub async fn record_forward_results(
     connection: &Connection,
     token_id: Uuid,
     source: &str,
-    report: &Report,
+    report: &ForwardReport,
 ) -> Result<(), Error> {
     let results = Json(&report.results);
     let query = query!(RECORD_FORWARD_RESULTS {

@@ -27,7 +27,7 @@ hooks_core::statements! {
          where source = any($sources)";
 
     /// Counts the sequences that were assigned between `$after` and `$before`, with their range.
-    USED =
+    COUNT_BETWEEN =
         "select hooks_relay.count_events($source, $after, $before::bigint - 1) as count,
              lower(used) as first, upper(used) - 1 as last
          from hooks_relay.used_sequences($source, $after, $before::bigint - 1) used
@@ -147,7 +147,7 @@ pub async fn count_between(
     after: i64,
     before: i64,
 ) -> Result<Option<MissedEvents>, Error> {
-    let query = query!(USED {
+    let query = query!(COUNT_BETWEEN {
         source,
         after,
         before

@@ -4,7 +4,7 @@
 //! not refer to environment variables or files. Otherwise a custom response (`ack`) could reveal
 //! ingest's environment.
 
-use super::table::{Errors, Table};
+use super::table::{ConfigTable, ErrorCollector};
 use super::{Config, ManagedState, Source, check_name, source};
 use crate::FieldError;
 use serde_json::{Map, Value};
@@ -38,7 +38,7 @@ impl Config {
         let members = Value::Object(members);
         check_size(&members).map_err(|error| vec![error])?;
 
-        let errors = Errors::default();
+        let errors = ErrorCollector::default();
         if let Err(error) = check_name(name) {
             errors.add("name", error.message);
         }
@@ -52,7 +52,7 @@ impl Config {
             with_secrets: false,
             with_recovery_credential: true,
         };
-        let source = reader.read(Table::literal(&members, &errors));
+        let source = reader.read(ConfigTable::literal(&members, &errors));
 
         let errors = errors.into_vec();
         if errors.is_empty() {
@@ -83,7 +83,7 @@ fn check_size(members: &Value) -> Result<(), FieldError> {
 }
 
 /// Reports the keys that a managed source must not have.
-fn reject_keys(settings: &Map<String, Value>, verifier: &Value, errors: &Errors) {
+fn reject_keys(settings: &Map<String, Value>, verifier: &Value, errors: &ErrorCollector) {
     for key in settings.keys().map(String::as_str) {
         if FILE_KEYS.contains(&key) {
             errors.add(key, USE_THE_FILE);
@@ -111,7 +111,7 @@ fn reject_keys(settings: &Map<String, Value>, verifier: &Value, errors: &Errors)
 }
 
 /// Reports keys and strings with U+0000, which PostgreSQL cannot store.
-fn reject_null_characters(members: &Value, errors: &Errors) {
+fn reject_null_characters(members: &Value, errors: &ErrorCollector) {
     visit("", members, &mut |path, key, value| {
         if key.contains('\0') || value.as_str().is_some_and(|text| text.contains('\0')) {
             errors.add(

@@ -15,20 +15,20 @@ mod yaml;
 
 pub use crate::timing::duration::parse as parse_duration;
 
-pub use recover::{Provider, Recover};
+pub use recover::{RecoverSettings, RecoveryProvider};
 pub use source::{DedupeWindow, ManagedState, Retention, Source, check_name};
-pub use table::{Table, resolve as resolve_variables};
+pub use table::{ConfigTable, resolve as resolve_variables};
 pub use values::{Env, absolute_url, size as parse_size};
 pub use yaml::NOT_A_STRING;
 
 use crate::{FieldError, Secret};
 use ipnet::IpNet;
-use reader::Reader;
+use reader::TopLevelReader;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
-use table::Errors;
+use table::ErrorCollector;
 
 /// The source of the relay's own events.
 pub const SYSTEM_SOURCE: &str = "hooks.system";
@@ -50,7 +50,7 @@ pub enum Service {
     /// hooksctl, when it needs secrets or the database.
     Hooksctl,
     /// hooksctl, when it needs neither secrets nor a database.
-    Reader,
+    HooksctlWithoutSecrets,
 }
 
 impl Service {
@@ -61,7 +61,7 @@ impl Service {
             Service::Subscribe => Some("HOOKS_SUBSCRIBE_DATABASE_URL"),
             Service::PushWorker => Some("HOOKS_PUSH_WORKER_DATABASE_URL"),
             Service::Inspector => Some("HOOKS_INSPECTOR_DATABASE_URL"),
-            Service::Hooksctl | Service::Reader => None,
+            Service::Hooksctl | Service::HooksctlWithoutSecrets => None,
         }
     }
 
@@ -81,7 +81,7 @@ impl Service {
             Service::Subscribe => "subscribe",
             Service::PushWorker => "push-worker",
             Service::Inspector => "inspector",
-            Service::Hooksctl | Service::Reader => "hooksctl",
+            Service::Hooksctl | Service::HooksctlWithoutSecrets => "hooksctl",
         }
     }
 
@@ -92,7 +92,7 @@ impl Service {
             Service::Subscribe => "hooks-subscribe",
             Service::PushWorker => "hooks-push-worker",
             Service::Inspector => "hooks-inspector",
-            Service::Hooksctl | Service::Reader => "hooksctl",
+            Service::Hooksctl | Service::HooksctlWithoutSecrets => "hooksctl",
         }
     }
 
@@ -104,7 +104,7 @@ impl Service {
 
 /// How to open the LISTEN connection.
 #[derive(Debug, Clone)]
-pub enum Listen {
+pub enum ListenSetting {
     /// With `database_url`.
     Same,
     /// With another URL, which bypasses a transaction pooler.
@@ -125,11 +125,11 @@ const OUTBOX_REMOVED: &str = "hooks no longer has an outbox. Switch your applica
 /// The part of hooks.yaml that one program reads: the common keys, and the sections that it needs.
 pub trait ReadConfig {
     /// Reads the program's sections from `root`, the top-level mapping, which also collects errors.
-    fn read(common: Config, root: &Table<'_>) -> Self;
+    fn read(common: Config, root: &ConfigTable<'_>) -> Self;
 }
 
 impl ReadConfig for Config {
-    fn read(common: Config, _root: &Table<'_>) -> Self {
+    fn read(common: Config, _root: &ConfigTable<'_>) -> Self {
         common
     }
 }
@@ -140,7 +140,7 @@ pub struct Config {
     /// The primary database. Empty if hooksctl runs without one.
     pub database_url: Secret,
     /// The setting `listen_database_url`.
-    pub listen: Listen,
+    pub listen: ListenSetting,
     /// A standby from which subscribe and the inspector read events.
     pub read_database_url: Option<Secret>,
     /// The URL at which people reach the console, without a slash at the end.
@@ -164,7 +164,7 @@ pub struct Config {
     pub warnings: Vec<String>,
     /// The program that has read the file.
     pub service: Service,
-    source_defaults: source::Defaults,
+    source_defaults: source::SourceDefaults,
 }
 
 impl Config {
@@ -178,8 +178,8 @@ impl Config {
     /// `listen_database_url` does.
     pub fn direct_database_url(&self) -> &Secret {
         match &self.listen {
-            Listen::Url(url) => url,
-            Listen::Same | Listen::Off => &self.database_url,
+            ListenSetting::Url(url) => url,
+            ListenSetting::Same | ListenSetting::Off => &self.database_url,
         }
     }
 }
@@ -298,10 +298,10 @@ pub fn parse<T: ReadConfig>(
         file: file.to_owned(),
         errors: vec![(invalid.line, invalid.error)],
     })?;
-    let errors = Errors::default();
+    let errors = ErrorCollector::default();
 
-    let root = Table::new("", Some(&tree), env, &errors);
-    let reader = Reader {
+    let root = ConfigTable::new("", Some(&tree), env, &errors);
+    let reader = TopLevelReader {
         service,
         folder: folder.to_path_buf(),
         errors: &errors,

@@ -1,28 +1,28 @@
 //! Reads the top-level keys of the configuration file.
 
-use super::table::{Errors, Table};
+use super::table::{ConfigTable, ErrorCollector};
 use super::values::absolute_url;
-use super::{Config, DedupeWindow, Listen, Retention, Service, Source, source};
+use super::{Config, DedupeWindow, ListenSetting, Retention, Service, Source, source};
 use crate::Secret;
 use ipnet::IpNet;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-pub(super) struct Reader<'a> {
+pub(super) struct TopLevelReader<'a> {
     pub service: Service,
     /// The folder against which relative paths are resolved.
     pub folder: PathBuf,
-    pub errors: &'a Errors,
+    pub errors: &'a ErrorCollector,
 }
 
-impl Reader<'_> {
-    pub fn read(&self, root: &Table<'_>) -> Config {
+impl TopLevelReader<'_> {
+    pub fn read(&self, root: &ConfigTable<'_>) -> Config {
         root.reject_unquoted_secrets("sources");
 
         let database_url = self.database_url(root);
         let listen = listen(root);
         let read_database_url = self.read_database_url(root);
-        let defaults = source::Defaults {
+        let defaults = source::SourceDefaults {
             body_size_limit: root.size("body_size_limit"),
             dedupe_window: root.parsed("dedupe_window", DedupeWindow::parse),
             skew_window: root.duration("skew_window").filter(|skew| !skew.is_zero()),
@@ -56,7 +56,7 @@ impl Reader<'_> {
 
     /// The primary's URL. In order of precedence: the service's own variable, the key in the file,
     /// `HOOKS_DATABASE_URL`.
-    fn database_url(&self, root: &Table<'_>) -> Secret {
+    fn database_url(&self, root: &ConfigTable<'_>) -> Secret {
         root.skip(&["database_url"]);
 
         let service_variable = self.service.database_variable();
@@ -65,7 +65,7 @@ impl Reader<'_> {
         {
             return url.into();
         }
-        if root.has("database_url") && self.service != Service::Reader {
+        if root.has("database_url") && self.service != Service::HooksctlWithoutSecrets {
             return root.text("database_url").unwrap_or_default().into();
         }
         if let Some(url) = non_empty_variable(root, "HOOKS_DATABASE_URL") {
@@ -83,7 +83,7 @@ impl Reader<'_> {
     }
 
     /// The standby's URL. In order of precedence: the service's own variable, the key in the file.
-    fn read_database_url(&self, root: &Table<'_>) -> Option<Secret> {
+    fn read_database_url(&self, root: &ConfigTable<'_>) -> Option<Secret> {
         root.skip(&["read_database_url"]);
 
         let service_variable = self.service.read_database_variable()?;
@@ -93,7 +93,11 @@ impl Reader<'_> {
             .map(Secret::from)
     }
 
-    fn sources(&self, root: &Table<'_>, defaults: &source::Defaults) -> BTreeMap<String, Source> {
+    fn sources(
+        &self,
+        root: &ConfigTable<'_>,
+        defaults: &source::SourceDefaults,
+    ) -> BTreeMap<String, Source> {
         let Some(value) = root.raw("sources") else {
             return BTreeMap::new();
         };
@@ -114,7 +118,7 @@ impl Reader<'_> {
                 continue;
             }
 
-            let table = Table::new(path, Some(settings), root.env(), self.errors);
+            let table = ConfigTable::new(path, Some(settings), root.env(), self.errors);
             let reader = source::SourceReader {
                 name,
                 defaults,
@@ -128,16 +132,16 @@ impl Reader<'_> {
     }
 }
 
-fn non_empty_variable(root: &Table<'_>, name: &str) -> Option<String> {
+fn non_empty_variable(root: &ConfigTable<'_>, name: &str) -> Option<String> {
     let env = root.env();
     env(name).filter(|value| !value.is_empty())
 }
 
-fn listen(root: &Table<'_>) -> Listen {
+fn listen(root: &ConfigTable<'_>) -> ListenSetting {
     match root.text("listen_database_url").as_deref() {
-        None | Some("") => Listen::Same,
-        Some("off") => Listen::Off,
-        Some(url) => Listen::Url(Secret::from(url)),
+        None | Some("") => ListenSetting::Same,
+        Some("off") => ListenSetting::Off,
+        Some(url) => ListenSetting::Url(Secret::from(url)),
     }
 }
 
@@ -155,7 +159,7 @@ fn warnings(sources: &BTreeMap<String, Source>) -> Vec<String> {
 }
 
 /// Reads a list of IP addresses and ranges.
-fn networks(table: &Table<'_>, key: &'static str) -> Vec<IpNet> {
+fn networks(table: &ConfigTable<'_>, key: &'static str) -> Vec<IpNet> {
     let mut networks = Vec::new();
     for (index, text) in table.texts(key).unwrap_or_default().into_iter().enumerate() {
         let parsed = text

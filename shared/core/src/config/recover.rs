@@ -1,6 +1,6 @@
 //! The setting `recover` of a source: where to ask for events that the provider could not deliver.
 
-use super::table::Table;
+use super::table::ConfigTable;
 use crate::{FieldError, Secret};
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -11,9 +11,9 @@ const INTERVALS: RangeInclusive<Duration> = Duration::from_mins(1)..=Duration::f
 
 /// How ingest asks a provider for missed events.
 #[derive(Debug, Clone)]
-pub struct Recover {
+pub struct RecoverSettings {
     /// The provider, and which of its webhooks to ask about.
-    pub provider: Provider,
+    pub provider: RecoveryProvider,
     /// The base of the provider's API, without a slash at the end.
     pub api_url: String,
     /// The time between two checks.
@@ -24,7 +24,7 @@ pub struct Recover {
 
 /// A provider whose API lists the events that it could not deliver.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Provider {
+pub enum RecoveryProvider {
     /// A webhook of a repository, an organization or an app on GitHub.
     GitHub {
         /// The path of the webhook in the API.
@@ -39,7 +39,7 @@ pub enum Provider {
     },
 }
 
-impl Provider {
+impl RecoveryProvider {
     fn default_api_url(&self) -> &'static str {
         match self {
             Self::GitHub { .. } => "https://api.github.com",
@@ -56,7 +56,7 @@ impl Provider {
     }
 }
 
-impl Recover {
+impl RecoverSettings {
     /// Which member of `recover` has the credential. For a mapping that is not parsed yet.
     pub fn credential_name(recover: &serde_json::Value) -> &'static str {
         if recover["with"] == "github" && recover["app"].is_null() {
@@ -73,8 +73,8 @@ impl Recover {
     /// The verifier belongs to another provider.
     pub fn check(&self, preset: Option<&str>) -> Result<(), FieldError> {
         let name = match self.provider {
-            Provider::GitHub { .. } => "github",
-            Provider::Stripe { .. } => "stripe",
+            RecoveryProvider::GitHub { .. } => "github",
+            RecoveryProvider::Stripe { .. } => "stripe",
         };
 
         match preset {
@@ -84,10 +84,10 @@ impl Recover {
     }
 
     /// Reads the mapping `recover`. Without `with_secrets`, only checks that the credential is set.
-    pub(super) fn read(table: Table<'_>, with_secrets: bool) -> Option<Self> {
+    pub(super) fn read(table: ConfigTable<'_>, with_secrets: bool) -> Option<Self> {
         let provider = match table.text("with").as_deref() {
             Some("github") => github(&table)?,
-            Some("stripe") => Provider::Stripe {
+            Some("stripe") => RecoveryProvider::Stripe {
                 hook: table.text("hook"),
             },
             _ => {
@@ -124,11 +124,11 @@ impl Recover {
     }
 }
 
-fn read_credential(table: &Table<'_>, provider: &Provider) -> Option<Secret> {
+fn read_credential(table: &ConfigTable<'_>, provider: &RecoveryProvider) -> Option<Secret> {
     let key = provider.credential_key();
     let text = table.text(key)?;
 
-    let is_pem = matches!(provider, Provider::GitHub { app: Some(_), .. });
+    let is_pem = matches!(provider, RecoveryProvider::GitHub { app: Some(_), .. });
     let is_token = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic());
     if !is_pem && !is_token {
         table.reject(key, "is empty, or contains a space or a line break");
@@ -137,7 +137,7 @@ fn read_credential(table: &Table<'_>, provider: &Provider) -> Option<Secret> {
 }
 
 /// Reads which GitHub webhook to ask about. It belongs to a repository, an organization or an app.
-fn github(table: &Table<'_>) -> Option<Provider> {
+fn github(table: &ConfigTable<'_>) -> Option<RecoveryProvider> {
     let owner_keys = ["repository", "organization", "app"];
     if owner_keys.iter().filter(|key| table.has(key)).count() != 1 {
         table.reject(
@@ -149,7 +149,7 @@ fn github(table: &Table<'_>) -> Option<Provider> {
 
     if table.has("app") {
         let app = table.parsed("app", |text| name(text, 1))?;
-        return Some(Provider::GitHub {
+        return Some(RecoveryProvider::GitHub {
             hook: "app/hook".to_owned(),
             app: Some(app),
         });
@@ -172,7 +172,7 @@ fn github(table: &Table<'_>) -> Option<Provider> {
         return None;
     };
 
-    Some(Provider::GitHub {
+    Some(RecoveryProvider::GitHub {
         hook: format!("{owner_path}/hooks/{hook}"),
         app: None,
     })

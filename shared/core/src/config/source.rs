@@ -1,7 +1,7 @@
 //! The sources of `hooks.yaml`. Each is an endpoint for one provider.
 
-use super::recover::{Provider, Recover};
-use super::table::Table;
+use super::recover::{RecoverSettings, RecoveryProvider};
+use super::table::ConfigTable;
 use crate::timing::duration::ExactDuration;
 use crate::{FieldError, Secret};
 use serde_json::Value;
@@ -180,7 +180,7 @@ pub struct Source {
     pub record_rejected: bool,
     /// How to recover missed events. For a source in `hooks.yaml`, this is always `None` in
     /// services that do not verify signatures.
-    pub recover: Option<Recover>,
+    pub recover: Option<RecoverSettings>,
     /// Whether the setting `recover` is present. Unlike `recover`, this is right in every service.
     pub has_recover: bool,
     /// Whether the source has `skew_window: 0`, which causes a warning.
@@ -231,7 +231,7 @@ impl Source {
 
 /// The top-level keys that apply to every source.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Defaults {
+pub(super) struct SourceDefaults {
     pub body_size_limit: Option<u64>,
     pub dedupe_window: Option<DedupeWindow>,
     pub skew_window: Option<Duration>,
@@ -241,7 +241,7 @@ pub(super) struct Defaults {
 /// Reads the settings of one source.
 pub(super) struct SourceReader<'a> {
     pub name: &'a str,
-    pub defaults: &'a Defaults,
+    pub defaults: &'a SourceDefaults,
     /// The folder against which a relative `secret_file` is resolved.
     pub folder: &'a Path,
     pub with_secrets: bool,
@@ -250,7 +250,7 @@ pub(super) struct SourceReader<'a> {
 }
 
 impl SourceReader<'_> {
-    pub fn read(&self, table: Table<'_>) -> Source {
+    pub fn read(&self, table: ConfigTable<'_>) -> Source {
         let verifier = self.verifier(&table);
 
         let secrets = if self.with_secrets {
@@ -317,7 +317,7 @@ impl SourceReader<'_> {
         source
     }
 
-    fn verifier(&self, table: &Table<'_>) -> Value {
+    fn verifier(&self, table: &ConfigTable<'_>) -> Value {
         let Some(raw) = table.raw("verifier") else {
             table.reject(
                 "verifier",
@@ -334,24 +334,24 @@ impl SourceReader<'_> {
         }
     }
 
-    fn recover(&self, table: &Table<'_>) -> Option<Recover> {
+    fn recover(&self, table: &ConfigTable<'_>) -> Option<RecoverSettings> {
         table.skip(&["recover"]);
 
         let is_needed = self.with_secrets || self.with_recovery_credential;
         if !is_needed || !table.has("recover") {
             return None;
         }
-        Recover::read(table.table("recover"), self.with_recovery_credential)
+        RecoverSettings::read(table.table("recover"), self.with_recovery_credential)
     }
 
-    fn default_dedupe_window(&self, recover: Option<&Recover>) -> DedupeWindow {
+    fn default_dedupe_window(&self, recover: Option<&RecoverSettings>) -> DedupeWindow {
         match recover.map(|recover| &recover.provider) {
-            Some(Provider::Stripe { .. }) => DedupeWindow::STRIPE_RETRIES,
+            Some(RecoveryProvider::Stripe { .. }) => DedupeWindow::STRIPE_RETRIES,
             _ => self.defaults.dedupe_window.unwrap_or(DedupeWindow::DEFAULT),
         }
     }
 
-    fn secrets(&self, table: &Table<'_>) -> Vec<Secret> {
+    fn secrets(&self, table: &ConfigTable<'_>) -> Vec<Secret> {
         let keys_in_use = SECRET_KEYS.iter().filter(|key| table.has(key)).count();
         if keys_in_use > 1 {
             table.reject(
@@ -387,7 +387,7 @@ impl SourceReader<'_> {
         }
     }
 
-    fn non_empty_secret(&self, table: &Table<'_>, key: &str, text: String) -> Secret {
+    fn non_empty_secret(&self, table: &ConfigTable<'_>, key: &str, text: String) -> Secret {
         if text.is_empty() {
             table.reject(
                 key,
@@ -398,7 +398,7 @@ impl SourceReader<'_> {
         Secret::from(text)
     }
 
-    fn secret_file(&self, table: &Table<'_>, path: &str) -> Vec<Secret> {
+    fn secret_file(&self, table: &ConfigTable<'_>, path: &str) -> Vec<Secret> {
         match crate::secrets::secret_file::read(self.folder.join(path)) {
             Ok(secret) => vec![self.non_empty_secret(
                 table,
@@ -426,7 +426,7 @@ const PUBLIC_KEYS: [&str; 3] = ["preset", "type", "timestamp"];
 /// Resolves a verifier for services that may not see secrets. Variables are replaced only in a
 /// preset's name and below [`PUBLIC_KEYS`]. A variable that is not set stays as written, because it
 /// may be set only for ingest.
-fn with_public_variables(verifier: &Value, table: &Table<'_>) -> Value {
+fn with_public_variables(verifier: &Value, table: &ConfigTable<'_>) -> Value {
     let resolved = |value: &Value| table.resolve(value).unwrap_or_else(|_| value.clone());
     match verifier {
         Value::Array(items) => items
@@ -446,7 +446,7 @@ fn with_public_variables(verifier: &Value, table: &Table<'_>) -> Value {
 }
 
 /// The variables or the file from which the source takes its secrets.
-fn secret_names(table: &Table<'_>) -> Vec<String> {
+fn secret_names(table: &ConfigTable<'_>) -> Vec<String> {
     if let Some(Value::String(path)) = table.raw("secret_file") {
         return vec![path.clone()];
     }
@@ -467,7 +467,7 @@ fn variable_name(value: &Value) -> Option<String> {
     Some(name.to_owned())
 }
 
-fn methods(table: &Table<'_>, verifier: &Value) -> Vec<String> {
+fn methods(table: &ConfigTable<'_>, verifier: &Value) -> Vec<String> {
     let Some(methods) = table.texts("methods") else {
         return hooks_verify::default_methods(verifier);
     };
@@ -494,7 +494,7 @@ fn methods(table: &Table<'_>, verifier: &Value) -> Vec<String> {
 pub fn check_name(name: &str) -> Result<(), FieldError> {
     // A source's name is also a token scope, so a token for a source named `admin` would have an
     // administrator's rights.
-    if crate::secrets::token::is_special(name) {
+    if crate::secrets::token::is_reserved_scope(name) {
         return Err(
             format!("`{name}` is reserved for a scope of tokens: choose another name").into(),
         );

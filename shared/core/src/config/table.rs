@@ -13,9 +13,9 @@ const MAX_CONNECTIONS: u64 = 10_000;
 
 /// Collects the errors of a configuration.
 #[derive(Debug, Default)]
-pub(super) struct Errors(RefCell<Vec<FieldError>>);
+pub(super) struct ErrorCollector(RefCell<Vec<FieldError>>);
 
-impl Errors {
+impl ErrorCollector {
     pub fn add(&self, key: impl Into<String>, message: impl ToString) {
         self.0.borrow_mut().push(FieldError::new(key, message));
     }
@@ -31,25 +31,25 @@ impl Errors {
 /// invalid, and also record an error if the value is invalid.
 #[derive(derive_more::Debug)]
 #[debug("Table({path})")]
-pub struct Table<'a> {
+pub struct ConfigTable<'a> {
     path: String,
     map: &'a Map<String, Value>,
     env: Env<'a>,
     /// Whether `${…}` is ordinary text.
     is_literal: bool,
-    errors: &'a Errors,
+    errors: &'a ErrorCollector,
     known_keys: RefCell<Vec<&'static str>>,
 }
 
 static EMPTY: std::sync::LazyLock<Map<String, Value>> = std::sync::LazyLock::new(Map::new);
 
-impl<'a> Table<'a> {
+impl<'a> ConfigTable<'a> {
     /// Wraps a mapping. A missing value or null is an empty table.
     pub(super) fn new(
         path: impl Into<String>,
         value: Option<&'a Value>,
         env: Env<'a>,
-        errors: &'a Errors,
+        errors: &'a ErrorCollector,
     ) -> Self {
         let path = path.into();
         let map = match value {
@@ -75,7 +75,7 @@ impl<'a> Table<'a> {
     }
 
     /// Creates a table in which `${…}` is ordinary text, not an environment variable.
-    pub(super) fn literal(value: &'a Value, errors: &'a Errors) -> Self {
+    pub(super) fn literal(value: &'a Value, errors: &'a ErrorCollector) -> Self {
         Self {
             is_literal: true,
             ..Self::new("", Some(value), &|_| None, errors)
@@ -221,18 +221,18 @@ impl<'a> Table<'a> {
     }
 
     /// Reads a nested mapping. A missing mapping counts as empty.
-    pub fn table(&self, key: &'static str) -> Table<'a> {
-        Table {
+    pub fn table(&self, key: &'static str) -> ConfigTable<'a> {
+        ConfigTable {
             is_literal: self.is_literal,
-            ..Table::new(self.path_of(key), self.raw(key), self.env, self.errors)
+            ..ConfigTable::new(self.path_of(key), self.raw(key), self.env, self.errors)
         }
     }
 
     /// Wraps a nested mapping whose name the user has chosen. `key` is its path from this table.
-    pub fn entry(&self, key: &str, value: &'a Value) -> Table<'a> {
-        Table {
+    pub fn entry(&self, key: &str, value: &'a Value) -> ConfigTable<'a> {
+        ConfigTable {
             is_literal: self.is_literal,
-            ..Table::new(self.path_of(key), Some(value), self.env, self.errors)
+            ..ConfigTable::new(self.path_of(key), Some(value), self.env, self.errors)
         }
     }
 
@@ -329,7 +329,7 @@ const SECRET_KEYS: [&str; 3] = ["secret", "secrets", "verify_token"];
 
 /// Reports secrets that are not strings, because YAML changes a secret that looks like a number:
 /// `0x12ab` becomes 4779, and `123.10` becomes 123.1.
-fn reject_unquoted_secrets(path: &str, value: &Value, errors: &Errors) {
+fn reject_unquoted_secrets(path: &str, value: &Value, errors: &ErrorCollector) {
     let Value::Object(map) = value else {
         return;
     };

@@ -2,11 +2,11 @@
 //! gets its own time limit, which covers the socket, TLS, the login and the session's settings
 //! together (ADR 27).
 
-use super::connection::Access;
-use super::hosts::Server;
+use super::connection::ServerAccess;
+use super::hosts::DatabaseServer;
 use super::silence::Watchdog;
-use super::url::Role;
-use super::{CHANNEL, ConnectError, Connection, ConnectionOptions, HostError, Target};
+use super::url::ServerRole;
+use super::{CHANNEL, ConnectError, Connection, ConnectionOptions, DatabaseTarget, HostError};
 use crate::telemetry::logging::printable;
 use futures_util::future::poll_fn;
 use std::time::Duration;
@@ -33,7 +33,7 @@ pub type Notifications = mpsc::UnboundedReceiver<String>;
 /// If no host with the right role accepts the connection in time. The error has the reason for each
 /// host.
 pub async fn connect(
-    target: &Target,
+    target: &DatabaseTarget,
     options: &ConnectionOptions,
 ) -> Result<Connection, ConnectError> {
     let (connection, _) = search(target, options, Fallback::None).await?;
@@ -46,8 +46,8 @@ pub async fn connect(
 ///
 /// # Errors
 /// As [`connect`].
-pub async fn connect_to_report(
-    target: &Target,
+pub async fn connect_allowing_read_only(
+    target: &DatabaseTarget,
     options: &ConnectionOptions,
 ) -> Result<Connection, ConnectError> {
     let (connection, _) = search(target, options, Fallback::ReadOnlyPrimary).await?;
@@ -59,7 +59,7 @@ pub async fn connect_to_report(
 /// # Errors
 /// As [`connect`], or the server rejects LISTEN.
 pub async fn connect_and_listen(
-    target: &Target,
+    target: &DatabaseTarget,
     options: &ConnectionOptions,
 ) -> Result<(Connection, Notifications), super::StoreError> {
     let (connection, notifications) = search(target, options, Fallback::None).await?;
@@ -78,7 +78,7 @@ enum Fallback {
 
 /// Tries each address of each host until a server has the target's role.
 async fn search(
-    target: &Target,
+    target: &DatabaseTarget,
     options: &ConnectionOptions,
     fallback: Fallback,
 ) -> Result<(Connection, Notifications), ConnectError> {
@@ -114,9 +114,9 @@ async fn search(
             };
             failures.push((server.to_string(), mismatch));
 
-            let is_fallback =
-                fallback == Fallback::ReadOnlyPrimary && connection.access == Access::ReadOnly;
-            if is_fallback || target.role == Role::PreferPrimary {
+            let is_fallback = fallback == Fallback::ReadOnlyPrimary
+                && connection.access == ServerAccess::ReadOnly;
+            if is_fallback || target.role == ServerRole::PreferPrimary {
                 read_only = Some((connection, notifications));
             }
         }
@@ -125,19 +125,19 @@ async fn search(
     read_only.ok_or_else(|| ConnectError::new(failures))
 }
 
-fn check_role(role: Role, access: Access) -> Result<(), HostError> {
+fn check_role(role: ServerRole, access: ServerAccess) -> Result<(), HostError> {
     match (role, access) {
-        (Role::Standby, Access::Writable) => Err(HostError::NotStandby),
-        (Role::Standby, _) | (_, Access::Writable) => Ok(()),
-        (_, Access::ReadOnly) => Err(HostError::ReadOnly),
-        (_, Access::Standby) => Err(HostError::Standby),
+        (ServerRole::Standby, ServerAccess::Writable) => Err(HostError::NotStandby),
+        (ServerRole::Standby, _) | (_, ServerAccess::Writable) => Ok(()),
+        (_, ServerAccess::ReadOnly) => Err(HostError::ReadOnly),
+        (_, ServerAccess::Standby) => Err(HostError::Standby),
     }
 }
 
 /// Connects to one address. A background task drives the connection.
 async fn open(
-    target: &Target,
-    server: &Server,
+    target: &DatabaseTarget,
+    server: &DatabaseServer,
     options: &ConnectionOptions,
 ) -> Result<(Connection, Notifications), HostError> {
     let config = target.config(server, options.application_name);
@@ -207,21 +207,21 @@ async fn drive(
 }
 
 /// Asks whether the server is a writable primary, a read-only primary or a standby.
-pub(super) async fn access(client: &Client) -> Result<Access, Error> {
+pub(super) async fn access(client: &Client) -> Result<ServerAccess, Error> {
     let answers = client.simple_query(ACCESS).await?;
     Ok(parse_access(&answers))
 }
 
 /// Reads the answer to [`ACCESS`], which must be the last statement of the query.
-fn parse_access(messages: &[SimpleQueryMessage]) -> Access {
+fn parse_access(messages: &[SimpleQueryMessage]) -> ServerAccess {
     let answer = messages.iter().rev().find_map(|message| match message {
         SimpleQueryMessage::Row(row) => row.try_get(0).ok().flatten(),
         _ => None,
     });
 
     match answer {
-        Some("standby") => Access::Standby,
-        Some("on") => Access::ReadOnly,
-        _ => Access::Writable,
+        Some("standby") => ServerAccess::Standby,
+        Some("on") => ServerAccess::ReadOnly,
+        _ => ServerAccess::Writable,
     }
 }

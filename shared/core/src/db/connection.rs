@@ -33,12 +33,12 @@ pub struct Connection {
     broken: AtomicBool,
     has_large_buffers: AtomicBool,
     /// Whether the server was writable, read-only or a standby when the connection was opened.
-    pub(super) access: Access,
+    pub(super) access: ServerAccess,
 }
 
 /// What a server allows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Access {
+pub(super) enum ServerAccess {
     Writable,
     /// A primary with `default_transaction_read_only`.
     ReadOnly,
@@ -146,7 +146,7 @@ impl Connection {
 }
 
 impl Connection {
-    pub(super) fn new(client: Client, watchdog: Watchdog, access: Access) -> Self {
+    pub(super) fn new(client: Client, watchdog: Watchdog, access: ServerAccess) -> Self {
         Self {
             client,
             watchdog,
@@ -333,7 +333,7 @@ impl Connection {
 
     /// Whether the server was read-only when the connection was opened.
     pub fn is_read_only(&self) -> bool {
-        self.access != Access::Writable
+        self.access != ServerAccess::Writable
     }
 
     /// Extends the time limit for responses by `time`, until the returned guard is dropped.

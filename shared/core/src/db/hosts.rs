@@ -10,14 +10,14 @@ use tokio_postgres::config::Host;
 
 /// One entry of a URL's list of hosts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Server {
+pub(super) struct DatabaseServer {
     pub host: Host,
     /// From `hostaddr`, or from resolving `host`. None for a Unix socket, and before resolving.
     pub address: Option<IpAddr>,
     pub port: u16,
 }
 
-impl Server {
+impl DatabaseServer {
     /// Whether this server is `entry` itself, or one of the addresses that `entry` resolves to.
     fn belongs_to(&self, entry: &Self) -> bool {
         let matches_address = entry.address.is_none() || entry.address == self.address;
@@ -25,7 +25,7 @@ impl Server {
     }
 }
 
-impl fmt::Display for Server {
+impl fmt::Display for DatabaseServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.host {
             Host::Tcp(name) if name.contains(':') => write!(f, "[{name}]:{}", self.port),
@@ -40,18 +40,18 @@ impl fmt::Display for Server {
 /// this state, so once a host has timed out, later connections try the other hosts first.
 #[derive(Debug)]
 pub(super) struct Hosts {
-    pub entries: Vec<Server>,
+    pub entries: Vec<DatabaseServer>,
     /// Whether the URL has `load_balance_hosts=random`.
     is_shuffled: bool,
-    history: Mutex<History>,
+    history: Mutex<HostHistory>,
 }
 
 #[derive(Debug, Default)]
-struct History {
+struct HostHistory {
     /// The server of the newest connection.
-    good: Option<Server>,
+    good: Option<DatabaseServer>,
     /// The server that most recently did not respond.
-    silent: Option<Server>,
+    silent: Option<DatabaseServer>,
     /// When an open connection was last closed because it got no response.
     abandoned_at: Option<Instant>,
 }
@@ -65,7 +65,7 @@ enum Priority {
 }
 
 impl Hosts {
-    pub fn new(entries: Vec<Server>, is_shuffled: bool) -> Self {
+    pub fn new(entries: Vec<DatabaseServer>, is_shuffled: bool) -> Self {
         Self {
             entries,
             is_shuffled,
@@ -74,13 +74,17 @@ impl Hosts {
     }
 
     /// The entries in the order in which to try them.
-    pub fn in_order(&self) -> Vec<Server> {
+    pub fn in_order(&self) -> Vec<DatabaseServer> {
         self.sort_by_priority(self.entries.clone())
     }
 
     /// The addresses of an entry, in the order in which to try them. The name is resolved each
     /// time, because it may point to another address after a failover.
-    pub async fn resolve(&self, entry: &Server, limit: Duration) -> std::io::Result<Vec<Server>> {
+    pub async fn resolve(
+        &self,
+        entry: &DatabaseServer,
+        limit: Duration,
+    ) -> std::io::Result<Vec<DatabaseServer>> {
         let name = match &entry.host {
             Host::Tcp(name) if entry.address.is_none() => name,
             // A Unix socket, or a host with `hostaddr`, needs no lookup.
@@ -96,7 +100,7 @@ impl Hosts {
             }
         };
 
-        let servers = addresses.map(|address| Server {
+        let servers = addresses.map(|address| DatabaseServer {
             address: Some(address.ip()),
             ..entry.clone()
         });
@@ -105,14 +109,14 @@ impl Hosts {
 
     /// Puts the server that last worked first, and the server that last timed out last. The other
     /// servers keep their order.
-    fn sort_by_priority(&self, mut servers: Vec<Server>) -> Vec<Server> {
+    fn sort_by_priority(&self, mut servers: Vec<DatabaseServer>) -> Vec<DatabaseServer> {
         if self.is_shuffled {
             servers.shuffle(&mut rand::rng());
         }
 
         let history = self.history.lock();
         servers.sort_by_key(|server| {
-            let is_this_server = |other: &Server| other.belongs_to(server);
+            let is_this_server = |other: &DatabaseServer| other.belongs_to(server);
             let is_good = history.good.as_ref().is_some_and(is_this_server);
             let is_silent = history.silent.as_ref().is_some_and(is_this_server);
 
@@ -127,20 +131,20 @@ impl Hosts {
         servers
     }
 
-    pub fn record_success(&self, server: &Server) {
+    pub fn record_success(&self, server: &DatabaseServer) {
         let mut history = self.history.lock();
         history.silent.take_if(|silent| silent == server);
         history.good = Some(server.clone());
     }
 
-    pub fn record_silence(&self, server: &Server) {
+    pub fn record_silence(&self, server: &DatabaseServer) {
         let mut history = self.history.lock();
         history.good.take_if(|good| good == server);
         history.silent = Some(server.clone());
     }
 
     /// Notes that an open connection to `server` got no response.
-    pub fn record_abandoned(&self, server: &Server) {
+    pub fn record_abandoned(&self, server: &DatabaseServer) {
         self.record_silence(server);
         self.history.lock().abandoned_at = Some(Instant::now());
     }
@@ -155,9 +159,9 @@ impl Hosts {
 mod tests {
     use super::*;
 
-    fn server(name: &str, address: Option<u8>) -> Server {
+    fn server(name: &str, address: Option<u8>) -> DatabaseServer {
         let address = address.map(|last| IpAddr::from([192, 0, 2, last]));
-        Server {
+        DatabaseServer {
             host: Host::Tcp(name.to_owned()),
             address,
             port: 5432,

@@ -1,7 +1,7 @@
 //! The LISTEN connection of a process. A notification is only a hint to read the tables, so losing
 //! it delays events but loses none (migrations/README.md, "Channel").
 
-use super::{ConnectionOptions, StoreError, Target, connect_and_listen};
+use super::{ConnectionOptions, DatabaseTarget, StoreError, connect_and_listen};
 use crate::tasks::restarting;
 use crate::timing::backoff::ReconnectBackoff;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 /// The content of a notification.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Hint {
+pub enum ChangeHint {
     /// These sources have new events.
     Sources(Vec<String>),
     /// Anything may have changed. Sent for the payload `*`, and after every new connection.
@@ -26,18 +26,18 @@ pub enum Hint {
     ManagedSources,
 }
 
-impl Hint {
+impl ChangeHint {
     /// Parses a payload: comma-separated source names, `*`, or a keyword such as `!push`. Returns
     /// None for unknown keywords.
     pub fn parse(payload: &str) -> Option<Self> {
         match payload {
-            "*" => Some(Hint::Everything),
-            "!replay" => Some(Hint::Replay),
-            "!push" => Some(Hint::Push),
-            "!tokens" => Some(Hint::Tokens),
-            "!sources" => Some(Hint::ManagedSources),
+            "*" => Some(ChangeHint::Everything),
+            "!replay" => Some(ChangeHint::Replay),
+            "!push" => Some(ChangeHint::Push),
+            "!tokens" => Some(ChangeHint::Tokens),
+            "!sources" => Some(ChangeHint::ManagedSources),
             word if word.starts_with('!') => None,
-            names => Some(Hint::Sources(
+            names => Some(ChangeHint::Sources(
                 names
                     .split(',')
                     .filter(|n| !n.is_empty())
@@ -82,9 +82,9 @@ const QUEUE_CAPACITY: usize = 256;
 /// every failure. If the channel is full, a single [`ChangeHint::Everything`] replaces the hints
 /// that do not fit.
 pub fn listen(
-    target: Target,
+    target: DatabaseTarget,
     application_name: &'static str,
-) -> (mpsc::Receiver<Hint>, ListenState) {
+) -> (mpsc::Receiver<ChangeHint>, ListenState) {
     let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
     let state = ListenState::default();
 
@@ -96,9 +96,9 @@ pub fn listen(
 }
 
 async fn keep_listening(
-    target: &Target,
+    target: &DatabaseTarget,
     application_name: &'static str,
-    sender: &mpsc::Sender<Hint>,
+    sender: &mpsc::Sender<ChangeHint>,
     state: &ListenState,
 ) {
     let mut backoff = ReconnectBackoff::default();
@@ -122,9 +122,9 @@ async fn keep_listening(
 
 /// Opens one connection, and passes its notifications on until it fails.
 async fn forward_hints(
-    target: &Target,
+    target: &DatabaseTarget,
     application_name: &'static str,
-    sender: &mpsc::Sender<Hint>,
+    sender: &mpsc::Sender<ChangeHint>,
     state: &ListenState,
     backoff: &mut ReconnectBackoff,
 ) -> Result<(), StoreError> {
@@ -135,7 +135,7 @@ async fn forward_hints(
     backoff.reset();
 
     // Notifications sent before LISTEN are lost, so tell the service to check everything.
-    let mut next = Some(Hint::Everything);
+    let mut next = Some(ChangeHint::Everything);
     let mut check =
         tokio::time::interval_at(tokio::time::Instant::now() + CHECK_EVERY, CHECK_EVERY);
 
@@ -144,12 +144,12 @@ async fn forward_hints(
             && let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(hint)
         {
             // The channel is full. Drop this hint, because `Everything` covers it.
-            let _ = sender.send(Hint::Everything).await;
+            let _ = sender.send(ChangeHint::Everything).await;
         }
 
         tokio::select! {
             payload = incoming.recv() => match payload {
-                Some(payload) => next = Hint::parse(&payload),
+                Some(payload) => next = ChangeHint::parse(&payload),
                 None => {
                     let reason = "the server closed the connection".to_owned();
                     return Err(StoreError::Unusable(reason));
@@ -167,11 +167,11 @@ mod tests {
     #[test]
     fn unknown_keywords_are_ignored() {
         assert_eq!(
-            Hint::parse("a,b"),
-            Some(Hint::Sources(vec!["a".into(), "b".into()]))
+            ChangeHint::parse("a,b"),
+            Some(ChangeHint::Sources(vec!["a".into(), "b".into()]))
         );
-        assert_eq!(Hint::parse("*"), Some(Hint::Everything));
-        assert_eq!(Hint::parse("!replay"), Some(Hint::Replay));
-        assert_eq!(Hint::parse("!later"), None);
+        assert_eq!(ChangeHint::parse("*"), Some(ChangeHint::Everything));
+        assert_eq!(ChangeHint::parse("!replay"), Some(ChangeHint::Replay));
+        assert_eq!(ChangeHint::parse("!later"), None);
     }
 }

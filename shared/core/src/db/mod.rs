@@ -23,10 +23,10 @@ mod transaction;
 mod url;
 mod watch;
 
-pub use connect::{connect, connect_and_listen, connect_to_report};
+pub use connect::{connect, connect_allowing_read_only, connect_and_listen};
 pub use connection::{Connection, MAX_KEPT_BUFFER_BYTES};
 pub use failure::{ConnectError, FailureKind, HostError, StoreError, describe, failure_kind};
-pub use listen::{Hint, ListenState, listen};
+pub use listen::{ChangeHint, ListenState, listen};
 pub use named::{Parameter, Query, number_parameters};
 pub use notify::{notify, notify_or_log};
 pub use options::ConnectionOptions;
@@ -40,7 +40,7 @@ pub use transaction::{
     BEGIN, ReconnectingConnection, Transaction, in_one_snapshot, shorten_lock_timeout, transaction,
     unless_locked, with_short_lock_timeout,
 };
-pub use url::Target;
+pub use url::DatabaseTarget;
 pub(crate) use watch::watch_database;
 pub use watch::{DATABASE, SCHEMA};
 

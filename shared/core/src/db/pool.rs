@@ -2,15 +2,18 @@
 //! become read-only, or if its standby has been promoted.
 
 use super::connect::access;
-use super::url::Role;
-use super::{ConnectError, Connection, ConnectionOptions, StoreError, Target, connect_to_report};
+use super::url::ServerRole;
+use super::{
+    ConnectError, Connection, ConnectionOptions, DatabaseTarget, StoreError,
+    connect_allowing_read_only,
+};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
 /// A connection from a [`Pool`]. It returns to the pool when it is dropped.
-pub type PooledConnection = bb8::PooledConnection<'static, Manager>;
+pub type PooledConnection = bb8::PooledConnection<'static, ConnectionManager>;
 
 /// Connections that are not needed for this long are closed.
 pub const IDLE_LIMIT: Duration = Duration::from_secs(30);
@@ -26,8 +29,8 @@ const CHECK_LIMIT: Duration = Duration::from_secs(2);
 /// that.
 #[derive(Debug, Clone)]
 pub struct Pool {
-    connections: bb8::Pool<Manager>,
-    target: Target,
+    connections: bb8::Pool<ConnectionManager>,
+    target: DatabaseTarget,
     /// The error of the newest attempt to connect.
     last_error: Arc<Mutex<Option<ConnectError>>>,
     /// Until `slow_start_ends`, callers queue here to ask for a connection.
@@ -74,7 +77,7 @@ impl Pool {
     ///
     /// # Errors
     /// If commits are waiting for a synchronous standby.
-    pub fn expect_commits(&self) -> Result<(), StoreError> {
+    pub fn check_commits_can_finish(&self) -> Result<(), StoreError> {
         if self.target.waits_for_standby() {
             Err(StoreError::NoStandby)
         } else {
@@ -97,8 +100,8 @@ impl Pool {
 
 /// Opens and checks the pool's connections.
 #[derive(Debug)]
-pub struct Manager {
-    target: Target,
+pub struct ConnectionManager {
+    target: DatabaseTarget,
     options: ConnectionOptions,
     last_error: Arc<Mutex<Option<ConnectError>>>,
 }
@@ -113,13 +116,13 @@ impl Drop for BreakOnDrop<'_> {
     }
 }
 
-impl bb8::ManageConnection for Manager {
+impl bb8::ManageConnection for ConnectionManager {
     type Connection = Connection;
     /// bb8 discards errors, so `connect` stores its own in `last_error`.
     type Error = ();
 
     async fn connect(&self) -> Result<Connection, ()> {
-        let opened = connect_to_report(&self.target, &self.options).await;
+        let opened = connect_allowing_read_only(&self.target, &self.options).await;
         *self.last_error.lock() = opened.as_ref().err().cloned();
         opened.map_err(drop)
     }
@@ -147,7 +150,7 @@ impl bb8::ManageConnection for Manager {
 
         // This caller may still read from the connection. The next caller gets a new connection,
         // because the host name may point to the new primary by then.
-        if connection.is_read_only() && self.target.role != Role::Standby {
+        if connection.is_read_only() && self.target.role != ServerRole::Standby {
             connection.mark_broken();
         }
         Ok(())
@@ -160,7 +163,12 @@ impl bb8::ManageConnection for Manager {
 
 /// Creates a pool of at most `size` connections, without opening one yet. Callers wait up to `wait`
 /// for a connection. In the pool's first second, they also wait for each other.
-pub fn pool(target: &Target, options: ConnectionOptions, size: u32, wait: Duration) -> Pool {
+pub fn pool(
+    target: &DatabaseTarget,
+    options: ConnectionOptions,
+    size: u32,
+    wait: Duration,
+) -> Pool {
     let last_error = Arc::default();
     let connections = bb8::Pool::builder()
         .max_size(size)
@@ -170,7 +178,7 @@ pub fn pool(target: &Target, options: ConnectionOptions, size: u32, wait: Durati
         // Reuse the most recent connection. Otherwise periodic checks would cycle through all
         // connections, and none would be idle long enough to be closed.
         .queue_strategy(bb8::QueueStrategy::Lifo)
-        .build_unchecked(Manager {
+        .build_unchecked(ConnectionManager {
             target: target.clone(),
             options,
             last_error: Arc::clone(&last_error),
@@ -193,7 +201,7 @@ mod tests {
 
     /// How many of eight simultaneous callers ask for a connection at once.
     fn callers_that_ask(slow_start: Duration) -> u64 {
-        let target = Target::parse(&"postgres://nobody@127.0.0.1:9/hooks".into()).unwrap();
+        let target = DatabaseTarget::parse(&"postgres://nobody@127.0.0.1:9/hooks".into()).unwrap();
         let mut pool = pool(&target, ConnectionOptions::service("test"), 8, IDLE_LIMIT);
         pool.slow_start_ends = Instant::now() + slow_start;
 

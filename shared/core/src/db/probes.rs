@@ -1,7 +1,7 @@
 //! The results of database probes. When a statement gets no response for a while, `silence.rs`
 //! *probes* its server by opening a new connection.
 
-use super::hosts::Server;
+use super::hosts::DatabaseServer;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -21,7 +21,7 @@ pub(super) enum ServerState {
 /// The result of one probe.
 #[derive(Debug)]
 pub(super) struct Probe {
-    pub server: Server,
+    pub server: DatabaseServer,
     pub state: ServerState,
     pub finished_at: Instant,
 }

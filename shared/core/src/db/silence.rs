@@ -6,9 +6,9 @@
 //! commit's wait for a synchronous standby, and the server would report success for a commit that
 //! no standby has.
 
-use super::hosts::Server;
+use super::hosts::DatabaseServer;
 use super::probes::{Probe, ServerState};
-use super::{ConnectionOptions, Target};
+use super::{ConnectionOptions, DatabaseTarget};
 use bb8::ManageConnection as _;
 use bb8_postgres::PostgresConnectionManager;
 use parking_lot::Mutex;
@@ -29,7 +29,7 @@ const MARGIN: Duration = Duration::from_secs(1);
 /// row.
 const MAX_IGNORED_PROBES: u32 = 3;
 /// The pause before each probe for a statement without a time limit.
-const UNHURRIED_PROBE_EVERY: Duration = Duration::from_secs(20);
+const SLOW_PROBE_EVERY: Duration = Duration::from_secs(20);
 /// How long [`DatabaseTarget::waits_for_standby`] relies on a probe. As long as a statement waits,
 /// a new probe follows much sooner.
 const PROBE_LIFETIME: Duration = Duration::from_secs(6);
@@ -39,7 +39,7 @@ const PROBE_LIFETIME: Duration = Duration::from_secs(6);
 const WAITS_FOR_STANDBY: &str = "select from pg_catalog.pg_stat_activity
     where wait_event = 'SyncRep' and query_start < pg_catalog.now() - interval '1 second' limit 1";
 
-impl Target {
+impl DatabaseTarget {
     /// Whether commits on the server are waiting for a synchronous standby, as far as this process
     /// has noticed.
     pub fn waits_for_standby(&self) -> bool {
@@ -51,7 +51,7 @@ impl Target {
     }
 
     /// Finds out a server's state on a new connection, unless a recent probe has done so.
-    async fn probe(&self, server: &Server) -> ServerState {
+    async fn probe(&self, server: &DatabaseServer) -> ServerState {
         let _running = self.probes.running.lock().await;
         if let Some(probe) = &*self.probes.newest.lock()
             && probe.server == *server
@@ -85,8 +85,8 @@ impl Target {
 /// Watches the requests of one connection.
 #[derive(Debug)]
 pub(super) struct Watchdog {
-    target: Target,
-    server: Server,
+    target: DatabaseTarget,
+    server: DatabaseServer,
     opened_at: Instant,
     /// How long a response may take from a server that responds to probes. None means no limit.
     limit: Option<Duration>,
@@ -100,8 +100,8 @@ pub(super) struct Watchdog {
 
 impl Watchdog {
     pub fn new(
-        target: &Target,
-        server: &Server,
+        target: &DatabaseTarget,
+        server: &DatabaseServer,
         options: &ConnectionOptions,
         driver: AbortHandle,
         in_use: oneshot::Sender<()>,
@@ -170,7 +170,7 @@ impl Watchdog {
     async fn until_probes_are_ignored(&self) {
         let mut ignored_in_a_row = 0;
         while ignored_in_a_row < MAX_IGNORED_PROBES {
-            sleep(UNHURRIED_PROBE_EVERY).await;
+            sleep(SLOW_PROBE_EVERY).await;
             match self.target.probe(&self.server).await {
                 ServerState::Silent => ignored_in_a_row += 1,
                 ServerState::Responds | ServerState::WaitsForStandby => ignored_in_a_row = 0,

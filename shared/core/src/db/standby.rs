@@ -2,7 +2,7 @@
 //! committed when the read began, so callers do not need to know which server responds. If the
 //! standby cannot guarantee that, callers read from the primary.
 
-use super::{ConnectionOptions, FromRow, Pool, PooledConnection, StoreError, Target, pool};
+use super::{ConnectionOptions, DatabaseTarget, FromRow, Pool, PooledConnection, StoreError, pool};
 use crate::query;
 use crate::tasks::restarting;
 use crate::telemetry::admin::{Metrics, Readiness};
@@ -17,9 +17,9 @@ use tokio_util::sync::CancellationToken;
 /// How long a read waits for the standby to catch up, and how often it checks. Replication usually
 /// takes a few milliseconds.
 const MAX_LAG: Duration = Duration::from_millis(500);
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const LAG_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 /// How long a read waits for a connection on the standby.
-const SESSION_WAIT: Duration = Duration::from_millis(500);
+const CONNECTION_WAIT: Duration = Duration::from_millis(500);
 /// How long a read may take in total to decide between standby and primary. The background check
 /// has no such limit, so that it has time to find another host.
 const CHOICE_LIMIT: Duration = Duration::from_secs(2);
@@ -104,12 +104,17 @@ crate::metrics! {
 impl Standby {
     /// Creates a pool of up to `sessions` connections, without opening one yet. Use
     /// [`DatabaseTarget::standby`] for the target.
-    pub fn new(target: &Target, options: ConnectionOptions, sessions: u32, primary: Pool) -> Self {
+    pub fn new(
+        target: &DatabaseTarget,
+        options: ConnectionOptions,
+        sessions: u32,
+        primary: Pool,
+    ) -> Self {
         let in_use = Gauge::default();
         in_use.set(1);
 
         Self {
-            pool: pool(target, options, sessions, SESSION_WAIT),
+            pool: pool(target, options, sessions, CONNECTION_WAIT),
             primary,
             in_use,
             failed: Arc::default(),
@@ -213,7 +218,7 @@ impl Standby {
                 let problem = "the standby is behind the primary";
                 return Err(StoreError::Unusable(problem.to_owned()));
             }
-            sleep(LOOK_EVERY).await;
+            sleep(LAG_CHECK_INTERVAL).await;
         }
     }
 }

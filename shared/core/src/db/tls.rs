@@ -1,7 +1,7 @@
 //! Implements `sslmode` of libpq with rustls.
 
 use crate::FieldError;
-use crate::net::lenient::{Checks, LenientVerifier, TrustedCertificates};
+use crate::net::lenient::{CertificateChecks, LenientVerifier, TrustedCertificates};
 use parking_lot::Mutex;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
@@ -30,8 +30,11 @@ pub fn config(
 
     let verifier: Arc<dyn ServerCertVerifier> = match trust {
         Trust::Anything => Arc::new(LenientVerifier::accepting_all()),
-        Trust::Chain => Arc::new(ReloadingVerifier::new(root_cert, Checks::Dates)?),
-        Trust::ChainAndName => Arc::new(ReloadingVerifier::new(root_cert, Checks::DatesAndName)?),
+        Trust::Chain => Arc::new(ReloadingVerifier::new(root_cert, CertificateChecks::Dates)?),
+        Trust::ChainAndName => Arc::new(ReloadingVerifier::new(
+            root_cert,
+            CertificateChecks::DatesAndName,
+        )?),
     };
     Ok(builder
         .dangerous()
@@ -45,13 +48,13 @@ pub fn config(
 struct ReloadingVerifier {
     /// None for the system's trust store.
     file: Option<PathBuf>,
-    checks: Checks,
+    checks: CertificateChecks,
     /// Stays in use while the file cannot be read, as in the middle of an edit.
     last_loaded: Mutex<LenientVerifier>,
 }
 
 impl ReloadingVerifier {
-    fn new(file: Option<PathBuf>, checks: Checks) -> Result<Self, FieldError> {
+    fn new(file: Option<PathBuf>, checks: CertificateChecks) -> Result<Self, FieldError> {
         let trusted = load_trusted_certificates(file.as_deref(), checks)?;
         Ok(Self {
             file,
@@ -110,7 +113,7 @@ impl ServerCertVerifier for ReloadingVerifier {
 /// Loads the CA certificates in `file`, or the system's trust store if there is no file.
 fn load_trusted_certificates(
     file: Option<&Path>,
-    checks: Checks,
+    checks: CertificateChecks,
 ) -> Result<TrustedCertificates, FieldError> {
     let mut authorities = RootCertStore::empty();
     let Some(path) = file else {

@@ -1,6 +1,6 @@
 //! Transactions, and connections that reconnect.
 
-use super::{Connection, ConnectionOptions, FailureKind, StoreError, Target, connect};
+use super::{Connection, ConnectionOptions, DatabaseTarget, FailureKind, StoreError, connect};
 use std::sync::Arc;
 use tokio_postgres::Error;
 
@@ -160,14 +160,14 @@ pub async fn unless_locked<T: Default>(
 /// A connection for a single task, which reconnects after a failure.
 #[derive(Debug)]
 pub struct ReconnectingConnection {
-    target: Target,
+    target: DatabaseTarget,
     options: ConnectionOptions,
     connection: Option<Arc<Connection>>,
 }
 
 impl ReconnectingConnection {
     /// Remembers how to connect. The first use opens the connection.
-    pub fn new(target: Target, options: ConnectionOptions) -> Self {
+    pub fn new(target: DatabaseTarget, options: ConnectionOptions) -> Self {
         Self {
             target,
             options,

@@ -1,10 +1,10 @@
 //! Parses a connection string into a [`DatabaseTarget`].
 
-use super::hosts::{Hosts, Server};
+use super::hosts::{DatabaseServer, Hosts};
 use super::parameters::{self, Parameters};
 use super::probes::Probes;
 use super::tls::{self, Trust};
-use crate::config::{Config, Listen};
+use crate::config::{Config, ListenSetting};
 use crate::{ExposeSecret as _, FieldError, Secret};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -29,12 +29,12 @@ const KEEPALIVES_COUNT: u32 = 3;
 /// The address of a database and how to connect to it. Clones share what they learn about its
 /// hosts. `Debug` does not show the password.
 #[derive(Clone)]
-pub struct Target {
+pub struct DatabaseTarget {
     /// All connection settings except the hosts.
     base: Arc<tokio_postgres::Config>,
     pub(super) tls: MakeRustlsConnect,
     password_file: Option<PathBuf>,
-    pub(super) role: Role,
+    pub(super) role: ServerRole,
     /// The time limit for resolving each name, and for connecting to each address.
     pub(super) connect_timeout: Duration,
     pub(super) hosts: Arc<Hosts>,
@@ -43,7 +43,7 @@ pub struct Target {
 
 /// Which server to connect to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
+pub(super) enum ServerRole {
     /// A server that accepts writes.
     Primary,
     /// A server that should accept writes, but may be read-only. Used if the URL has a single host.
@@ -52,7 +52,7 @@ pub(super) enum Role {
     Standby,
 }
 
-impl std::fmt::Debug for Target {
+impl std::fmt::Debug for DatabaseTarget {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Target")
             .field("hosts", &self.hosts.entries)
@@ -60,7 +60,7 @@ impl std::fmt::Debug for Target {
     }
 }
 
-impl Target {
+impl DatabaseTarget {
     /// Parses `postgres://…` or `key=value …`. With several hosts, connections go to the host that
     /// accepts writes. Errors never quote the text, because it can contain a password.
     ///
@@ -68,10 +68,10 @@ impl Target {
     /// If the URL is invalid or has no host, has a parameter that cannot be honoured, or names a
     /// file that cannot be read.
     pub fn parse(text: &Secret) -> Result<Self, FieldError> {
-        Self::parse_for(Role::Primary, text)
+        Self::parse_for(ServerRole::Primary, text)
     }
 
-    fn parse_for(role: Role, text: &Secret) -> Result<Self, FieldError> {
+    fn parse_for(role: ServerRole, text: &Secret) -> Result<Self, FieldError> {
         let (rest, parameters) = parameters::split(text.expose_secret())?;
         let parsed = tokio_postgres::Config::from_str(&rest).map_err(|error| {
             format!(
@@ -136,13 +136,13 @@ impl Target {
     /// As [`Self::parse`], with the name of the key.
     pub fn for_listening(config: &Config) -> Result<Option<Self>, FieldError> {
         match &config.listen {
-            Listen::Same => Self::primary(config).map(Some),
-            Listen::Url(url) => {
+            ListenSetting::Same => Self::primary(config).map(Some),
+            ListenSetting::Url(url) => {
                 let target =
                     Self::parse(url).map_err(|error| format!("listen_database_url: {error}"))?;
                 Ok(Some(target))
             }
-            Listen::Off => Ok(None),
+            ListenSetting::Off => Ok(None),
         }
     }
 
@@ -155,7 +155,7 @@ impl Target {
             return Ok(None);
         };
 
-        let target = Self::parse_for(Role::Standby, text)
+        let target = Self::parse_for(ServerRole::Standby, text)
             .map_err(|error| format!("read_database_url: {error}"))?;
         Ok(Some(target))
     }
@@ -163,7 +163,12 @@ impl Target {
     /// The hosts and the database as `a:5432,b:5432/hooks`, for messages. Contains no user or
     /// password.
     pub fn describe(&self) -> String {
-        let hosts: Vec<String> = self.hosts.entries.iter().map(Server::to_string).collect();
+        let hosts: Vec<String> = self
+            .hosts
+            .entries
+            .iter()
+            .map(DatabaseServer::to_string)
+            .collect();
         format!(
             "{}/{}",
             hosts.join(","),
@@ -172,7 +177,11 @@ impl Target {
     }
 
     /// The settings for connecting to one server.
-    pub(super) fn config(&self, server: &Server, application_name: &str) -> tokio_postgres::Config {
+    pub(super) fn config(
+        &self,
+        server: &DatabaseServer,
+        application_name: &str,
+    ) -> tokio_postgres::Config {
         let mut config = tokio_postgres::Config::clone(&self.base);
         match &server.host {
             Host::Tcp(name) => config.host(name),
@@ -215,7 +224,7 @@ impl Target {
     }
 }
 
-fn is_local(server: &Server) -> bool {
+fn is_local(server: &DatabaseServer) -> bool {
     if let Some(address) = server.address {
         return address.is_loopback();
     }
@@ -256,7 +265,7 @@ fn explain_rejection(url: &str, error: &tokio_postgres::Error) -> String {
     error.source().unwrap_or(error).to_string()
 }
 
-impl Role {
+impl ServerRole {
     /// Checks that `target_session_attrs` agrees with this role, and returns the role to connect
     /// with. If the primary's URL has only one host, that host may be read-only, unless the
     /// attributes forbid that.
@@ -289,7 +298,7 @@ fn wrong_session_attributes(expected: &str) -> FieldError {
 }
 
 /// The entries of `host`, `hostaddr` and `port`.
-fn servers(parsed: &tokio_postgres::Config) -> Result<Vec<Server>, FieldError> {
+fn servers(parsed: &tokio_postgres::Config) -> Result<Vec<DatabaseServer>, FieldError> {
     let addresses = parsed.get_hostaddrs();
     let ports = parsed.get_ports();
     let hosts = match parsed.get_hosts() {
@@ -313,11 +322,14 @@ fn servers(parsed: &tokio_postgres::Config) -> Result<Vec<Server>, FieldError> {
     }
 
     let shared_port = ports.first().copied().unwrap_or(DEFAULT_PORT);
-    let servers = hosts.into_iter().enumerate().map(|(index, host)| Server {
-        host,
-        address: addresses.get(index).copied(),
-        port: ports.get(index).copied().unwrap_or(shared_port),
-    });
+    let servers = hosts
+        .into_iter()
+        .enumerate()
+        .map(|(index, host)| DatabaseServer {
+            host,
+            address: addresses.get(index).copied(),
+            port: ports.get(index).copied().unwrap_or(shared_port),
+        });
     Ok(servers.collect())
 }
 
@@ -432,8 +444,8 @@ fn trust_without_name_check(root_cert: Option<&str>) -> Result<Trust, FieldError
 mod tests {
     use super::*;
 
-    fn parse(text: &str) -> Result<Target, FieldError> {
-        Target::parse(&Secret::from(text))
+    fn parse(text: &str) -> Result<DatabaseTarget, FieldError> {
+        DatabaseTarget::parse(&Secret::from(text))
     }
 
     #[test]
@@ -574,7 +586,8 @@ mod tests {
             );
         }
 
-        let for_standby = |text: &str| Target::parse_for(Role::Standby, &Secret::from(text));
+        let for_standby =
+            |text: &str| DatabaseTarget::parse_for(ServerRole::Standby, &Secret::from(text));
         assert!(for_standby("postgres://a/x?target_session_attrs=read-write").is_err());
         assert!(for_standby("postgres://a/x?target_session_attrs=standby").is_ok());
     }

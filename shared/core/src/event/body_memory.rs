@@ -126,7 +126,7 @@ pub fn chunks(body: Bytes) -> impl Iterator<Item = Bytes> {
 /// Waits for the process's only permit to examine bodies that may be large. There is only one,
 /// because reading and parsing a body takes several times its size in memory. Never hold the permit
 /// while waiting for a client.
-pub async fn permit() -> MutexGuard<'static, ()> {
+pub async fn large_body_permit() -> MutexGuard<'static, ()> {
     static LOCK: Mutex<()> = Mutex::const_new(());
     LOCK.lock().await
 }

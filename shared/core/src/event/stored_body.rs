@@ -19,7 +19,7 @@ crate::statements! {
 
 /// The body of an event.
 #[derive(Debug, FromRow)]
-pub struct Body {
+pub struct StoredBody {
     /// The body as received. Empty if the event was erased.
     #[from_row(from = "Vec<u8>")]
     pub bytes: Bytes,
@@ -38,7 +38,7 @@ pub async fn load(
     source: &str,
     sequence: i64,
     day: Day,
-) -> Result<Option<Body>, Error> {
+) -> Result<Option<StoredBody>, Error> {
     let start = day.start();
     let end = day.end();
 
@@ -51,7 +51,7 @@ pub async fn load(
         end,
         max_bytes
     });
-    let size = match connection.find::<Body>(query).await? {
+    let size = match connection.find::<StoredBody>(query).await? {
         Some(body) if body.size > max_bytes => body.size,
         small_or_missing => return Ok(small_or_missing),
     };
@@ -69,7 +69,7 @@ pub async fn load(
         return Ok(None);
     };
 
-    Ok(Some(Body {
+    Ok(Some(StoredBody {
         is_erased: row.try_get("is_erased")?,
         bytes: Bytes::from_owner(BodyInRow(row)),
         size,

@@ -16,7 +16,7 @@ use x509_cert::{Certificate, TbsCertificate};
 /// What to check in a certificate that a trusted authority has signed, or that is itself in
 /// [`TrustedCertificates::listed`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Checks {
+pub enum CertificateChecks {
     /// The dates.
     Dates,
     /// The dates and the server's name.
@@ -33,7 +33,7 @@ pub struct TrustedCertificates {
     /// A server that presents one of these, byte for byte, needs no chain.
     pub listed: Vec<CertificateDer<'static>>,
     /// What else to check in a signed or listed certificate.
-    pub checks: Checks,
+    pub checks: CertificateChecks,
 }
 
 /// A verifier of server certificates that can skip some of the standard checks.
@@ -82,7 +82,7 @@ impl ServerCertVerifier for LenientVerifier {
         };
 
         let is_listed = listed.contains(end_entity);
-        if is_listed && *checks == Checks::UnlessListed {
+        if is_listed && *checks == CertificateChecks::UnlessListed {
             return Ok(ServerCertVerified::assertion());
         }
 
@@ -100,7 +100,7 @@ impl ServerCertVerifier for LenientVerifier {
             )?;
         }
 
-        if *checks != Checks::Dates {
+        if *checks != CertificateChecks::Dates {
             verify_server_name(&parsed()?, name)?;
         }
         Ok(ServerCertVerified::assertion())
@@ -118,7 +118,7 @@ impl ServerCertVerifier for LenientVerifier {
 
         // rustls cannot parse this certificate, and for TLS 1.2 it has no function that takes a
         // bare key. So extract the key, and repeat the steps that rustls takes for a certificate.
-        let key = content(certificate)?.subject_public_key_info;
+        let key = signed_content(certificate)?.subject_public_key_info;
         let key_bytes = key
             .subject_public_key
             .as_bytes()
@@ -153,7 +153,7 @@ impl ServerCertVerifier for LenientVerifier {
             return verify_tls13_signature(message, certificate, signature, &self.algorithms);
         }
 
-        let key = content(certificate)?
+        let key = signed_content(certificate)?
             .subject_public_key_info
             .to_der()
             .map_err(bad_encoding)?;
@@ -167,7 +167,7 @@ impl ServerCertVerifier for LenientVerifier {
 
 /// Parses the signed part of a certificate. This also works for certificates that rustls cannot
 /// read, such as the version 1 certificates of `openssl x509 -req`.
-fn content(certificate: &CertificateDer<'_>) -> Result<TbsCertificate, CertificateError> {
+fn signed_content(certificate: &CertificateDer<'_>) -> Result<TbsCertificate, CertificateError> {
     Ok(Certificate::from_der(certificate)
         .map_err(bad_encoding)?
         .tbs_certificate)
@@ -178,7 +178,7 @@ fn bad_encoding(_: der::Error) -> CertificateError {
 }
 
 fn check_dates(certificate: &CertificateDer<'_>, now: UnixTime) -> Result<(), CertificateError> {
-    let validity = content(certificate)?.validity;
+    let validity = signed_content(certificate)?.validity;
     if now.as_secs() < validity.not_before.to_unix_duration().as_secs() {
         return Err(CertificateError::NotValidYet);
     }

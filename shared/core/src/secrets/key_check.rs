@@ -4,11 +4,11 @@
 //! update would replace all healthy processes. The check passes as soon as one secret decrypts, so
 //! that a single damaged secret cannot stop the service. Once it has passed, it is never repeated.
 
-use super::sealed::{KEYS_VARIABLE, Keyring, Location, OpenError};
+use super::sealed::{KEYS_VARIABLE, Keyring, OpenError, SecretLocation};
 use crate::config::{Config, Env};
 use crate::db::{Connection, FromRow, Pool, StoreError};
 use crate::service::ServiceRuntime;
-use crate::sources::{Binding, SecretField};
+use crate::sources::{SecretBinding, SecretField};
 use crate::tasks::restarting;
 use crate::{FieldError, Secret, query};
 use serde_json::Value;
@@ -120,7 +120,7 @@ pub async fn find_wrong_keys(
     match needed {
         NeededSecrets::OfSubscriptions => {
             for row in connection.rows(query!(SUBSCRIPTION_SECRETS)).await? {
-                let location = Location {
+                let location = SecretLocation {
                     row: row.get("id"),
                     column: "secret",
                 };
@@ -166,13 +166,14 @@ impl SourceSecrets {
     fn decrypt(&self, keys: &Keyring) -> Vec<Result<Secret, OpenError>> {
         let mut results = Vec::new();
         if let Some(sealed) = &self.captured {
-            results.push(keys.open(sealed, Location::captured(&self.source)));
+            results.push(keys.open(sealed, SecretLocation::captured(&self.source)));
         }
 
         let Some(verifier) = &self.verifier else {
             return results;
         };
-        let binding = Binding::new(&self.source, verifier).with_recover(self.recover.as_ref());
+        let binding =
+            SecretBinding::new(&self.source, verifier).with_recover(self.recover.as_ref());
         for sealed in &self.signing {
             results.push(binding.open(keys, SecretField::Secret, sealed));
         }
@@ -184,7 +185,7 @@ impl SourceSecrets {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Verdict {
+enum KeyCheckState {
     NotChecked,
     Failed(WrongKeys),
     Passed,
@@ -193,7 +194,7 @@ enum Verdict {
 /// The key check of a running service. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct KeyCheck {
-    verdict: watch::Sender<Verdict>,
+    verdict: watch::Sender<KeyCheckState>,
     /// Whether the operator has turned the check off with [`ACCEPT_VARIABLE`].
     pub is_overridden: bool,
 }
@@ -218,12 +219,12 @@ impl KeyCheck {
             );
             readiness.pass(SECRET_KEYS);
             return Ok(Self {
-                verdict: watch::Sender::new(Verdict::Passed),
+                verdict: watch::Sender::new(KeyCheckState::Passed),
                 is_overridden: true,
             });
         }
 
-        let verdict = watch::Sender::new(Verdict::NotChecked);
+        let verdict = watch::Sender::new(KeyCheckState::NotChecked);
         let check = Self {
             verdict: verdict.clone(),
             is_overridden: false,
@@ -235,7 +236,7 @@ impl KeyCheck {
                     Ok(None) => break,
                     Ok(Some(wrong_keys)) => {
                         instance.report_wrong_keys(true);
-                        verdict.send_replace(Verdict::Failed(wrong_keys.clone()));
+                        verdict.send_replace(KeyCheckState::Failed(wrong_keys.clone()));
                         readiness.fail(SECRET_KEYS, wrong_keys);
                     }
                     Err(error) => readiness.report(SECRET_KEYS, Err(&error)),
@@ -244,7 +245,7 @@ impl KeyCheck {
             }
 
             instance.report_wrong_keys(false);
-            verdict.send_replace(Verdict::Passed);
+            verdict.send_replace(KeyCheckState::Passed);
             readiness.pass(SECRET_KEYS);
         });
 
@@ -255,8 +256,8 @@ impl KeyCheck {
     /// Returns why the latest check failed, if it did.
     pub fn failure(&self) -> Option<WrongKeys> {
         match &*self.verdict.borrow() {
-            Verdict::Failed(wrong_keys) => Some(wrong_keys.clone()),
-            Verdict::NotChecked | Verdict::Passed => None,
+            KeyCheckState::Failed(wrong_keys) => Some(wrong_keys.clone()),
+            KeyCheckState::NotChecked | KeyCheckState::Passed => None,
         }
     }
 
@@ -272,7 +273,8 @@ impl KeyCheck {
         async move {
             let mut changes = verdict.subscribe();
             // Waiting cannot fail, because `verdict` keeps the channel open.
-            let passed = async { drop(changes.wait_for(|now| *now == Verdict::Passed).await) };
+            let passed =
+                async { drop(changes.wait_for(|now| *now == KeyCheckState::Passed).await) };
             if shutdown.run_until_cancelled(passed).await.is_some() {
                 task.await;
             }

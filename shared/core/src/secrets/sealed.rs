@@ -39,14 +39,14 @@ const MIN_DIFFERENT_BYTES: usize = 8;
 
 /// The encryption keys. Cheap to clone. `Debug` only shows their ids.
 #[derive(Clone)]
-pub struct Keyring(Arc<Vec<Key>>);
+pub struct Keyring(Arc<Vec<EncryptionKey>>);
 
-struct Key {
+struct EncryptionKey {
     id: String,
     cipher: Aes256Gcm,
 }
 
-impl Key {
+impl EncryptionKey {
     /// Parses `id:base64` or random text. `position` counts from 1, and names the key in errors.
     fn parse(pair: &str, position: usize) -> Result<Self, FieldError> {
         let Some((id, base64)) = pair.split_once(':') else {
@@ -107,7 +107,7 @@ impl Key {
         &self,
         secret: &Secret,
         nonce: [u8; NONCE_BYTES],
-        location: Location<'_>,
+        location: SecretLocation<'_>,
     ) -> Vec<u8> {
         let payload = Payload {
             msg: secret.expose_secret().as_bytes(),
@@ -122,7 +122,7 @@ impl Key {
 
 /// The row and column of an encrypted value.
 #[derive(Debug, Clone, Copy)]
-pub struct Location<'a> {
+pub struct SecretLocation<'a> {
     /// What identifies the row, such as the id of a subscription.
     pub row: &'a str,
     /// A fixed name for the column. Changing it makes stored values unreadable.
@@ -223,9 +223,9 @@ impl Keyring {
             .map(str::trim)
             .filter(|pair| !pair.is_empty());
 
-        let mut keys: Vec<Key> = Vec::new();
+        let mut keys: Vec<EncryptionKey> = Vec::new();
         for (index, pair) in pairs.enumerate() {
-            let key = Key::parse(pair, index + 1)?;
+            let key = EncryptionKey::parse(pair, index + 1)?;
             if keys.iter().any(|earlier| earlier.id == key.id) {
                 return Err(format!("there are two keys with the id `{}`", key.id).into());
             }
@@ -251,7 +251,7 @@ impl Keyring {
     }
 
     /// Encrypts a secret with the first key.
-    pub fn seal(&self, secret: &Secret, location: Location<'_>) -> Vec<u8> {
+    pub fn seal(&self, secret: &Secret, location: SecretLocation<'_>) -> Vec<u8> {
         let key = self.first_key();
         let mut nonce = [0u8; NONCE_BYTES];
         rand::rng().fill_bytes(&mut nonce);
@@ -266,7 +266,7 @@ impl Keyring {
     /// # Errors
     /// If the value is malformed, its key is not in the ring, or it was sealed for another
     /// location.
-    pub fn open(&self, sealed: &[u8], location: Location<'_>) -> Result<Secret, OpenError> {
+    pub fn open(&self, sealed: &[u8], location: SecretLocation<'_>) -> Result<Secret, OpenError> {
         let (id, rest) = split(sealed).ok_or(OpenError::Malformed)?;
         let (nonce, ciphertext) = rest
             .split_first_chunk::<NONCE_BYTES>()
@@ -293,7 +293,12 @@ impl Keyring {
     ///
     /// This encrypts `secret` with the value's nonce and compares the hashes. Reusing a nonce is
     /// safe only because the ciphertext never leaves this function.
-    pub fn matches(&self, digest: &SealedDigest, secret: &Secret, location: Location<'_>) -> bool {
+    pub fn matches(
+        &self,
+        digest: &SealedDigest,
+        secret: &Secret,
+        location: SecretLocation<'_>,
+    ) -> bool {
         let Some((id, nonce)) = split(&digest.header) else {
             return false;
         };
@@ -320,11 +325,11 @@ impl Keyring {
         }
     }
 
-    fn first_key(&self) -> &Key {
+    fn first_key(&self) -> &EncryptionKey {
         &self.0[0]
     }
 
-    fn key(&self, id: &str) -> Option<&Key> {
+    fn key(&self, id: &str) -> Option<&EncryptionKey> {
         self.0.iter().find(|key| key.id == id)
     }
 }
@@ -339,7 +344,7 @@ fn split(sealed: &[u8]) -> Option<(&str, &[u8])> {
     Some((std::str::from_utf8(id).ok()?, rest))
 }
 
-impl<'a> Location<'a> {
+impl<'a> SecretLocation<'a> {
     /// The location of the secret that a provider sent in a handshake.
     pub fn captured(source: &'a str) -> Self {
         Self {
@@ -374,14 +379,14 @@ mod tests {
     fn opened(
         keyring: &Keyring,
         sealed: &[u8],
-        location: Location<'_>,
+        location: SecretLocation<'_>,
     ) -> Result<String, OpenError> {
         keyring
             .open(sealed, location)
             .map(|secret| secret.expose_secret().to_owned())
     }
 
-    const HERE: Location<'_> = Location {
+    const HERE: SecretLocation<'_> = SecretLocation {
         row: "sub_1",
         column: "secret",
     };
@@ -399,11 +404,11 @@ mod tests {
 
         assert_eq!(opened(&ring, &sealed, HERE), Ok("s3cret".to_owned()));
         for location in [
-            Location {
+            SecretLocation {
                 row: "sub_2",
                 ..HERE
             },
-            Location {
+            SecretLocation {
                 column: "previous_secret",
                 ..HERE
             },

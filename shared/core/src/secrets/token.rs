@@ -22,7 +22,7 @@ pub const ACCOUNT_SCOPE: &str = "account";
 pub const CREDENTIALS_SCOPE: &str = "credentials";
 
 /// Whether a scope is one of the four above. Any other scope is the name of a source.
-pub fn is_special(scope: &str) -> bool {
+pub fn is_reserved_scope(scope: &str) -> bool {
     [
         ADMIN_SCOPE,
         OPERATOR_SCOPE,

@@ -36,7 +36,7 @@ pub enum RequestKind {
 /// The port has no room for another request of this client.
 #[derive(Debug, thiserror::Error)]
 #[error("too many open requests")]
-pub struct Full;
+pub struct TooManyOpenRequests;
 
 /// The limits of one port.
 #[derive(Debug, Clone)]
@@ -62,13 +62,21 @@ impl RequestQuotas {
 ///
 /// # Errors
 /// The client has reached its limit, or the port is full. Both are logged.
-pub async fn admit(request: &HttpRequest, client: Uuid, kind: RequestKind) -> Result<(), Full> {
-    let connection = request.conn_data::<Connection>().ok_or(Full)?;
+pub async fn admit(
+    request: &HttpRequest,
+    client: Uuid,
+    kind: RequestKind,
+) -> Result<(), TooManyOpenRequests> {
+    let connection = request
+        .conn_data::<Connection>()
+        .ok_or(TooManyOpenRequests)?;
     if connection.is_admitted() {
         return Ok(());
     }
 
-    let quotas = request.conn_data::<RequestQuotas>().ok_or(Full)?;
+    let quotas = request
+        .conn_data::<RequestQuotas>()
+        .ok_or(TooManyOpenRequests)?;
     let (quota, slot) = match kind {
         RequestKind::Stream => (&quotas.streams, quotas.streams.try_take(client, 1)),
         RequestKind::Other => {
@@ -78,7 +86,7 @@ pub async fn admit(request: &HttpRequest, client: Uuid, kind: RequestKind) -> Re
     };
     let Some(slot) = slot else {
         quota.warn(client);
-        return Err(Full);
+        return Err(TooManyOpenRequests);
     };
 
     connection.admit(slot);

@@ -19,10 +19,10 @@ const SENDER_SHARE: u64 = 4;
 
 /// A limit on the memory that bodies take together. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Budget(Arc<Mutex<Usage>>);
+pub struct MemoryBudget(Arc<Mutex<BudgetUsage>>);
 
 #[derive(Debug, Default)]
-struct Usage {
+struct BudgetUsage {
     limit: u64,
     /// Bytes of all bodies, verified or not.
     used: u64,
@@ -39,13 +39,13 @@ struct Usage {
 struct UnverifiedBody {
     bytes: u64,
     sender: Option<IpAddr>,
-    cut: AbortHandle,
+    displace: AbortHandle,
 }
 
 /// The memory reserved for one body. Dropping it releases the memory.
 #[derive(Debug)]
 pub struct Reservation {
-    budget: Budget,
+    budget: MemoryBudget,
     id: u64,
     /// Bytes that can no longer be displaced; 0 until [`Reservation::protect`].
     protected_bytes: u64,
@@ -53,14 +53,14 @@ pub struct Reservation {
 
 /// The body was displaced, or there is no memory for it. The request gets a 503.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Cut;
+pub struct OutOfMemory;
 
-impl Budget {
+impl MemoryBudget {
     /// Creates a budget of `limit` bytes.
     pub fn new(limit: u64) -> Self {
-        Self(Arc::new(Mutex::new(Usage {
+        Self(Arc::new(Mutex::new(BudgetUsage {
             limit,
-            ..Usage::default()
+            ..BudgetUsage::default()
         })))
     }
 
@@ -68,7 +68,7 @@ impl Budget {
     /// registration, because the budget counts the memory of a displaced body as free. `sender` is
     /// `None` if it is unknown.
     pub fn register(&self, sender: Option<IpAddr>) -> (Reservation, AbortRegistration) {
-        let (cut, registration) = AbortHandle::new_pair();
+        let (displace, registration) = AbortHandle::new_pair();
 
         let mut usage = self.lock();
         usage.last_id += 1;
@@ -78,7 +78,7 @@ impl Budget {
             UnverifiedBody {
                 bytes: 0,
                 sender: sender.map(network),
-                cut,
+                displace,
             },
         );
 
@@ -94,7 +94,7 @@ impl Budget {
     ///
     /// # Errors
     /// Protected bodies leave too little memory.
-    pub fn reserve(&self, bytes: u64) -> Result<Reservation, Cut> {
+    pub fn reserve(&self, bytes: u64) -> Result<Reservation, OutOfMemory> {
         let (mut memory, _) = self.register(None);
         memory.grow_to(bytes)?;
         memory.protect()?;
@@ -102,10 +102,10 @@ impl Budget {
     }
 
     /// Displaces one unverified body, if there is any, even if memory is not short.
-    pub fn cut_one(&self) {
+    pub fn displace_one(&self) {
         let mut usage = self.lock();
-        if let Some(next) = usage.next_to_cut() {
-            usage.cut(next);
+        if let Some(next) = usage.next_to_displace() {
+            usage.displace(next);
         }
     }
 
@@ -119,7 +119,7 @@ impl Budget {
         self.lock().used
     }
 
-    fn lock(&self) -> MutexGuard<'_, Usage> {
+    fn lock(&self) -> MutexGuard<'_, BudgetUsage> {
         self.0.lock()
     }
 }
@@ -138,15 +138,15 @@ impl Reservation {
     ///
     /// # Errors
     /// This body was displaced, now or earlier.
-    pub fn grow_to(&self, bytes: u64) -> Result<(), Cut> {
+    pub fn grow_to(&self, bytes: u64) -> Result<(), OutOfMemory> {
         let mut usage = self.budget.lock();
         usage.grow_to(self.id, bytes)?;
-        usage.cut_to_limit();
+        usage.displace_to_limit();
 
         if usage.unverified.contains_key(&self.id) {
             Ok(())
         } else {
-            Err(Cut)
+            Err(OutOfMemory)
         }
     }
 
@@ -154,8 +154,8 @@ impl Reservation {
     ///
     /// # Errors
     /// The body was already displaced.
-    pub fn protect(&mut self) -> Result<(), Cut> {
-        let body = self.budget.lock().remove(self.id).ok_or(Cut)?;
+    pub fn protect(&mut self) -> Result<(), OutOfMemory> {
+        let body = self.budget.lock().remove(self.id).ok_or(OutOfMemory)?;
         self.protected_bytes = body.bytes;
         Ok(())
     }
@@ -171,7 +171,7 @@ impl Reservation {
         let mut usage = self.budget.lock();
         usage.used = usage.used - self.protected_bytes + bytes;
         self.protected_bytes = bytes;
-        usage.cut_to_limit();
+        usage.displace_to_limit();
     }
 }
 
@@ -183,9 +183,9 @@ impl Drop for Reservation {
     }
 }
 
-impl Usage {
-    fn grow_to(&mut self, id: u64, total: u64) -> Result<(), Cut> {
-        let body = self.unverified.get_mut(&id).ok_or(Cut)?;
+impl BudgetUsage {
+    fn grow_to(&mut self, id: u64, total: u64) -> Result<(), OutOfMemory> {
+        let body = self.unverified.get_mut(&id).ok_or(OutOfMemory)?;
         let bytes = total.saturating_sub(body.bytes);
         body.bytes += bytes;
         self.used += bytes;
@@ -201,11 +201,11 @@ impl Usage {
         Ok(())
     }
 
-    fn cut_to_limit(&mut self) {
+    fn displace_to_limit(&mut self) {
         while self.used > self.limit
-            && let Some(next) = self.next_to_cut()
+            && let Some(next) = self.next_to_displace()
         {
-            self.cut(next);
+            self.displace(next);
         }
     }
 
@@ -215,7 +215,7 @@ impl Usage {
     }
 
     /// The id of the greedy sender's oldest unverified body, or else of the oldest of all senders.
-    fn next_to_cut(&self) -> Option<u64> {
+    fn next_to_displace(&self) -> Option<u64> {
         self.oldest_of_greedy_sender()
             .or_else(|| self.unverified.keys().next().copied())
     }
@@ -233,10 +233,10 @@ impl Usage {
         Some(*id)
     }
 
-    fn cut(&mut self, id: u64) {
+    fn displace(&mut self, id: u64) {
         if let Some(body) = self.remove(id) {
             self.used -= body.bytes;
-            body.cut.abort();
+            body.displace.abort();
         }
     }
 
@@ -264,7 +264,7 @@ mod tests {
 
     #[test]
     fn dropping_a_reservation_releases_its_bytes() {
-        let budget = Budget::new(100);
+        let budget = MemoryBudget::new(100);
         let (first, _) = budget.register(None);
         let (mut second, _) = budget.register(ADA);
 
@@ -283,8 +283,8 @@ mod tests {
 
     #[test]
     fn oldest_unverified_body_is_cut_first() {
-        let budget = Budget::new(100);
-        let (oldest, cut) = budget.register(None);
+        let budget = MemoryBudget::new(100);
+        let (oldest, displace) = budget.register(None);
         let (older, _) = budget.register(None);
         let (new, _) = budget.register(None);
 
@@ -292,13 +292,13 @@ mod tests {
         assert_eq!(older.grow_to(70), Ok(()));
         assert_eq!(new.grow_to(15), Ok(()));
 
-        assert!(cut.handle().is_aborted());
-        assert_eq!(oldest.grow_to(21), Err(Cut));
+        assert!(displace.handle().is_aborted());
+        assert_eq!(oldest.grow_to(21), Err(OutOfMemory));
         assert_eq!(budget.used(), 85);
 
         assert_eq!(
             older.grow_to(90),
-            Err(Cut),
+            Err(OutOfMemory),
             "a body can be cut by its own request"
         );
         assert_eq!(budget.used(), 15);
@@ -309,20 +309,20 @@ mod tests {
 
     #[test]
     fn verified_body_is_never_cut() {
-        let budget = Budget::new(100);
+        let budget = MemoryBudget::new(100);
         let (mut verified, _) = budget.register(None);
         let (new, _) = budget.register(None);
         assert_eq!(verified.grow_to(60), Ok(()));
         assert_eq!(verified.protect(), Ok(()));
 
         assert_eq!(new.grow_to(40), Ok(()));
-        assert_eq!(new.grow_to(41), Err(Cut));
+        assert_eq!(new.grow_to(41), Err(OutOfMemory));
         assert_eq!(budget.used(), 60);
     }
 
     #[test]
     fn sender_above_its_share_is_cut_first() {
-        let budget = Budget::new(100);
+        let budget = MemoryBudget::new(100);
         let (from_bob, _) = budget.register(BOB);
         let (first, _) = budget.register(ADA);
         let (second, _) = budget.register(ADA);
@@ -333,22 +333,22 @@ mod tests {
         let (unknown, _) = budget.register(None);
         assert_eq!(unknown.grow_to(50), Ok(()));
 
-        assert_eq!(first.grow_to(0), Err(Cut));
-        assert_eq!(second.grow_to(0), Err(Cut));
+        assert_eq!(first.grow_to(0), Err(OutOfMemory));
+        assert_eq!(second.grow_to(0), Err(OutOfMemory));
         assert_eq!(from_bob.grow_to(0), Ok(()));
         assert_eq!(budget.used(), 75);
     }
 
     #[test]
     fn share_also_counts_below_the_limit() {
-        let budget = Budget::new(1000);
+        let budget = MemoryBudget::new(1000);
         let bodies = [BOB, ADA, ADA, ADA, ADA].map(|sender| budget.register(sender).0);
         assert!(bodies.iter().all(|body| body.grow_to(1).is_ok()));
 
-        budget.cut_one();
+        budget.displace_one();
 
         assert_eq!(bodies[0].grow_to(1), Ok(()));
-        assert_eq!(bodies[1].grow_to(1), Err(Cut));
+        assert_eq!(bodies[1].grow_to(1), Err(OutOfMemory));
     }
 
     #[test]

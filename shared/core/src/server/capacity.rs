@@ -8,7 +8,7 @@ const DESCRIPTORS_PER_WORKER: usize = 4;
 const DESCRIPTORS_PER_CONNECTION: usize = 2;
 /// A port gets at most one thread per this many descriptors. Otherwise, on a host with many cores,
 /// threads would use up a small container's descriptors and leave fewer for connections.
-const LIMIT_PER_WORKER: usize = 512;
+const DESCRIPTOR_LIMIT_PER_WORKER: usize = 512;
 /// The minimum numbers of threads and connections, however low the limit of descriptors is.
 const MIN_WORKERS: usize = 2;
 const MIN_CONNECTIONS: usize = 64;
@@ -27,7 +27,8 @@ impl Capacity {
     pub fn within(self, descriptors: u64) -> Self {
         let descriptors = usize::try_from(descriptors).unwrap_or(usize::MAX);
 
-        let possible_workers = (descriptors / LIMIT_PER_WORKER).clamp(MIN_WORKERS, MAX_WORKERS);
+        let possible_workers =
+            (descriptors / DESCRIPTOR_LIMIT_PER_WORKER).clamp(MIN_WORKERS, MAX_WORKERS);
         let workers = self.workers.min(possible_workers);
 
         let taken = RESERVED_DESCRIPTORS + workers * DESCRIPTORS_PER_WORKER;

@@ -6,10 +6,10 @@
 //! and is then never displaced. The *head* of a request is its request line and headers.
 
 use super::malformed::HeadError;
-use super::quota::Share;
+use super::quota::QuotaShare;
 use super::tap::HeadTap;
 use super::{OnMalformed, ServerMetrics};
-use crate::server::budget::{Budget, Reservation};
+use crate::server::budget::{MemoryBudget, Reservation};
 use bytes::{Buf as _, Bytes};
 use futures_util::future::Abortable;
 use socket2::SockRef;
@@ -91,23 +91,23 @@ enum CloseReason {
     /// A head, or the rest of an answered request, took too long.
     TooSlow,
     /// The budget needs its memory for newer connections.
-    Cut,
+    Displaced,
 }
 
 /// A client's socket with its state. actix (which reads and writes the socket), the request and
 /// [`Self::watch`] share it. They all run in one task, so it needs no lock.
 #[derive(Debug, Clone)]
-pub(super) struct Connection(Rc<RefCell<State>>);
+pub(super) struct Connection(Rc<RefCell<ConnectionState>>);
 
 #[derive(Debug)]
-struct State {
+struct ConnectionState {
     socket: TcpStream,
     /// The address of the socket's other end. None for a trusted proxy.
     peer: Option<IpAddr>,
     /// The address that the connection's memory is charged to: the sender of the current request,
     /// or `peer` until that sender is known.
     sender: Option<IpAddr>,
-    was_cut: bool,
+    was_displaced: bool,
     tap: HeadTap,
     /// Bytes that have arrived for later, pipelined requests. They are held back because actix
     /// parses all that it reads, and 128 KiB of short requests take many megabytes when parsed.
@@ -125,11 +125,11 @@ struct State {
     peak_write_bytes: usize,
     /// The bytes that were written while the client was unauthenticated.
     untrusted_bytes_written: usize,
-    budget: Budget,
+    budget: MemoryBudget,
     /// None while the request is trusted, so that the connection cannot be displaced.
     budget_entry: Option<BudgetEntry>,
     /// The request's share of its client's quota (`admission.rs`), held until the response is sent.
-    slot: Option<Share>,
+    slot: Option<QuotaShare>,
     /// Whether an `EventSource` is requesting a stream.
     is_event_source: bool,
 }
@@ -139,16 +139,16 @@ struct State {
 struct BudgetEntry {
     memory: Reservation,
     /// Completes when the budget displaces the connection.
-    cut: Abortable<Pending<()>>,
+    displacement: Abortable<Pending<()>>,
 }
 
 impl Connection {
-    pub(super) fn new(socket: TcpStream, peer: Option<IpAddr>, budget: Budget) -> Self {
-        let mut state = State {
+    pub(super) fn new(socket: TcpStream, peer: Option<IpAddr>, budget: MemoryBudget) -> Self {
+        let mut state = ConnectionState {
             socket,
             peer,
             sender: peer,
-            was_cut: false,
+            was_displaced: false,
             tap: HeadTap::default(),
             pipelined: Bytes::new(),
             phase: Phase::Idle(Instant::now()),
@@ -180,8 +180,8 @@ impl Connection {
         }
     }
 
-    pub(super) fn was_cut(&self) -> bool {
-        self.0.borrow().was_cut
+    pub(super) fn was_displaced(&self) -> bool {
+        self.0.borrow().was_displaced
     }
 
     pub(super) fn begin_handling(&self) {
@@ -226,7 +226,7 @@ impl Connection {
         self.0.borrow_mut().budget_entry = None;
     }
 
-    pub(super) fn admit(&self, slot: Share) {
+    pub(super) fn admit(&self, slot: QuotaShare) {
         self.trust();
 
         let mut state = self.0.borrow_mut();
@@ -263,10 +263,10 @@ impl Connection {
 
             let mut state = self.0.borrow_mut();
             if let Some(entry) = &mut state.budget_entry
-                && Pin::new(&mut entry.cut).poll(cx).is_ready()
+                && Pin::new(&mut entry.displacement).poll(cx).is_ready()
             {
-                state.was_cut = true;
-                return Poll::Ready(Some(CloseReason::Cut));
+                state.was_displaced = true;
+                return Poll::Ready(Some(CloseReason::Displaced));
             }
 
             let (deadline, reason) = match state.phase {
@@ -308,10 +308,10 @@ impl Connection {
         let (response, counter) = match reason {
             CloseReason::Unused => return,
             CloseReason::TooSlow => (TOO_SLOW, &metrics.slow_heads),
-            CloseReason::Cut if state.is_event_source => {
+            CloseReason::Displaced if state.is_event_source => {
                 (TOO_MANY_STREAMS, &metrics.connections_dropped)
             }
-            CloseReason::Cut => (TOO_MANY, &metrics.connections_dropped),
+            CloseReason::Displaced => (TOO_MANY, &metrics.connections_dropped),
         };
         counter.inc();
 
@@ -336,14 +336,14 @@ impl Drop for ResponseGuard {
     }
 }
 
-impl State {
+impl ConnectionState {
     /// Registers the connection as the budget's newest entry, so that it is displaced last.
     fn become_newest(&mut self) {
         self.budget_entry = None;
-        let (memory, cut) = self.budget.register(self.sender);
+        let (memory, displacement) = self.budget.register(self.sender);
         self.budget_entry = Some(BudgetEntry {
             memory,
-            cut: Abortable::new(pending(), cut),
+            displacement: Abortable::new(pending(), displacement),
         });
         self.charge();
     }
@@ -488,7 +488,7 @@ impl AsyncRead for Connection {
                 state.read_pipelined(buf)
             };
 
-            if state.tap.is_lost() {
+            if state.tap.is_invalid() {
                 state.pipelined = Bytes::new();
             }
             state.record_received(count);

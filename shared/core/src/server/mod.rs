@@ -22,7 +22,7 @@ pub use malformed::HeadError;
 pub use tap::MAX_HEADERS;
 
 use crate::net::remote;
-use crate::server::budget::Budget;
+use crate::server::budget::MemoryBudget;
 use crate::telemetry::gauge::GaugeGuard;
 use actix_http::{ConnectionType, HttpService, KeepAlive, Method};
 use actix_service::{ServiceFactory, ServiceFactoryExt as _, apply_fn_factory, map_config};
@@ -192,7 +192,7 @@ impl Server {
         let trusted_proxies = Arc::new(RwLock::new(options.trusted_proxies.clone()));
         let port = Port {
             trusted_proxies: trusted_proxies.clone(),
-            budget: Budget::new(options.unauthenticated_bytes),
+            budget: MemoryBudget::new(options.unauthenticated_bytes),
             crowding_threshold,
             stopping: stopping.clone(),
             options: options.clone(),
@@ -309,7 +309,7 @@ impl Server {
 #[derive(Clone)]
 struct Port {
     trusted_proxies: Arc<RwLock<Vec<IpNet>>>,
-    budget: Budget,
+    budget: MemoryBudget,
     /// Above this number of connections, each new connection displaces an unauthenticated one. The
     /// number is below actix's own limit, at which new clients would have to wait until a
     /// connection closes.
@@ -328,7 +328,7 @@ impl Port {
 
         let open = self.options.metrics.connections.get() as usize;
         if open > self.crowding_threshold {
-            self.budget.cut_one();
+            self.budget.displace_one();
         }
 
         let peer = remote::accountable(peer, &self.trusted_proxies.read());
@@ -484,7 +484,7 @@ pub fn disconnect(request: &HttpRequest) {
 pub fn was_displaced(request: &HttpRequest) -> bool {
     request
         .conn_data::<Connection>()
-        .is_some_and(Connection::was_cut)
+        .is_some_and(Connection::was_displaced)
 }
 
 /// Takes the head of the request exactly as it was sent. actix lower-cases header names and loses

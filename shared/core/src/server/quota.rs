@@ -28,20 +28,20 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 ///
 /// A client is identified by a user's id, or by a token's `client_id` in the view `token_rights`.
 #[derive(Debug, Clone)]
-pub struct Quota(Arc<Shared>);
+pub struct Quota(Arc<QuotaState>);
 
 #[derive(Debug)]
-struct Shared {
+struct QuotaState {
     /// What is counted, for the log.
     name: &'static str,
     limit: usize,
     reserve: usize,
-    usage: Mutex<Usage>,
+    usage: Mutex<QuotaUsage>,
     released: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Usage {
+struct QuotaUsage {
     total: usize,
     by_client: HashMap<Uuid, usize>,
     /// A queue exists while its client waits.
@@ -53,13 +53,13 @@ struct Usage {
 /// which holds `permit`.
 #[derive(Debug)]
 struct Queue {
-    turn: tokio::sync::Mutex<()>,
+    permit: tokio::sync::Mutex<()>,
     moved_at: Mutex<Instant>,
 }
 
 /// A client's part of a quota. Dropping it releases that part.
 #[derive(Debug)]
-pub struct Share {
+pub struct QuotaShare {
     quota: Quota,
     client: Uuid,
     amount: usize,
@@ -78,7 +78,7 @@ impl Quota {
     }
 
     fn new(name: &'static str, limit: usize, reserve: usize) -> Self {
-        Self(Arc::new(Shared {
+        Self(Arc::new(QuotaState {
             name,
             limit,
             reserve,
@@ -89,7 +89,7 @@ impl Quota {
 
     /// Takes `amount` without waiting. Returns `None` if there is no room, or if an earlier call of
     /// this client is still waiting.
-    pub fn try_take(&self, client: Uuid, amount: usize) -> Option<Share> {
+    pub fn try_take(&self, client: Uuid, amount: usize) -> Option<QuotaShare> {
         if self.0.usage.lock().queue(client).is_some() {
             return None;
         }
@@ -99,9 +99,9 @@ impl Quota {
     /// Waits for room, and takes `amount`. An amount above the limit takes everything.
     ///
     /// Keep polling this future, because the client's later calls wait behind it.
-    pub async fn take(&self, client: Uuid, amount: usize) -> Share {
+    pub async fn take(&self, client: Uuid, amount: usize) -> QuotaShare {
         let queue = self.0.usage.lock().join_queue(client);
-        let _permit = queue.turn.lock().await;
+        let _permit = queue.permit.lock().await;
 
         loop {
             // This comes before the check, so that no release is missed.
@@ -145,7 +145,7 @@ impl Quota {
             "a token or user has reached the limit of {}", self.0.name);
     }
 
-    fn take_if_free(&self, client: Uuid, amount: usize) -> Option<Share> {
+    fn take_if_free(&self, client: Uuid, amount: usize) -> Option<QuotaShare> {
         let amount = amount.min(self.0.limit);
         let mut usage = self.0.usage.lock();
         let left_for_others = usage.used_by(client).min(self.0.reserve);
@@ -154,7 +154,7 @@ impl Quota {
         }
 
         usage.change(client, 0, amount);
-        Some(Share {
+        Some(QuotaShare {
             quota: self.clone(),
             client,
             amount,
@@ -162,7 +162,7 @@ impl Quota {
     }
 }
 
-impl Usage {
+impl QuotaUsage {
     fn used_by(&self, client: Uuid) -> usize {
         self.by_client.get(&client).copied().unwrap_or(0)
     }
@@ -189,7 +189,7 @@ impl Usage {
         }
 
         let queue = Arc::new(Queue {
-            turn: tokio::sync::Mutex::new(()),
+            permit: tokio::sync::Mutex::new(()),
             moved_at: Mutex::new(Instant::now()),
         });
         self.queues.retain(|_, queue| queue.strong_count() > 0);
@@ -204,7 +204,7 @@ impl Queue {
     }
 }
 
-impl Share {
+impl QuotaShare {
     /// The size of the share, in the unit of its quota.
     pub fn amount(&self) -> usize {
         self.amount
@@ -220,7 +220,7 @@ impl Share {
     }
 }
 
-impl Drop for Share {
+impl Drop for QuotaShare {
     fn drop(&mut self) {
         self.resize(0);
     }
@@ -232,7 +232,7 @@ mod tests {
     use futures_util::FutureExt as _;
     use std::pin::pin;
 
-    fn take_all(quota: &Quota) -> Vec<Share> {
+    fn take_all(quota: &Quota) -> Vec<QuotaShare> {
         let client = Uuid::new_v4();
         std::iter::from_fn(|| quota.try_take(client, 1)).collect()
     }

@@ -12,22 +12,22 @@ const TYPICAL_HEAD_BYTES: usize = 1024;
 pub const MAX_HEADERS: usize = 96;
 
 #[derive(Debug)]
-enum State {
+enum TapState {
     /// Inside a head. Contains the bytes received so far.
     Head(Vec<u8>),
     /// Inside a body of known length. Contains the number of bytes left.
     Body(u64),
-    Chunked(Chunk),
+    Chunked(ChunkPosition),
     Complete,
     /// The head is too long to find its end. Contains its beginning.
     Overlong(Vec<u8>),
     /// The framing is invalid, so the request has no end.
-    Lost,
+    Invalid,
 }
 
 /// The position within a chunked body (RFC 9112, section 7.1).
 #[derive(Debug)]
-enum Chunk {
+enum ChunkPosition {
     /// The line with the chunk size. `is_past_digits` is true after the last digit.
     Size {
         value: u64,
@@ -45,7 +45,7 @@ enum Chunk {
 /// Watches the bytes of one request on their way to actix.
 #[derive(Debug)]
 pub(super) struct HeadTap {
-    state: State,
+    state: TapState,
     head: Option<Vec<u8>>,
     /// The bytes of the head so far.
     pub(super) head_bytes: usize,
@@ -58,7 +58,7 @@ pub(super) struct HeadTap {
 impl Default for HeadTap {
     fn default() -> Self {
         Self {
-            state: State::Head(Vec::new()),
+            state: TapState::Head(Vec::new()),
             head: None,
             head_bytes: 0,
             is_chunked: false,
@@ -73,21 +73,21 @@ impl HeadTap {
         let mut rest = bytes;
         while !rest.is_empty() {
             let consumed = match &mut self.state {
-                State::Head(_) => {
+                TapState::Head(_) => {
                     let consumed = self.feed_head(rest);
                     self.head_bytes += consumed;
                     consumed
                 }
-                State::Body(remaining) => {
+                TapState::Body(remaining) => {
                     let consumed = (*remaining).min(rest.len() as u64) as usize;
                     *remaining -= consumed as u64;
                     if *remaining == 0 {
-                        self.state = State::Complete;
+                        self.state = TapState::Complete;
                     }
                     consumed
                 }
-                State::Chunked(_) => self.feed_chunked(rest),
-                State::Complete | State::Overlong(_) | State::Lost => break,
+                TapState::Chunked(_) => self.feed_chunked(rest),
+                TapState::Complete | TapState::Overlong(_) | TapState::Invalid => break,
             };
             rest = &rest[consumed..];
         }
@@ -102,27 +102,27 @@ impl HeadTap {
     /// As much of the head as has arrived. actix can reject a head before its end.
     pub(super) fn head_so_far(&self) -> &[u8] {
         match &self.state {
-            State::Head(head) | State::Overlong(head) => head,
+            TapState::Head(head) | TapState::Overlong(head) => head,
             _ => self.head.as_deref().unwrap_or_default(),
         }
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        matches!(self.state, State::Complete)
+        matches!(self.state, TapState::Complete)
     }
 
     pub(super) fn is_in_body(&self) -> bool {
-        matches!(self.state, State::Body(_) | State::Chunked(_))
+        matches!(self.state, TapState::Body(_) | TapState::Chunked(_))
     }
 
     /// Whether the framing is invalid, so that the end of the request cannot be found.
-    pub(super) fn is_lost(&self) -> bool {
-        matches!(self.state, State::Overlong(_) | State::Lost)
+    pub(super) fn is_invalid(&self) -> bool {
+        matches!(self.state, TapState::Overlong(_) | TapState::Invalid)
     }
 
     /// Collects bytes up to the end of the head. Returns how many it has consumed.
     fn feed_head(&mut self, bytes: &[u8]) -> usize {
-        let State::Head(head) = &mut self.state else {
+        let TapState::Head(head) = &mut self.state else {
             return 0;
         };
 
@@ -139,15 +139,15 @@ impl HeadTap {
         for line in bytes[consumed..].split_inclusive(|byte| *byte == b'\n') {
             consumed += line.len();
             if head.len() + line.len() > MAX_HEAD_BYTES {
-                self.state = State::Overlong(std::mem::take(head));
+                self.state = TapState::Overlong(std::mem::take(head));
                 return consumed;
             }
 
             head.extend_from_slice(line);
             if head.ends_with(b"\n\r\n") || head.ends_with(b"\n\n") {
                 let head = std::mem::take(head);
-                self.state = state_after_head(&head).unwrap_or(State::Lost);
-                self.is_chunked = matches!(self.state, State::Chunked(_));
+                self.state = state_after_head(&head).unwrap_or(TapState::Invalid);
+                self.is_chunked = matches!(self.state, TapState::Chunked(_));
                 self.head = Some(head);
                 return consumed;
             }
@@ -157,94 +157,94 @@ impl HeadTap {
 
     /// Skips a chunk's data, or one byte of framing. Returns how many bytes it has consumed.
     fn feed_chunked(&mut self, bytes: &[u8]) -> usize {
-        let State::Chunked(chunk) = &mut self.state else {
+        let TapState::Chunked(chunk) = &mut self.state else {
             return 0;
         };
 
-        if let Chunk::Data(remaining) = chunk {
+        if let ChunkPosition::Data(remaining) = chunk {
             let consumed = (*remaining).min(bytes.len() as u64) as usize;
             *remaining -= consumed as u64;
             if *remaining == 0 {
-                *chunk = Chunk::DataEnd;
+                *chunk = ChunkPosition::DataEnd;
                 self.chunks += 1;
             }
             return consumed;
         }
 
         match chunk.advance(bytes[0]) {
-            Step::Stay => {}
-            Step::Next(next) => *chunk = next,
-            Step::End => self.state = State::Complete,
-            Step::Lost => self.state = State::Lost,
+            ChunkTransition::Stay => {}
+            ChunkTransition::Next(next) => *chunk = next,
+            ChunkTransition::End => self.state = TapState::Complete,
+            ChunkTransition::Invalid => self.state = TapState::Invalid,
         }
         1
     }
 }
 
 /// What one byte of framing does to the position in a chunked body.
-enum Step {
+enum ChunkTransition {
     Stay,
-    Next(Chunk),
+    Next(ChunkPosition),
     End,
-    Lost,
+    Invalid,
 }
 
-impl Chunk {
-    const START: Chunk = Chunk::Size {
+impl ChunkPosition {
+    const START: ChunkPosition = ChunkPosition::Size {
         value: 0,
         has_digit: false,
         is_past_digits: false,
     };
 
-    fn advance(&mut self, byte: u8) -> Step {
+    fn advance(&mut self, byte: u8) -> ChunkTransition {
         match self {
-            Chunk::Size {
+            ChunkPosition::Size {
                 value,
                 has_digit,
                 is_past_digits,
             } => match byte {
-                b'\n' if !*has_digit => Step::Lost,
-                b'\n' if *value == 0 => Step::Next(Chunk::Trailer {
+                b'\n' if !*has_digit => ChunkTransition::Invalid,
+                b'\n' if *value == 0 => ChunkTransition::Next(ChunkPosition::Trailer {
                     is_line_empty: true,
                 }),
-                b'\n' => Step::Next(Chunk::Data(*value)),
-                _ if *is_past_digits => Step::Stay,
+                b'\n' => ChunkTransition::Next(ChunkPosition::Data(*value)),
+                _ if *is_past_digits => ChunkTransition::Stay,
                 b';' | b'\r' | b' ' | b'\t' => {
                     *is_past_digits = true;
-                    Step::Stay
+                    ChunkTransition::Stay
                 }
                 _ => match (byte as char).to_digit(16) {
                     Some(digit) if *value <= u64::MAX / 16 => {
                         *value = *value * 16 + u64::from(digit);
                         *has_digit = true;
-                        Step::Stay
+                        ChunkTransition::Stay
                     }
-                    _ => Step::Lost,
+                    _ => ChunkTransition::Invalid,
                 },
             },
-            Chunk::DataEnd => match byte {
-                b'\r' => Step::Stay,
-                b'\n' => Step::Next(Chunk::START),
-                _ => Step::Lost,
+            ChunkPosition::DataEnd => match byte {
+                b'\r' => ChunkTransition::Stay,
+                b'\n' => ChunkTransition::Next(ChunkPosition::START),
+                _ => ChunkTransition::Invalid,
             },
-            Chunk::Trailer { is_line_empty } => match byte {
-                b'\n' if *is_line_empty => Step::End,
-                b'\n' => Step::Next(Chunk::Trailer {
+            ChunkPosition::Trailer { is_line_empty } => match byte {
+                b'\n' if *is_line_empty => ChunkTransition::End,
+                b'\n' => ChunkTransition::Next(ChunkPosition::Trailer {
                     is_line_empty: true,
                 }),
-                b'\r' => Step::Stay,
+                b'\r' => ChunkTransition::Stay,
                 _ => {
                     *is_line_empty = false;
-                    Step::Stay
+                    ChunkTransition::Stay
                 }
             },
-            Chunk::Data(_) => Step::Lost,
+            ChunkPosition::Data(_) => ChunkTransition::Invalid,
         }
     }
 }
 
 /// The state after a complete head. `None` if the framing is ambiguous or unsupported.
-fn state_after_head(head: &[u8]) -> Option<State> {
+fn state_after_head(head: &[u8]) -> Option<TapState> {
     let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let mut request = httparse::Request::new(&mut headers);
     if !request.parse(head).ok()?.is_complete() {
@@ -276,19 +276,19 @@ fn state_after_head(head: &[u8]) -> Option<State> {
         return None;
     }
     if is_chunked {
-        return Some(State::Chunked(Chunk::START));
+        return Some(TapState::Chunked(ChunkPosition::START));
     }
 
     if let Some(length) = length
         && length > 0
     {
-        return Some(State::Body(length));
+        return Some(TapState::Body(length));
     }
     if request.method == Some("CONNECT") {
         // actix treats all that follows as the body.
-        return Some(State::Body(u64::MAX));
+        return Some(TapState::Body(u64::MAX));
     }
-    Some(State::Complete)
+    Some(TapState::Complete)
 }
 
 #[cfg(test)]
@@ -308,7 +308,7 @@ mod tests {
         let mut heads = Vec::new();
 
         for mut piece in parts.concat().chunks(step) {
-            while !piece.is_empty() && !tap.is_lost() {
+            while !piece.is_empty() && !tap.is_invalid() {
                 piece = &piece[tap.feed(piece)..];
                 heads.extend(tap.take());
                 if tap.is_complete() {
@@ -368,6 +368,6 @@ mod tests {
             tap.feed(&[b'a'; 4096]);
         }
 
-        assert!(tap.is_lost());
+        assert!(tap.is_invalid());
     }
 }

@@ -22,9 +22,9 @@ pub(crate) fn configure_system() {
 /// An allocator that takes small blocks from `A`, and large blocks from the system's allocator,
 /// which can grow them without copying.
 #[derive(Debug)]
-pub struct ForSmallBlocks<A>(pub A);
+pub struct SplitAllocator<A>(pub A);
 
-impl<A: GlobalAlloc> ForSmallBlocks<A> {
+impl<A: GlobalAlloc> SplitAllocator<A> {
     fn owner(&self, size: usize) -> &dyn GlobalAlloc {
         if is_large(size) { &System } else { &self.0 }
     }
@@ -36,7 +36,7 @@ fn is_large(size: usize) -> bool {
 
 // SAFETY: The size of a block decides which allocator owns it, and callers must pass that size with
 // every call.
-unsafe impl<A: GlobalAlloc> GlobalAlloc for ForSmallBlocks<A> {
+unsafe impl<A: GlobalAlloc> GlobalAlloc for SplitAllocator<A> {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         // SAFETY: The caller's guarantees are passed on.
         unsafe { self.owner(layout.size()).alloc(layout) }

@@ -13,7 +13,7 @@ const MAX_RESPONSE_BYTES: u64 = 64 << 10;
 
 /// What to check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Health {
+pub enum HealthcheckKind {
     /// The process responds. Use this to decide about restarts, because a restart does not help if
     /// the database is down.
     Alive,
@@ -21,18 +21,18 @@ pub enum Health {
     Ready,
 }
 
-impl Health {
+impl HealthcheckKind {
     fn path(self) -> &'static str {
         match self {
-            Health::Alive => "/healthz",
-            Health::Ready => "/readyz",
+            HealthcheckKind::Alive => "/healthz",
+            HealthcheckKind::Ready => "/readyz",
         }
     }
 }
 
 /// Sends a request to the admin port, which listens on the address `admin`. If the check fails, the
 /// error contains the response.
-pub(super) fn query(admin: &str, health: Health) -> Result<(), StartError> {
+pub(super) fn query(admin: &str, health: HealthcheckKind) -> Result<(), StartError> {
     let address = local_address(admin)?;
     let response = get(address, health.path())
         .map_err(|error| format!("{address} does not respond: {error}"))?;
@@ -100,12 +100,16 @@ mod tests {
     #[test]
     fn only_status_200_is_healthy() {
         assert_eq!(
-            query(&responding("HTTP/1.1 200 OK\r\n\r\nready\n"), Health::Ready).ok(),
+            query(
+                &responding("HTTP/1.1 200 OK\r\n\r\nready\n"),
+                HealthcheckKind::Ready
+            )
+            .ok(),
             Some(())
         );
 
         let response = "HTTP/1.1 503 Service Unavailable\r\n\r\ndatabase: away\n";
-        let error = query(&responding(response), Health::Ready).expect_err("not ready");
+        let error = query(&responding(response), HealthcheckKind::Ready).expect_err("not ready");
         assert_eq!(error.to_string(), "/readyz 503: database: away");
     }
 
@@ -115,7 +119,7 @@ mod tests {
             .expect("a free port")
             .local_addr()
             .expect("an address");
-        assert!(query(&free.to_string(), Health::Alive).is_err());
+        assert!(query(&free.to_string(), HealthcheckKind::Alive).is_err());
     }
 
     #[test]

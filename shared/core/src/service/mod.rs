@@ -17,7 +17,7 @@ pub use settings::{RetentionSettings, ServiceConfig};
 use crate::config::{self, Service};
 use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 use futures_util::future::LocalBoxFuture;
-use healthcheck::Health;
+use healthcheck::HealthcheckKind;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use tokio_util::sync::CancellationToken;
@@ -49,7 +49,7 @@ struct ServiceArgs {
     check_config: bool,
     /// Check the running service with these addresses and exit with 0 (healthy) or 1.
     #[arg(long, value_name = "WHAT", num_args = 0..=1, default_missing_value = "alive")]
-    healthcheck: Option<Health>,
+    healthcheck: Option<HealthcheckKind>,
 }
 
 /// The default ports of a service.
@@ -76,7 +76,7 @@ impl Service {
                 listen: "127.0.0.1:8082",
                 admin: "127.0.0.1:9082",
             },
-            Service::PushWorker | Service::Hooksctl | Service::Reader => Ports {
+            Service::PushWorker | Service::Hooksctl | Service::HooksctlWithoutSecrets => Ports {
                 listen: "127.0.0.1:8083",
                 admin: "127.0.0.1:9083",
             },
@@ -90,12 +90,12 @@ pub enum ReloadOutcome {
     /// The running service has applied the configuration.
     InPlace,
     /// The service must be restarted to apply the configuration.
-    NeedsStart,
+    NeedsRestart,
 }
 
 /// A job that a program runs instead of serving, if the job's flag is on the command line.
 #[derive(Debug, Clone, Copy)]
-pub struct Task {
+pub struct OneOffTask {
     /// The long flag, without dashes.
     pub flag: &'static str,
     /// The flag's line in `--help`.
@@ -104,7 +104,7 @@ pub struct Task {
     pub run: fn(PathBuf) -> LocalBoxFuture<'static, TaskResult>,
 }
 
-impl Task {
+impl OneOffTask {
     fn to_arg(self) -> Arg {
         Arg::new(self.flag)
             .long(self.flag)
@@ -126,7 +126,7 @@ pub trait RunningService: Sized {
     type Config: ServiceConfig;
 
     /// What the program can do instead of serving.
-    const TASKS: &[Task] = &[];
+    const TASKS: &[OneOffTask] = &[];
 
     /// Rejects a configuration with which the service cannot start. Once this check has passed, a
     /// reload may stop the running service, so the check must find every error that starting would.
@@ -143,7 +143,7 @@ pub trait RunningService: Sized {
     /// # Errors
     /// If the configuration cannot be applied. The service keeps running.
     async fn reload(&self, _config: &Self::Config) -> Result<ReloadOutcome, StartError> {
-        Ok(ReloadOutcome::NeedsStart)
+        Ok(ReloadOutcome::NeedsRestart)
     }
 
     /// Reports that the service is not ready, accepts no new work, finishes open work, and stops.
@@ -186,7 +186,7 @@ pub async fn run<R: RunningService>(
 async fn run_task(
     service: Service,
     args: &ServiceArgs,
-    task: &Task,
+    task: &OneOffTask,
 ) -> Result<(), Box<dyn std::error::Error>> {
     production::check()?;
     crate::telemetry::logging::start(service.name());
@@ -280,7 +280,7 @@ async fn serve_until_stopped<R: RunningService>(
                 running.runtime().instance.reconfigured(&config);
                 log::info!(config_hash = config.hash; "configuration read again");
             }
-            Ok(ReloadOutcome::NeedsStart) => {
+            Ok(ReloadOutcome::NeedsRestart) => {
                 log::info!(
                     config_hash = config.hash;
                     "starting again with the changed configuration"

@@ -8,7 +8,7 @@ use super::StartError;
 pub const VARIABLE: &str = "HOOKS_ENVIRONMENT";
 
 /// Every default secret contains the text `development-only`, either as it is or in base64.
-const MARKS: [&str; 2] = ["development-only", "ZGV2ZWxvcG1lbnQtb25s"];
+const DEFAULT_SECRET_MARKERS: [&str; 2] = ["development-only", "ZGV2ZWxvcG1lbnQtb25s"];
 
 /// In production, rejects default secrets. The error contains the variables, but not their values.
 ///
@@ -32,7 +32,11 @@ fn check_variables(variables: &[(String, String)]) -> Result<(), StartError> {
 
     let mut with_defaults: Vec<&str> = variables
         .iter()
-        .filter(|(_, value)| MARKS.iter().any(|mark| value.contains(mark)))
+        .filter(|(_, value)| {
+            DEFAULT_SECRET_MARKERS
+                .iter()
+                .any(|mark| value.contains(mark))
+        })
         .map(|(name, _)| name.as_str())
         .collect();
     if with_defaults.is_empty() {

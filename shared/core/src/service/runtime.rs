@@ -5,7 +5,7 @@ use super::{ServiceConfig, StartError};
 use crate::config::Service;
 use crate::db::{self, Pool, StoreError};
 use crate::server::Server;
-use crate::sources::{LiveSources, Snapshot};
+use crate::sources::{LiveSources, SourcesSnapshot};
 use crate::tasks::{EssentialTasks, restarting};
 use crate::telemetry::admin::{self, Metrics, Readiness};
 use std::io::ErrorKind;
@@ -116,7 +116,7 @@ impl ServiceRuntime {
     pub fn follow_sources<F>(
         &mut self,
         sources: &LiveSources,
-        mut apply: impl FnMut(Arc<Snapshot>) -> F + Send + 'static,
+        mut apply: impl FnMut(Arc<SourcesSnapshot>) -> F + Send + 'static,
     ) where
         F: Future<Output = Result<(), StoreError>> + Send + 'static,
     {

@@ -5,7 +5,7 @@
 //! Recovery signs the events that a provider's API returns, so signing secrets are also bound to
 //! the setting `recover`, including its API key.
 
-use crate::secrets::sealed::{Keyring, Location, OpenError, SealedDigest};
+use crate::secrets::sealed::{Keyring, OpenError, SealedDigest, SecretLocation};
 use crate::{ExposeSecret as _, Secret};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -44,13 +44,13 @@ pub fn fingerprint(key: &Secret) -> String {
 
 /// The source and the settings for which secrets are encrypted.
 #[derive(Debug, Clone)]
-pub struct Binding {
+pub struct SecretBinding {
     source: String,
     verifier_hash: String,
     recover_hash: Option<String>,
 }
 
-impl Binding {
+impl SecretBinding {
     /// Binds secrets to a source and its `verifier`, the exact text of the column
     /// `sources.verifier`.
     pub fn new(source: &str, verifier: &str) -> Self {
@@ -71,7 +71,7 @@ impl Binding {
 
     /// Encrypts a secret with the first key.
     pub fn seal(&self, keys: &Keyring, field: SecretField, secret: &Secret) -> Vec<u8> {
-        let location = Location {
+        let location = SecretLocation {
             row: &self.source,
             column: &self.column(field),
         };
@@ -88,7 +88,7 @@ impl Binding {
         field: SecretField,
         sealed: &[u8],
     ) -> Result<Secret, OpenError> {
-        let location = Location {
+        let location = SecretLocation {
             row: &self.source,
             column: &self.column(field),
         };
@@ -97,7 +97,7 @@ impl Binding {
 
     /// Whether the encrypted signing secret with this digest is `secret`.
     pub fn matches(&self, keys: &Keyring, digest: &SealedDigest, secret: &Secret) -> bool {
-        let location = Location {
+        let location = SecretLocation {
             row: &self.source,
             column: &self.column(SecretField::Secret),
         };

@@ -3,9 +3,9 @@
 //! all managed sources, and reads and decrypts only the sources that differ. During a database
 //! outage, the last snapshot stays in use.
 
-use super::Snapshot;
-use super::record::{Inputs, Record};
-use super::store::{self, DEFINITIONS, DEFINITIONS_WITH_SECRETS, Revision, Version};
+use super::SourcesSnapshot;
+use super::record::{EntryInputs, SourceRecord};
+use super::store::{self, DEFINITIONS, DEFINITIONS_WITH_SECRETS, Revision, SourceVersion};
 use crate::config::{Config, Service};
 use crate::db::{Connection, Pool, StoreError};
 use crate::query;
@@ -45,12 +45,12 @@ impl LiveSources {
     }
 
     /// The newest snapshot. Never waits for the database.
-    pub fn current(&self) -> Arc<Snapshot> {
+    pub fn current(&self) -> Arc<SourcesSnapshot> {
         self.loader.current()
     }
 
     /// Returns a channel that receives every later snapshot.
-    pub fn changes(&self) -> watch::Receiver<Arc<Snapshot>> {
+    pub fn changes(&self) -> watch::Receiver<Arc<SourcesSnapshot>> {
         self.loader.published.subscribe()
     }
 
@@ -64,7 +64,7 @@ impl LiveSources {
     ///
     /// # Errors
     /// If the database cannot be read. The previous snapshot stays in use.
-    pub async fn reload(&self) -> Result<Arc<Snapshot>, StoreError> {
+    pub async fn reload(&self) -> Result<Arc<SourcesSnapshot>, StoreError> {
         let connection = self.pool.get().await?;
         self.reload_on(&connection).await
     }
@@ -74,15 +74,18 @@ impl LiveSources {
     ///
     /// # Errors
     /// As [`Self::reload`].
-    pub async fn reload_on(&self, connection: &Connection) -> Result<Arc<Snapshot>, StoreError> {
+    pub async fn reload_on(
+        &self,
+        connection: &Connection,
+    ) -> Result<Arc<SourcesSnapshot>, StoreError> {
         self.loader.load(connection).await
     }
 
     /// Applies a changed file, whose top-level defaults also apply to managed sources. Needs no
     /// database.
-    pub fn reconfigure(&self, config: &Config) -> Arc<Snapshot> {
+    pub fn reconfigure(&self, config: &Config) -> Arc<SourcesSnapshot> {
         let mut state = self.loader.state.lock();
-        state.file = Snapshot::of_file(config);
+        state.file = SourcesSnapshot::of_file(config);
         state.rebuild(|_, _| true);
         self.loader.publish(&state)
     }
@@ -128,7 +131,7 @@ impl LiveSources {
     }
 }
 
-impl Snapshot {
+impl SourcesSnapshot {
     /// Reads the managed sources once. `keys` is used as in [`LiveSources::new`].
     ///
     /// # Errors
@@ -149,21 +152,21 @@ struct Loader {
     reads_secrets: bool,
     /// Held during a load, so that an older result never replaces a newer one.
     loading: tokio::sync::Mutex<()>,
-    state: Mutex<State>,
-    published: watch::Sender<Arc<Snapshot>>,
+    state: Mutex<LoaderState>,
+    published: watch::Sender<Arc<SourcesSnapshot>>,
 }
 
 #[derive(Debug)]
-struct State {
-    file: Snapshot,
+struct LoaderState {
+    file: SourcesSnapshot,
     keys: Option<Keyring>,
-    records: BTreeMap<String, Record>,
-    last_poll: Option<Poll>,
+    records: BTreeMap<String, SourceRecord>,
+    last_poll: Option<PollResult>,
 }
 
 /// The result of a successful poll.
 #[derive(Debug, Clone, Copy)]
-struct Poll {
+struct PollResult {
     row: Revision,
     received_at: Instant,
 }
@@ -176,12 +179,12 @@ impl Loader {
             _ => false,
         };
 
-        let file = Snapshot::of_file(config);
+        let file = SourcesSnapshot::of_file(config);
         Self {
             reads_secrets,
             loading: tokio::sync::Mutex::default(),
             published: watch::Sender::new(Arc::new(file.clone())),
-            state: Mutex::new(State {
+            state: Mutex::new(LoaderState {
                 file,
                 keys,
                 records: BTreeMap::new(),
@@ -190,7 +193,7 @@ impl Loader {
         }
     }
 
-    fn current(&self) -> Arc<Snapshot> {
+    fn current(&self) -> Arc<SourcesSnapshot> {
         self.published.borrow().clone()
     }
 
@@ -198,10 +201,10 @@ impl Loader {
     ///
     /// The revision is read before the sources, so the sources may be newer than the revision, but
     /// never older.
-    pub async fn load(&self, connection: &Connection) -> Result<Arc<Snapshot>, StoreError> {
+    pub async fn load(&self, connection: &Connection) -> Result<Arc<SourcesSnapshot>, StoreError> {
         let _loading = self.loading.lock().await;
         let revision: Revision = connection.one(query!(store::REVISION)).await?;
-        let poll = Poll {
+        let poll = PollResult {
             row: revision,
             received_at: Instant::now(),
         };
@@ -213,7 +216,7 @@ impl Loader {
             return Ok(self.current());
         }
 
-        let versions: Vec<Version> = connection.list(query!(store::VERSIONS)).await?;
+        let versions: Vec<SourceVersion> = connection.list(query!(store::VERSIONS)).await?;
         let names = self.state.lock().changed_names(&versions);
         let rows = if self.reads_secrets {
             let query = query!(DEFINITIONS_WITH_SECRETS { names });
@@ -226,18 +229,18 @@ impl Loader {
         let mut state = self.state.lock();
         state.last_poll = Some(poll);
         state.replace(&versions, &rows, revision.now);
-        state.rebuild(Record::has_expired);
+        state.rebuild(SourceRecord::has_expired);
         Ok(self.publish(&state))
     }
 
     fn expire_secrets(&self) {
         let mut state = self.state.lock();
-        if state.rebuild(Record::has_expired) {
+        if state.rebuild(SourceRecord::has_expired) {
             self.publish(&state);
         }
     }
 
-    fn publish(&self, state: &State) -> Arc<Snapshot> {
+    fn publish(&self, state: &LoaderState) -> Arc<SourcesSnapshot> {
         let managed = state
             .records
             .iter()
@@ -250,9 +253,9 @@ impl Loader {
     }
 }
 
-impl State {
+impl LoaderState {
     /// The names of the sources that are new, or have another version than their record.
-    fn changed_names<'a>(&self, versions: &'a [Version]) -> Vec<&'a str> {
+    fn changed_names<'a>(&self, versions: &'a [SourceVersion]) -> Vec<&'a str> {
         let loaded_version = |name: &str| self.records.get(name).map(|record| record.version);
         versions
             .iter()
@@ -262,30 +265,30 @@ impl State {
     }
 
     /// Stores the changed `rows`, and forgets the sources that are gone, as after a restore.
-    fn replace(&mut self, versions: &[Version], rows: &[Row], now: OffsetDateTime) {
+    fn replace(&mut self, versions: &[SourceVersion], rows: &[Row], now: OffsetDateTime) {
         let names: HashSet<&String> = versions.iter().map(|stored| &stored.name).collect();
         self.records.retain(|name, _| names.contains(name));
 
-        let inputs = Inputs {
+        let inputs = EntryInputs {
             config: self.file.config(),
             keys: self.keys.as_ref(),
             now,
         };
         self.records.extend(
             rows.iter()
-                .map(|row| (row.get("name"), Record::new(row, inputs))),
+                .map(|row| (row.get("name"), SourceRecord::new(row, inputs))),
         );
     }
 
     /// Rebuilds the entries of the records that `select` accepts. Returns whether it rebuilt any.
-    fn rebuild(&mut self, select: impl Fn(&Record, OffsetDateTime) -> bool) -> bool {
+    fn rebuild(&mut self, select: impl Fn(&SourceRecord, OffsetDateTime) -> bool) -> bool {
         let Some(poll) = self.last_poll else {
             return false;
         };
 
         // Estimate the database's clock, so that secrets also expire during an outage.
         let now = poll.row.now + poll.received_at.elapsed();
-        let inputs = Inputs {
+        let inputs = EntryInputs {
             config: self.file.config(),
             keys: self.keys.as_ref(),
             now,

@@ -13,9 +13,9 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub use binding::{Binding, SecretField, fingerprint};
+pub use binding::{SecretBinding, SecretField, fingerprint};
 pub use live::LiveSources;
-pub use snapshot::{Entry, Snapshot};
+pub use snapshot::{SourceEntry, SourcesSnapshot};
 
 /// How many secrets of a source can be valid at once. There is a limit because a wrong signature is
 /// compared with every secret.

@@ -1,8 +1,8 @@
 //! Turns the database row of one managed source into a [`SourceEntry`]. An invalid row affects only
 //! its own source.
 
-use super::store::Definition;
-use super::{Binding, Entry, SecretField, fingerprint};
+use super::store::SourceDefinition;
+use super::{SecretBinding, SecretField, SourceEntry, fingerprint};
 use crate::config::{Config, ManagedState, Source};
 use crate::db::FromRow as _;
 use crate::secrets::sealed::{KEYS_VARIABLE, Keyring};
@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 /// What an entry depends on besides its row.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Inputs<'a> {
+pub(super) struct EntryInputs<'a> {
     pub config: &'a Config,
     pub keys: Option<&'a Keyring>,
     /// The current time by the database's clock.
@@ -25,25 +25,25 @@ pub(super) struct Inputs<'a> {
 /// A loaded managed source. It keeps its row, so that the entry can be rebuilt without a query when
 /// hooks.yaml changes or a secret expires.
 #[derive(Debug)]
-pub(super) struct Record {
+pub(super) struct SourceRecord {
     pub version: Uuid,
-    pub entry: Entry,
+    pub entry: SourceEntry,
     /// None if the row cannot be decoded.
-    definition: Option<Definition>,
+    definition: Option<SourceDefinition>,
     /// When the next secret expires.
     expires_at: Option<OffsetDateTime>,
 }
 
-impl Record {
-    pub fn new(row: &Row, inputs: Inputs<'_>) -> Self {
+impl SourceRecord {
+    pub fn new(row: &Row, inputs: EntryInputs<'_>) -> Self {
         let version = row.get("version");
         let reason = "its row cannot be read: delete the source and create it again".to_owned();
-        let definition = Definition::try_from_row(row).ok();
+        let definition = SourceDefinition::try_from_row(row).ok();
 
         // `rebuild` replaces this entry unless the row cannot be decoded.
         let mut record = Self {
             version,
-            entry: Entry::Invalid { version, reason },
+            entry: SourceEntry::Invalid { version, reason },
             definition,
             expires_at: None,
         };
@@ -56,18 +56,18 @@ impl Record {
         self.expires_at.is_some_and(|at| at <= now)
     }
 
-    pub fn rebuild(&mut self, inputs: Inputs<'_>) {
+    pub fn rebuild(&mut self, inputs: EntryInputs<'_>) {
         let Some(definition) = &self.definition else {
             return;
         };
 
         self.expires_at = definition.expiries(inputs.now).min();
         self.entry = match definition.read(inputs) {
-            result if definition.is_deleted => Entry::Deleted(result.ok().map(Arc::new)),
-            Ok(source) => Entry::Defined(Arc::new(source)),
+            result if definition.is_deleted => SourceEntry::Deleted(result.ok().map(Arc::new)),
+            Ok(source) => SourceEntry::Defined(Arc::new(source)),
             Err(errors) => {
                 let reasons: Vec<String> = errors.iter().map(FieldError::to_string).collect();
-                Entry::Invalid {
+                SourceEntry::Invalid {
                     version: self.version,
                     reason: reasons.join("; "),
                 }
@@ -76,7 +76,7 @@ impl Record {
     }
 }
 
-impl Definition {
+impl SourceDefinition {
     /// The expiries that are still to come.
     fn expiries(&self, now: OffsetDateTime) -> impl Iterator<Item = OffsetDateTime> {
         self.secrets_until
@@ -86,7 +86,7 @@ impl Definition {
             .filter(move |until| *until > now)
     }
 
-    fn read(&self, inputs: Inputs<'_>) -> Result<Source, Vec<FieldError>> {
+    fn read(&self, inputs: EntryInputs<'_>) -> Result<Source, Vec<FieldError>> {
         let invalid = |field, message| vec![FieldError::new(field, message)];
         let verifier: Value = serde_json::from_str(&self.verifier)
             .map_err(|_| invalid("verifier", "is not JSON: set it again"))?;
@@ -115,9 +115,13 @@ impl Definition {
     }
 
     /// Adds the secrets that the row has and that have not expired.
-    fn decrypt_secrets(&self, source: &mut Source, inputs: Inputs<'_>) -> Result<(), FieldError> {
-        let binding =
-            Binding::new(&self.name, &self.verifier).with_recover(self.settings.get("recover"));
+    fn decrypt_secrets(
+        &self,
+        source: &mut Source,
+        inputs: EntryInputs<'_>,
+    ) -> Result<(), FieldError> {
+        let binding = SecretBinding::new(&self.name, &self.verifier)
+            .with_recover(self.settings.get("recover"));
         let open = |field, sealed: &[u8]| decrypt(&binding, inputs.keys, field, sealed);
 
         for (sealed, until) in self.signing.iter().flatten().zip(&self.secrets_until) {
@@ -151,7 +155,7 @@ fn is_valid_at(expiry: Option<OffsetDateTime>, now: OffsetDateTime) -> bool {
 
 /// Decrypts one secret. The error says what the user can do.
 fn decrypt(
-    binding: &Binding,
+    binding: &SecretBinding,
     keys: Option<&Keyring>,
     field: SecretField,
     sealed: &[u8],

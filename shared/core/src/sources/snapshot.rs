@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 /// A source in a snapshot, which may be usable, invalid or deleted.
 #[derive(Debug, Clone)]
-pub enum Entry {
+pub enum SourceEntry {
     /// A usable source, from the file or the database. Later snapshots share the same `Arc` until
     /// the source changes or the file is read again.
     Defined(Arc<Source>),
@@ -22,7 +22,7 @@ pub enum Entry {
     Deleted(Option<Arc<Source>>),
 }
 
-impl Entry {
+impl SourceEntry {
     fn usable_source(&self) -> Option<&Arc<Source>> {
         match self {
             Self::Defined(source) => Some(source),
@@ -37,19 +37,19 @@ impl Entry {
 
 /// The sources of the file and the managed sources, by name. `hooks.system` is not among them.
 #[derive(Debug, Clone)]
-pub struct Snapshot {
+pub struct SourcesSnapshot {
     config: Arc<Config>,
     revision: Option<i64>,
-    entries: BTreeMap<String, Entry>,
+    entries: BTreeMap<String, SourceEntry>,
     shadowed: Vec<String>,
 }
 
-impl Snapshot {
+impl SourcesSnapshot {
     /// The sources of the file alone, before the database was read.
     pub fn of_file(config: &Config) -> Self {
         let mut entries = BTreeMap::new();
         for (name, source) in config.file_sources() {
-            entries.insert(name.clone(), Entry::Defined(Arc::new(source.clone())));
+            entries.insert(name.clone(), SourceEntry::Defined(Arc::new(source.clone())));
         }
 
         Self {
@@ -64,7 +64,7 @@ impl Snapshot {
     pub(super) fn with_managed<'a>(
         &self,
         revision: Option<i64>,
-        managed: impl Iterator<Item = (&'a String, &'a Entry)>,
+        managed: impl Iterator<Item = (&'a String, &'a SourceEntry)>,
     ) -> Self {
         let mut snapshot = Self {
             revision,
@@ -107,16 +107,16 @@ impl Snapshot {
 
     /// The sources that are neither invalid nor deleted, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Source>> {
-        self.entries.values().filter_map(Entry::usable_source)
+        self.entries.values().filter_map(SourceEntry::usable_source)
     }
 
     /// Looks up a name, even if its source is invalid or deleted.
-    pub fn entry(&self, name: &str) -> Option<&Entry> {
+    pub fn entry(&self, name: &str) -> Option<&SourceEntry> {
         self.entries.get(name)
     }
 
     /// All entries, sorted by name.
-    pub fn entries(&self) -> impl Iterator<Item = (&str, &Entry)> {
+    pub fn entries(&self) -> impl Iterator<Item = (&str, &SourceEntry)> {
         self.entries
             .iter()
             .map(|(name, entry)| (name.as_str(), entry))

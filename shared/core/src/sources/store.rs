@@ -32,14 +32,14 @@ pub(super) struct Revision {
 }
 
 #[derive(Debug, FromRow)]
-pub(super) struct Version {
+pub(super) struct SourceVersion {
     pub name: String,
     pub version: Uuid,
 }
 
 /// A managed source as it is stored. The secrets are None in services that may not read them.
 #[derive(Debug, FromRow)]
-pub(super) struct Definition {
+pub(super) struct SourceDefinition {
     pub name: String,
     pub version: Uuid,
     pub verifier: String,

@@ -1,9 +1,9 @@
 //! Loads managed sources from PostgreSQL. Changes run as the inspector's role, and each reader has
 //! its own role.
 
-use super::{Binding, Entry, LiveSources, MAX_SECRETS, SecretField, Snapshot};
-use crate::config::{self, Config, ReadConfig, Retention, Service, Table};
-use crate::db::{self, ConnectionOptions, Pool, Target};
+use super::{LiveSources, MAX_SECRETS, SecretBinding, SecretField, SourceEntry, SourcesSnapshot};
+use crate::config::{self, Config, ConfigTable, ReadConfig, Retention, Service};
+use crate::db::{self, ConnectionOptions, DatabaseTarget, Pool};
 use crate::secrets::sealed::Keyring;
 use crate::service::{Addresses, RetentionSettings, ServiceConfig, ServiceRuntime};
 use crate::{ExposeSecret as _, Secret};
@@ -47,7 +47,7 @@ impl Fixture {
     }
 
     fn seal(&self, name: &str, field: SecretField, secret: &str) -> Vec<u8> {
-        Binding::new(name, GITHUB).seal(&self.keys, field, &Secret::from(secret))
+        SecretBinding::new(name, GITHUB).seal(&self.keys, field, &Secret::from(secret))
     }
 
     async fn add_secret(&self, name: &str, secret: &str, overlap: f64) -> bool {
@@ -84,7 +84,7 @@ impl Fixture {
 }
 
 fn pool(config: &Config) -> Pool {
-    let target = Target::primary(config).expect("a URL");
+    let target = DatabaseTarget::primary(config).expect("a URL");
     db::pool(
         &target,
         ConnectionOptions::service("test"),
@@ -93,11 +93,11 @@ fn pool(config: &Config) -> Pool {
     )
 }
 
-async fn reload(live: &LiveSources) -> Arc<Snapshot> {
+async fn reload(live: &LiveSources) -> Arc<SourcesSnapshot> {
     live.reload().await.expect("loaded")
 }
 
-fn secrets<'a>(snapshot: &'a Snapshot, name: &str) -> Vec<&'a str> {
+fn secrets<'a>(snapshot: &'a SourcesSnapshot, name: &str) -> Vec<&'a str> {
     snapshot
         .get(name)
         .expect(name)
@@ -230,7 +230,7 @@ async fn invalid_row_affects_only_its_source() {
     ] {
         let entry = snapshot.entry(name);
         assert!(
-            matches!(entry, Some(Entry::Invalid { reason, .. }) if reason.contains(part)),
+            matches!(entry, Some(SourceEntry::Invalid { reason, .. }) if reason.contains(part)),
             "{name}: {entry:?}"
         );
     }
@@ -336,7 +336,10 @@ async fn deleted_source_keeps_its_rules_and_loses_its_secrets() {
         .expect("changed");
 
     let snapshot = reload(&fixture.live(Service::Ingest, "{}")).await;
-    assert!(matches!(snapshot.entry("a"), Some(Entry::Deleted(Some(_)))));
+    assert!(matches!(
+        snapshot.entry("a"),
+        Some(SourceEntry::Deleted(Some(_)))
+    ));
     assert!(!snapshot.contains("a"));
 
     let sql = "select concat_ws(' ', retention, credentials, expect_every,
@@ -401,7 +404,7 @@ async fn revision_is_reported_only_after_it_was_applied() {
 struct NoSection(Config);
 
 impl ReadConfig for NoSection {
-    fn read(common: Config, _root: &Table<'_>) -> Self {
+    fn read(common: Config, _root: &ConfigTable<'_>) -> Self {
         Self(common)
     }
 }

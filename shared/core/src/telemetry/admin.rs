@@ -57,7 +57,7 @@ macro_rules! metrics {
 
             let registry = $crate::telemetry::admin::Metrics::default();
             let metrics = $name::register(&registry);
-            $($crate::telemetry::admin::Sample::add_sample(&metrics.$field);)*
+            $($crate::telemetry::admin::AddSample::add_sample(&metrics.$field);)*
 
             let mut text = String::new();
             prometheus_client::encoding::text::encode(&mut text, &registry.lock())
@@ -70,15 +70,15 @@ macro_rules! metrics {
 
 /// Only for the test that [`metrics!`] defines. A metric's labels appear in the output only once
 /// the metric has a sample, so the test adds one.
-pub trait Sample {
+pub trait AddSample {
     /// Adds a sample if the metric starts without one.
     fn add_sample(&self) {}
 }
 
-impl<N, A> Sample for Counter<N, A> {}
-impl<N, A> Sample for Gauge<N, A> {}
-impl Sample for Histogram {}
-impl<L: Default + Clone + Hash + Eq, M> Sample for Family<L, M> {
+impl<N, A> AddSample for Counter<N, A> {}
+impl<N, A> AddSample for Gauge<N, A> {}
+impl AddSample for Histogram {}
+impl<L: Default + Clone + Hash + Eq, M> AddSample for Family<L, M> {
     fn add_sample(&self) {
         drop(self.get_or_create(&L::default()));
     }
@@ -94,7 +94,7 @@ pub struct Readiness(Arc<Mutex<Conditions>>);
 #[derive(Debug, Default)]
 struct Conditions {
     /// Each condition, with the reason if it fails.
-    required: BTreeMap<&'static str, Option<Complaint>>,
+    required: BTreeMap<&'static str, Option<ConditionFailure>>,
     notes: BTreeMap<&'static str, String>,
     /// How long the service stays ready during an outage.
     tolerance: Duration,
@@ -105,15 +105,19 @@ struct Conditions {
 
 /// Why a condition fails.
 #[derive(Debug)]
-struct Complaint {
+struct ConditionFailure {
     reason: String,
     is_outage: bool,
 }
 
 impl Conditions {
     /// Sets the state of a condition. Returns why it failed before, if it did.
-    fn set(&mut self, condition: &'static str, complaint: Option<Complaint>) -> Option<String> {
-        let previous = self.required.insert(condition, complaint);
+    fn set(
+        &mut self,
+        condition: &'static str,
+        failure: Option<ConditionFailure>,
+    ) -> Option<String> {
+        let previous = self.required.insert(condition, failure);
 
         let all_are_met = self.required.values().all(Option::is_none);
         if all_are_met {
@@ -123,7 +127,7 @@ impl Conditions {
             self.failing_since = Some(Instant::now());
         }
 
-        previous.flatten().map(|complaint| complaint.reason)
+        previous.flatten().map(|failure| failure.reason)
     }
 
     fn is_ready(&self) -> bool {
@@ -133,7 +137,7 @@ impl Conditions {
         self.required
             .values()
             .flatten()
-            .all(|complaint| complaint.is_outage && is_tolerated)
+            .all(|failure| failure.is_outage && is_tolerated)
     }
 }
 
@@ -163,20 +167,20 @@ impl Readiness {
 
     /// Marks a condition as failing. Logs the reason if it is new.
     pub fn fail(&self, condition: &'static str, reason: impl ToString) {
-        let complaint = Complaint {
+        let failure = ConditionFailure {
             reason: reason.to_string(),
             is_outage: false,
         };
-        self.complain(condition, complaint);
+        self.record_failure(condition, failure);
     }
 
     /// Like [`Self::fail`], for a cause that can end by itself.
     pub fn fail_in_outage(&self, condition: &'static str, reason: impl ToString) {
-        let complaint = Complaint {
+        let failure = ConditionFailure {
             reason: reason.to_string(),
             is_outage: true,
         };
-        self.complain(condition, complaint);
+        self.record_failure(condition, failure);
     }
 
     /// Sets a condition to the result of a check in the database.
@@ -188,10 +192,10 @@ impl Readiness {
         }
     }
 
-    fn complain(&self, condition: &'static str, complaint: Complaint) {
-        let reason = complaint.reason.clone();
+    fn record_failure(&self, condition: &'static str, failure: ConditionFailure) {
+        let reason = failure.reason.clone();
         let mut conditions = self.0.lock();
-        let previous = conditions.set(condition, Some(complaint));
+        let previous = conditions.set(condition, Some(failure));
 
         if previous.as_ref() != Some(&reason) && reason != NOT_CHECKED {
             let state = if conditions.is_ready() {
@@ -206,11 +210,11 @@ impl Readiness {
     /// Marks the service as not ready because it is stopping. This is expected, so it is not
     /// logged.
     pub fn stop(&self) {
-        let complaint = Complaint {
+        let failure = ConditionFailure {
             reason: "the service is stopping".to_owned(),
             is_outage: false,
         };
-        self.0.lock().set("running", Some(complaint));
+        self.0.lock().set("running", Some(failure));
     }
 
     /// Adds a note to `/readyz` that does not affect readiness. None removes it.
@@ -240,7 +244,7 @@ impl Readiness {
     /// Whether a condition has been checked, and is not met.
     pub fn fails(&self, condition: &'static str) -> bool {
         let required = &self.0.lock().required;
-        matches!(required.get(condition), Some(Some(complaint)) if complaint.reason != NOT_CHECKED)
+        matches!(required.get(condition), Some(Some(failure)) if failure.reason != NOT_CHECKED)
     }
 
     /// One line per condition that is not met.
@@ -248,7 +252,7 @@ impl Readiness {
         let required = &self.0.lock().required;
         required
             .iter()
-            .filter_map(|(name, complaint)| Some(format!("{name}: {}", complaint.as_ref()?.reason)))
+            .filter_map(|(name, failure)| Some(format!("{name}: {}", failure.as_ref()?.reason)))
             .collect()
     }
 
@@ -258,7 +262,7 @@ impl Readiness {
             .lock()
             .required
             .iter()
-            .map(|(name, complaint)| (*name, complaint.is_none()))
+            .map(|(name, failure)| (*name, failure.is_none()))
             .collect()
     }
 }
@@ -314,16 +318,16 @@ pub async fn healthz() -> HttpResponse {
 }
 
 async fn readyz(readiness: web::Data<Readiness>) -> HttpResponse {
-    let complaints = readiness.failures();
+    let failures = readiness.failures();
     let is_ready = readiness.is_ready();
 
     let mut lines = Vec::new();
-    if is_ready && complaints.is_empty() {
+    if is_ready && failures.is_empty() {
         lines.push("ready".to_owned());
     } else if is_ready {
         lines.push("ready during an outage of the database".to_owned());
     }
-    lines.extend(complaints);
+    lines.extend(failures);
     lines.extend(readiness.notes());
 
     let mut response = if is_ready {

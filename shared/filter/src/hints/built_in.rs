@@ -1,11 +1,11 @@
 //! Hints about the built-in names, such as `type` and `method`. Users can trip over them, because a
 //! built-in name takes precedence over a body field of the same name.
 
-use super::{Hint, MAX_CONDITIONS, RecentEvents, Sample, replace_name};
+use super::{Hint, MAX_CONDITIONS, RecentEvents, SampleEvent, replace_name};
 use crate::field::Field;
 use crate::filter::Filter;
 use crate::shadow::{is_built_in, is_own_type};
-use crate::short::{Search, Term, Test, write_value};
+use crate::short::{FieldTest, ShortForm, Term, write_value};
 
 /// How alike two types must be, from 0 to 1, for one to be suggested instead of the other.
 const MIN_LIKENESS: f64 = 0.6;
@@ -52,7 +52,7 @@ pub(super) fn type_hint(filter: &Filter, recent: &RecentEvents) -> Option<Hint> 
 fn action_hint(wanted: &str, recent: &RecentEvents) -> Option<Hint> {
     let (name, action) = wanted.split_once(['.', ' '])?;
     let with_any_action = Filter::read(&format!("type={} action?", write_value(name))).ok()?;
-    let has_action = |sample: &Sample| with_any_action.matches(&sample.document);
+    let has_action = |sample: &SampleEvent| with_any_action.matches(&sample.document);
     if !recent.samples.iter().any(has_action) {
         return None;
     }
@@ -77,12 +77,12 @@ pub(super) fn shadow_hint(search: &str, condition: &Term, recent: &RecentEvents)
     let body_field = Field::parse(&body_name)?;
     let as_written = filter_on(path, test)?;
     let in_body = filter_on(body_field.path(), test)?;
-    let exists_in_body = filter_on(body_field.path(), &Test::Exists(true))?;
+    let exists_in_body = filter_on(body_field.path(), &FieldTest::Exists(true))?;
 
-    let is_met = |sample: &Sample| as_written.matches(&sample.document);
-    let suggests_body = |sample: &Sample| {
+    let is_met = |sample: &SampleEvent| as_written.matches(&sample.document);
+    let suggests_body = |sample: &SampleEvent| {
         let document = &sample.document;
-        !sample.hides(body_field.path())
+        !sample.is_within_credential(body_field.path())
             && exists_in_body.matches(document)
             && (!is_own_type(name, document) || in_body.matches(document))
     };
@@ -117,11 +117,11 @@ fn meaning(built_in_name: &str) -> &'static str {
 }
 
 /// The filter that has only this condition.
-fn filter_on(path: &[String], test: &Test) -> Option<Filter> {
+fn filter_on(path: &[String], test: &FieldTest) -> Option<Filter> {
     let term = Term::Field {
         name: path.join("."),
         path: path.to_vec(),
         test: test.clone(),
     };
-    Filter::parse(&Search(vec![term]).to_json().ok()?).ok()
+    Filter::parse(&ShortForm(vec![term]).to_json().ok()?).ok()
 }

@@ -1,8 +1,8 @@
 //! The hint for a filter whose path leads into a string that contains JSON, such as the `Message`
 //! of Amazon SNS. Filters do not parse such a string, so the path matches nothing.
 
-use super::{Hint, Sample};
-use crate::condition::{Condition, Literal, Member, Test};
+use super::{Hint, SampleEvent};
+use crate::condition::{Condition, Literal, Member, ValueTest};
 use crate::document::Value;
 use crate::filter::Filter;
 use crate::types::as_text;
@@ -19,10 +19,10 @@ struct JsonString {
 
 /// Advice on the filter's first path that leads into a JSON string. The advice quotes only the
 /// filter, never an event's content.
-pub(super) fn hint(filter: &Filter, samples: &[Sample]) -> Option<Hint> {
+pub(super) fn hint(filter: &Filter, samples: &[SampleEvent]) -> Option<Hint> {
     samples.iter().find_map(|sample| {
         let JsonString { path, value } = find(filter.condition(), sample.document.root(), &[])?;
-        if sample.hides(&path) {
+        if sample.is_within_credential(&path) {
             return None;
         }
 
@@ -113,13 +113,13 @@ fn expected(condition: &Condition) -> Option<String> {
     }
 }
 
-fn expected_by_test(test: &Test) -> Option<String> {
+fn expected_by_test(test: &ValueTest) -> Option<String> {
     let text = match test {
-        Test::Equals(Literal::Scalar(scalar)) => as_text(scalar)?,
-        Test::OneOf(scalars) => scalars.iter().find_map(as_text)?,
-        Test::Contains(text) => text,
-        Test::StartsWith(texts) | Test::EndsWith(texts) => texts.first()?,
-        Test::Equals(_) | Test::Order(..) | Test::StringOrArray => return None,
+        ValueTest::Equals(Literal::Scalar(scalar)) => as_text(scalar)?,
+        ValueTest::OneOf(scalars) => scalars.iter().find_map(as_text)?,
+        ValueTest::Contains(text) => text,
+        ValueTest::StartsWith(texts) | ValueTest::EndsWith(texts) => texts.first()?,
+        ValueTest::Equals(_) | ValueTest::Order(..) | ValueTest::StringOrArray => return None,
     };
 
     // Don't suggest a text with characters that JSON escapes, because the string would not contain

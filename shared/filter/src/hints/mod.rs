@@ -10,7 +10,7 @@ use crate::field::Field;
 use crate::filter::Filter;
 use crate::search::{EventSearch, fold_case};
 use crate::shadow::is_built_in;
-use crate::short::{Operator, Term, Test, write_value};
+use crate::short::{FieldTest, Operator, Term, write_value};
 use std::collections::BTreeSet;
 
 /// How many conditions of a search are checked. Each costs a pass over all samples.
@@ -44,7 +44,7 @@ impl Hint {
 pub struct RecentEvents {
     encoding_advice: Option<&'static str>,
     types: BTreeSet<String>,
-    samples: Vec<Sample>,
+    samples: Vec<SampleEvent>,
     sample_bytes: usize,
 }
 
@@ -65,7 +65,7 @@ impl RecentEvents {
     }
 
     /// Keeps an event, unless there are enough already. This may decompress its body.
-    pub fn add_sample(&mut self, sample: Sample) {
+    pub fn add_sample(&mut self, sample: SampleEvent) {
         if self.samples.len() == MAX_SAMPLES || self.sample_bytes > MAX_SAMPLE_BYTES {
             return;
         }
@@ -78,21 +78,21 @@ impl RecentEvents {
 }
 
 /// A recent event of a searched source.
-pub struct Sample {
+pub struct SampleEvent {
     /// The event's content. The caller must have masked the credentials in headers and target.
     pub document: Document,
     /// Whether a field holds a credential, by its name. The body itself has the empty name.
     pub is_credential: Box<dyn Fn(&str) -> bool + Send>,
 }
 
-impl Sample {
+impl SampleEvent {
     /// Whether the field at this path is a credential or lies inside one, so hints must ignore it.
-    fn hides(&self, path: &[String]) -> bool {
+    fn is_within_credential(&self, path: &[String]) -> bool {
         (self.is_credential)("") || path.iter().any(|name| (self.is_credential)(name))
     }
 }
 
-impl std::fmt::Debug for Sample {
+impl std::fmt::Debug for SampleEvent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Sample").finish_non_exhaustive()
     }
@@ -209,7 +209,7 @@ impl EventSearch {
         let Term::Field { name, path, test } = condition else {
             return None;
         };
-        if is_built_in(path) || *test == Test::Exists(false) {
+        if is_built_in(path) || *test == FieldTest::Exists(false) {
             return None;
         }
 
@@ -217,10 +217,10 @@ impl EventSearch {
         let searched_path = path.get(1..)?.join(".");
         let ending = fold_case(&format!(".{searched_path}"));
         let searched_value = match test {
-            Test::Compare(Operator::Equal, value) => Some(value.text.as_str()),
+            FieldTest::Compare(Operator::Equal, value) => Some(value.text.as_str()),
             _ => None,
         };
-        let searches_for_part = matches!(test, Test::Compare(Operator::Contains, _));
+        let searches_for_part = matches!(test, FieldTest::Compare(Operator::Contains, _));
 
         let closest = closest_field(samples, |path, value| {
             let has_value = searched_value.is_none() || searched_value == value;
@@ -268,7 +268,7 @@ impl EventSearch {
 
     /// Bare values must match a field's whole value, so this suggests `field*=text` for the fields
     /// that contain the text, or that hold JSON which might contain it.
-    fn value_hint(&self, samples: &[Sample]) -> Option<Hint> {
+    fn value_hint(&self, samples: &[SampleEvent]) -> Option<Hint> {
         let text = self.values().join(" ");
         if text.is_empty() {
             return None;
@@ -326,7 +326,7 @@ fn continued_value(words: &[&str], word: &str) -> Option<String> {
 ///
 /// `relate` gets the path of each field, and its value unless it is an object or a list.
 fn closest_field(
-    samples: &[Sample],
+    samples: &[SampleEvent],
     relate: impl Fn(&str, Option<&str>) -> Option<Relation>,
 ) -> Option<(Relation, String)> {
     let mut closest: Option<(Relation, String)> = None;
@@ -392,10 +392,12 @@ fn replace_name(text: &str, name: &str, new_name: &str) -> Option<String> {
     Some(format!("{}{new_name}{rest}", &text[..at]).trim().to_owned())
 }
 
-fn missing_field_hint(name: &str, path: &[String], samples: &[Sample]) -> Option<Hint> {
+fn missing_field_hint(name: &str, path: &[String], samples: &[SampleEvent]) -> Option<Hint> {
     // Hints never look at a credential, so they can't tell whether it exists.
     let exists = Filter::read(&format!("{name}?")).ok()?;
-    let may_have_it = |sample: &Sample| sample.hides(path) || exists.matches(&sample.document);
+    let may_have_it = |sample: &SampleEvent| {
+        sample.is_within_credential(path) || exists.matches(&sample.document)
+    };
     if samples.is_empty() || samples.iter().any(may_have_it) {
         return None;
     }
@@ -434,7 +436,7 @@ mod tests {
     fn recent(event_type: Option<&str>, body: &str) -> RecentEvents {
         let mut recent = RecentEvents::default();
         recent.add_type(event_type);
-        recent.add_sample(Sample {
+        recent.add_sample(SampleEvent {
             document: Document::event(&EventParts {
                 event_type,
                 method: "POST",

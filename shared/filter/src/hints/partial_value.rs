@@ -1,7 +1,7 @@
 //! The hint for a searched text that is only part of a field's value, such as a surname in a full
 //! name. A bare value must match the whole value, so the hint suggests `*=` (contains) instead.
 
-use super::{Hint, Sample, name_in};
+use super::{Hint, SampleEvent, name_in};
 use crate::document::WalkLimits;
 use crate::filter::Filter;
 use crate::short::write_value;
@@ -13,12 +13,12 @@ const MAX_PARTS: usize = 8;
 /// A field that contains the searched text, and the text's spelling in that field. The spelling
 /// matters because `*=` is case-sensitive, unlike a bare value.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Part {
+struct PartialMatch {
     field: String,
     spelling: String,
 }
 
-impl Part {
+impl PartialMatch {
     fn condition(&self) -> String {
         format!("{}*={}", self.field, write_value(&self.spelling))
     }
@@ -26,7 +26,7 @@ impl Part {
 
 /// Suggests a search in those fields of the samples that contain the text, and warns that it covers
 /// no other fields. `others` holds the remaining conditions of the original search.
-pub(super) fn hint(text: &str, others: Option<&Filter>, samples: &[Sample]) -> Option<Hint> {
+pub(super) fn hint(text: &str, others: Option<&Filter>, samples: &[SampleEvent]) -> Option<Hint> {
     let parts = find_parts(text, samples);
     let search = search_for(&parts, others)?;
 
@@ -59,7 +59,7 @@ pub(super) fn hint(text: &str, others: Option<&Filter>, samples: &[Sample]) -> O
 }
 
 /// The fields of the samples that contain the text, ignoring case. Credentials are skipped.
-fn find_parts(text: &str, samples: &[Sample]) -> BTreeSet<Part> {
+fn find_parts(text: &str, samples: &[SampleEvent]) -> BTreeSet<PartialMatch> {
     let mut parts = BTreeSet::new();
 
     for sample in samples.iter().filter(|sample| !(sample.is_credential)("")) {
@@ -78,7 +78,7 @@ fn find_parts(text: &str, samples: &[Sample]) -> BTreeSet<Part> {
             if parts.len() == MAX_PARTS {
                 return parts;
             }
-            parts.extend(name_in(document, &path).map(|field| Part { field, spelling }));
+            parts.extend(name_in(document, &path).map(|field| PartialMatch { field, spelling }));
         }
     }
     parts
@@ -102,7 +102,7 @@ fn lower_case(text: &str) -> String {
 
 /// A search for events that have any of these partial matches. The short form has no "or", so
 /// several matches need a search in JSON.
-fn search_for(parts: &BTreeSet<Part>, others: Option<&Filter>) -> Option<String> {
+fn search_for(parts: &BTreeSet<PartialMatch>, others: Option<&Filter>) -> Option<String> {
     let first = parts.first()?;
     if parts.len() == 1 && others.is_none() {
         return Some(first.condition());

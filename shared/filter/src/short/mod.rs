@@ -6,9 +6,9 @@ use crate::compile::MAX_BYTES;
 
 /// A filter in the short form, or what a user typed into a search box. All terms must match.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Search(pub Vec<Term>);
+pub struct ShortForm(pub Vec<Term>);
 
-/// One part of a [`Search`].
+/// One part of a [`ShortForm`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Term {
     /// A bare value, which has no operator. A search can contain it; a filter cannot.
@@ -20,24 +20,24 @@ pub enum Term {
         /// The members that lead to the value, such as `["body", "items", "id"]`.
         path: Vec<String>,
         /// What the value must satisfy.
-        test: Test,
+        test: FieldTest,
     },
 }
 
 /// The part of a condition after the field's name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Test {
+pub enum FieldTest {
     /// Whether the field must exist: true for `name?`, and false for `!name?`.
     Exists(bool),
     /// A comparison with one value.
-    Compare(Operator, Value),
+    Compare(Operator, TermValue),
     /// `=` or `!=` with several values (`a,b`) or a wildcard (`a*`).
     OneOf {
         /// True for `!=`: none of the tests may pass.
         is_negated: bool,
         /// One test for each value. A wildcard becomes an operator such as
         /// [`Operator::StartsWith`].
-        tests: Vec<(Operator, Value)>,
+        tests: Vec<(Operator, TermValue)>,
     },
 }
 
@@ -66,7 +66,7 @@ pub enum Operator {
 
 /// The right side of a comparison.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Value {
+pub struct TermValue {
     /// The value without its quotes.
     pub text: String,
     /// Whether the value was in quotes. `"1000"` matches only the string, whereas `1000` also
@@ -98,13 +98,13 @@ const OPERATORS: [(&str, Operator); 10] = [
     ("*=", Operator::Contains),
 ];
 
-impl Search {
+impl ShortForm {
     /// Splits a text into its terms. An empty text has no terms.
     ///
     /// # Errors
     /// The first syntax error, or a text of more than 8 KiB.
     pub fn parse(text: &str) -> Result<Self, SyntaxError> {
-        Self::read(text, Reader::term)
+        Self::read(text, TermReader::term)
     }
 
     /// Like [`Self::parse`], but a term that is not a valid condition counts as a bare value. Also
@@ -135,9 +135,9 @@ impl Search {
     /// Splits a text into terms, reading each with `term`.
     fn read<'a>(
         text: &'a str,
-        mut term: impl FnMut(&mut Reader<'a>) -> Result<Term, SyntaxError>,
+        mut term: impl FnMut(&mut TermReader<'a>) -> Result<Term, SyntaxError>,
     ) -> Result<Self, SyntaxError> {
-        let mut reader = Reader { text, at: 0 };
+        let mut reader = TermReader { text, at: 0 };
         if text.len() > MAX_BYTES {
             return Err(reader.error(format!(
                 "expected at most {MAX_BYTES} bytes, not {}",
@@ -209,13 +209,13 @@ fn looks_like_field_name(name: &str) -> bool {
 }
 
 /// Reads terms from a text in the short form, from left to right.
-struct Reader<'a> {
+struct TermReader<'a> {
     text: &'a str,
     /// The offset of the next unread byte.
     at: usize,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> TermReader<'a> {
     fn rest(&self) -> &'a str {
         &self.text[self.at..]
     }
@@ -272,7 +272,7 @@ impl<'a> Reader<'a> {
 
     /// Reads a bare value in quotes. Reads nothing if the quotes belong to the name of a field.
     fn quoted_word(&mut self) -> Option<String> {
-        let mut ahead = Reader {
+        let mut ahead = TermReader {
             text: self.text,
             at: self.at,
         };
@@ -302,7 +302,7 @@ impl<'a> Reader<'a> {
             let exists = !name.starts_with('!');
             let field = name.strip_prefix('!').unwrap_or(name);
             return match field.strip_suffix('?') {
-                Some(field) => self.field(start, field, Test::Exists(exists)),
+                Some(field) => self.field(start, field, FieldTest::Exists(exists)),
                 None => Ok(Term::Word(unquote(name))),
             };
         };
@@ -319,7 +319,7 @@ impl<'a> Reader<'a> {
         name: &str,
         spelling: &str,
         operator: Operator,
-    ) -> Result<Test, SyntaxError> {
+    ) -> Result<FieldTest, SyntaxError> {
         let value_start = self.at;
         let value = self.value(spelling)?;
 
@@ -337,7 +337,7 @@ impl<'a> Reader<'a> {
         let is_equality = matches!(operator, Operator::Equal | Operator::NotEqual);
         let allows_pattern = is_equality && (is_type || !value.quoted);
         if !allows_pattern || !value.text.contains(['*', ',']) {
-            return Ok(Test::Compare(operator, value));
+            return Ok(FieldTest::Compare(operator, value));
         }
 
         let mut tests = Vec::new();
@@ -358,7 +358,7 @@ impl<'a> Reader<'a> {
             tests.push((Operator::Equal, value));
         }
 
-        Ok(Test::OneOf {
+        Ok(FieldTest::OneOf {
             is_negated: operator == Operator::NotEqual,
             tests,
         })
@@ -386,14 +386,14 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a value with or without quotes. `operator` is only used in error messages.
-    fn value(&mut self, operator: &str) -> Result<Value, SyntaxError> {
+    fn value(&mut self, operator: &str) -> Result<TermValue, SyntaxError> {
         match self.rest().strip_prefix('"') {
             Some(after_quote) => self.quoted_value(after_quote),
             None => self.unquoted_value(operator),
         }
     }
 
-    fn unquoted_value(&mut self, operator: &str) -> Result<Value, SyntaxError> {
+    fn unquoted_value(&mut self, operator: &str) -> Result<TermValue, SyntaxError> {
         let word = self.word();
         if word.is_empty() || word.starts_with(['=', '<', '>']) {
             return Err(self.error(format!(
@@ -412,14 +412,14 @@ impl<'a> Reader<'a> {
         }
 
         self.at += word.len();
-        Ok(Value {
+        Ok(TermValue {
             text: word.to_owned(),
             quoted: false,
         })
     }
 
     /// Reads a value in quotes. `quoted` is the rest of the text after the opening quote.
-    fn quoted_value(&mut self, quoted: &str) -> Result<Value, SyntaxError> {
+    fn quoted_value(&mut self, quoted: &str) -> Result<TermValue, SyntaxError> {
         let mut text = String::new();
         let mut chars = quoted.char_indices().peekable();
         while let Some((index, c)) = chars.next() {
@@ -433,7 +433,7 @@ impl<'a> Reader<'a> {
                              as \\\"",
                         ));
                     }
-                    return Ok(Value { text, quoted: true });
+                    return Ok(TermValue { text, quoted: true });
                 }
                 '\\' => match chars.next_if(|(_, next)| matches!(next, '"' | '\\')) {
                     Some((_, escaped)) => text.push(escaped),
@@ -447,7 +447,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Builds the condition on a field whose name begins at the offset `start`.
-    fn field(&self, start: usize, name: &str, test: Test) -> Result<Term, SyntaxError> {
+    fn field(&self, start: usize, name: &str, test: FieldTest) -> Result<Term, SyntaxError> {
         let error = |problem: &str| self.error_at(start, problem);
 
         // Reject other tools' syntax, such as `!a=b`, `(a=b)` or `a~=b`. These characters would
@@ -476,8 +476,8 @@ impl<'a> Reader<'a> {
 }
 
 /// Whether the test is `<`, `<=`, `>` or `>=` with an unquoted number.
-fn orders_by_number(test: &Test) -> bool {
-    let Test::Compare(operator, value) = test else {
+fn orders_by_number(test: &FieldTest) -> bool {
+    let FieldTest::Compare(operator, value) = test else {
         return false;
     };
 
@@ -489,7 +489,7 @@ fn orders_by_number(test: &Test) -> bool {
 }
 
 /// The comparison for a value that may start or end with `*`. None if it has a `*` in the middle.
-fn wildcard(pattern: &str) -> Option<(Operator, Value)> {
+fn wildcard(pattern: &str) -> Option<(Operator, TermValue)> {
     let operator = match (pattern.starts_with('*'), pattern.ends_with('*')) {
         (false, false) => Operator::Equal,
         (false, true) => Operator::StartsWith,
@@ -502,7 +502,7 @@ fn wildcard(pattern: &str) -> Option<(Operator, Value)> {
         return None;
     }
 
-    let value = Value {
+    let value = TermValue {
         text: text.to_owned(),
         quoted: false,
     };

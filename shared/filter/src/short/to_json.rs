@@ -1,11 +1,11 @@
 //! Translates the short form into a filter in JSON.
 
-use super::{Operator, Search, Term, Test, Value};
+use super::{FieldTest, Operator, ShortForm, Term, TermValue};
 use crate::error::FilterErrors;
 use serde_json::value::RawValue;
 use std::fmt;
 
-impl Search {
+impl ShortForm {
     /// The same conditions in JSON. Conditions on members of one object are merged into one JSON
     /// object, so that if the event has a list there, a single element must meet them all.
     ///
@@ -28,7 +28,7 @@ impl Search {
             ));
         }
 
-        let mut filter = Tree::Branch(Vec::new());
+        let mut filter = FilterTree::Branch(Vec::new());
         // Conditions whose path in the tree is already taken. They go into `$and`.
         let mut collisions = Vec::new();
         for term in &self.0 {
@@ -42,7 +42,7 @@ impl Search {
                     let JsonTest { operator, operand } = test.to_json(FieldType::at(path));
                     let path: Vec<&str> = path.iter().map(String::as_str).chain(operator).collect();
                     if !filter.insert(&path, &operand) {
-                        collisions.push(Tree::new(&path, &operand).to_string());
+                        collisions.push(FilterTree::new(&path, &operand).to_string());
                     }
                 }
             }
@@ -60,7 +60,7 @@ fn requires_type(term: &Term) -> bool {
     let Term::Field { path, test, .. } = term else {
         return false;
     };
-    path == &["type"] && matches!(test, Test::Compare(Operator::Equal, _))
+    path == &["type"] && matches!(test, FieldTest::Compare(Operator::Equal, _))
 }
 
 /// The values that a field can have. Outside the body, there is only text.
@@ -97,7 +97,7 @@ impl JsonTest {
     }
 }
 
-impl Test {
+impl FieldTest {
     fn to_json(&self, field_type: FieldType) -> JsonTest {
         match self {
             Self::Exists(exists) => JsonTest::new("$exist", exists.to_string()),
@@ -118,17 +118,17 @@ impl Test {
 }
 
 /// Writes comparisons as the JSON list that `$or` takes.
-fn alternatives(tests: &[(Operator, Value)], field_type: FieldType) -> String {
+fn alternatives(tests: &[(Operator, TermValue)], field_type: FieldType) -> String {
     let mut conditions = Vec::new();
     for (operator, value) in tests {
         let test = comparison(*operator, value, field_type);
-        conditions.push(Tree::new(test.operator.as_slice(), &test.operand).to_string());
+        conditions.push(FilterTree::new(test.operator.as_slice(), &test.operand).to_string());
     }
     format!("[{}]", conditions.join(","))
 }
 
 /// Translates one comparison. An unquoted `1` equals both the number and the string.
-fn comparison(operator: Operator, value: &Value, field_type: FieldType) -> JsonTest {
+fn comparison(operator: Operator, value: &TermValue, field_type: FieldType) -> JsonTest {
     let text = serde_json::Value::from(value.text.as_str()).to_string();
     let literal = non_string_literal(value, field_type);
     let number = literal.filter(|json| json.starts_with(|c: char| c == '-' || c.is_ascii_digit()));
@@ -153,7 +153,7 @@ fn comparison(operator: Operator, value: &Value, field_type: FieldType) -> JsonT
 }
 
 /// The value as a JSON number, `true`, `false` or `null`, if it can mean one in this field.
-fn non_string_literal(value: &Value, field_type: FieldType) -> Option<&str> {
+fn non_string_literal(value: &TermValue, field_type: FieldType) -> Option<&str> {
     if value.quoted || field_type == FieldType::Text {
         return None;
     }
@@ -166,14 +166,14 @@ fn non_string_literal(value: &Value, field_type: FieldType) -> Option<&str> {
 }
 
 /// A filter under construction.
-enum Tree {
+enum FilterTree {
     /// An operand, as JSON.
     Leaf(String),
     /// An object, with its members in the order in which they were added.
-    Branch(Vec<(String, Tree)>),
+    Branch(Vec<(String, FilterTree)>),
 }
 
-impl Tree {
+impl FilterTree {
     fn new(path: &[&str], leaf: &str) -> Self {
         match path {
             [] => Self::Leaf(leaf.to_owned()),
@@ -200,7 +200,7 @@ impl Tree {
     }
 }
 
-impl fmt::Display for Tree {
+impl fmt::Display for FilterTree {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let members = match self {
             Self::Leaf(json) => return f.write_str(json),

@@ -6,7 +6,7 @@ mod events;
 mod search;
 mod short;
 
-use crate::{Document, Filter, Index};
+use crate::{Document, DocumentIndex, Filter};
 
 const VECTORS: &str = include_str!("../../../../tests/vectors/filters.json");
 
@@ -49,7 +49,7 @@ fn index_uses_the_condition_that_excludes_most() {
     let documents = [0, 1, 2].map(|n| {
         Document::json(format!(r#"{{"type":"push","n":{n},"id":"evt-{n}"}}"#)).expect("valid JSON")
     });
-    let index = Index::default();
+    let index = DocumentIndex::default();
 
     for member in [
         r#""n":2"#,
@@ -74,7 +74,7 @@ fn index_finds_all_documents_that_match() {
     let many: Vec<usize> = (0..200).collect();
     documents.push(Document::json(format!("{{\"type\":{many:?}}}")).expect("valid JSON"));
 
-    let index = Index::default();
+    let index = DocumentIndex::default();
     let mut skipped = 0;
     let filters = cases
         .iter()

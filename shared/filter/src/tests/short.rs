@@ -1,6 +1,6 @@
 //! The short form: its translation to JSON, and its syntax errors.
 
-use crate::{Filter, Search, Term};
+use crate::{Filter, ShortForm, Term};
 
 #[track_caller]
 fn json(text: &str) -> String {
@@ -148,7 +148,7 @@ fn faults_name_the_position_and_what_was_expected() {
 
 #[test]
 fn searches_can_contain_words() {
-    let Search(terms) = Search::parse("evt_1 \"two words\" and a? and").expect("a search");
+    let ShortForm(terms) = ShortForm::parse("evt_1 \"two words\" and a? and").expect("a search");
 
     assert_eq!(
         terms[..2],
@@ -156,5 +156,8 @@ fn searches_can_contain_words() {
     );
     assert!(matches!(&terms[2..], [Term::Field { name, .. }] if name == "a"));
 
-    assert_eq!(Search::parse(" ").expect("a search"), Search::default());
+    assert_eq!(
+        ShortForm::parse(" ").expect("a search"),
+        ShortForm::default()
+    );
 }

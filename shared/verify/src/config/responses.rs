@@ -93,13 +93,13 @@ pub(crate) fn in_range(status: &Value, range: RangeInclusive<u16>) -> Option<u16
 
 /// The response to a rejected request.
 #[derive(Debug)]
-pub(crate) struct Reject {
+pub(crate) struct RejectionResponse {
     status: u16,
     /// The body that the provider expects. If `None`, the relay sends the reason.
     pub(crate) body: Option<String>,
 }
 
-impl Reject {
+impl RejectionResponse {
     pub(crate) const DEFAULT: Self = Self {
         status: 401,
         body: None,

@@ -100,7 +100,7 @@ fn url_in_verifier(case: &Case<'_>) -> Option<String> {
 /// The URL that the settings yield for this request.
 fn configured_url(case: &Case<'_>, verifier_url: Option<&str>) -> Option<String> {
     let source_url = verifier_url.or(case.settings.public_url.as_deref());
-    let address = address::Address::new(source_url, case.settings.base_url.as_deref()).ok()?;
+    let address = address::PublicUrl::new(source_url, case.settings.base_url.as_deref()).ok()?;
     if !address.is_known() {
         return None;
     }

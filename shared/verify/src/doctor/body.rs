@@ -18,11 +18,11 @@ const MAX_DECOMPRESSED_BYTES: u64 = 4 * 1024 * 1024;
 const MAX_JSON_VALUES: usize = 10_000;
 
 /// Undoes one change to a body. Returns `None` if that change cannot have happened to it.
-type Change = fn(&[u8]) -> Option<Vec<u8>>;
+type UndoChange = fn(&[u8]) -> Option<Vec<u8>>;
 
 /// What may have happened to a body, each with the function that undoes it. Several can produce the
 /// same bytes, so the simplest explanations come first.
-const CHANGES: [(&str, Change); 19] = [
+const CHANGES: [(&str, UndoChange); 19] = [
     ("a line break at its end was removed", |body| {
         Some([body, b"\n"].concat())
     }),

@@ -141,7 +141,7 @@ pub(super) fn from_other_presets(case: &Case<'_>) -> Vec<Hypothesis> {
         .filter(|preset| {
             preset.alias_of.is_none()
                 && Some(preset.name) != configured_preset
-                && is_signed(preset.verifier)
+                && match_identifies_scheme(preset.verifier)
         })
         .map(|preset| {
             let settings = VerifierSettings {
@@ -159,7 +159,7 @@ pub(super) fn from_other_presets(case: &Case<'_>) -> Vec<Hypothesis> {
 
 /// Whether it is worth trying this verifier, because a match would prove that the sender uses it. A
 /// token or an IP address proves nothing, because it can match under several schemes.
-fn is_signed(verifier: &Value) -> bool {
+fn match_identifies_scheme(verifier: &Value) -> bool {
     let Some(scheme_type) = plan::tables(verifier).first().and_then(Table::scheme_type) else {
         return false;
     };

@@ -22,8 +22,8 @@ use subtle::ConstantTimeEq as _;
 
 /// One handshake of a scheme: an entry of its `challenge` list.
 #[derive(Debug)]
-pub(crate) struct Challenge {
-    when: Trigger,
+pub(crate) struct HandshakeRule {
+    when: HandshakeTrigger,
     /// Whether the request must pass verification before it gets the response.
     pub(crate) signed: bool,
     accept: Vec<AcceptRule>,
@@ -73,7 +73,7 @@ impl AcceptRule {
 
 /// The conditions that a request must all meet to be this handshake.
 #[derive(Debug, Default)]
-struct Trigger {
+struct HandshakeTrigger {
     method: Option<String>,
     query: Option<String>,
     /// Conditions on headers and on fields of the body.
@@ -93,7 +93,7 @@ pub(crate) fn read(
     fields: &Fields<'_>,
     settings: &VerifierSettings,
     secrets: &[Secret],
-) -> Vec<Challenge> {
+) -> Vec<HandshakeRule> {
     let verify_token = fields
         .text("verify_token")
         .map(Secret::from)
@@ -111,7 +111,7 @@ pub(crate) fn read(
             continue;
         };
 
-        challenges.extend(Challenge::read(
+        challenges.extend(HandshakeRule::read(
             &table,
             secrets,
             &verify_token,
@@ -122,14 +122,14 @@ pub(crate) fn read(
     challenges
 }
 
-impl Challenge {
+impl HandshakeRule {
     fn read(
         table: &Fields<'_>,
         secrets: &[Secret],
         verify_token: &Option<Secret>,
         cloudevents_origins: &[String],
     ) -> Option<Self> {
-        let when = Trigger::read(table);
+        let when = HandshakeTrigger::read(table);
         let respond = ResponseTemplate::read(table)?;
         let signed = table.flag("signed", true);
         let accept = table.entries(
@@ -317,7 +317,7 @@ fn read_token_check(table: &Fields<'_>) -> Option<String> {
     query
 }
 
-impl Trigger {
+impl HandshakeTrigger {
     fn read(table: &Fields<'_>) -> Self {
         let Some(when) = table.table("when") else {
             table.error("when", "must say which requests are the handshake");

@@ -30,8 +30,8 @@ type ResponseHeader = (String, String);
 #[derive(Debug)]
 pub(crate) struct ResponseTemplate {
     pub(crate) status: u16,
-    headers: Vec<(String, Vec<Part>)>,
-    body: Vec<Part>,
+    headers: Vec<(String, Vec<ResponsePiece>)>,
+    body: Vec<ResponsePiece>,
 }
 
 /// How echoed values are escaped.
@@ -43,7 +43,7 @@ enum Escaping {
 
 /// A piece of a template: literal text or a placeholder.
 #[derive(Debug)]
-enum Part {
+enum ResponsePiece {
     Text(String),
     /// A value from the request, or `otherwise` if there is none.
     Echo {
@@ -85,7 +85,7 @@ impl ResponseTemplate {
         })
     }
 
-    fn parts(&self) -> impl Iterator<Item = &Part> {
+    fn parts(&self) -> impl Iterator<Item = &ResponsePiece> {
         self.body
             .iter()
             .chain(self.headers.iter().flat_map(|(_, parts)| parts))
@@ -94,13 +94,14 @@ impl ResponseTemplate {
     /// The values whose HMAC is in the response.
     pub(crate) fn signed_values(&self) -> impl Iterator<Item = &Selector> {
         self.parts().filter_map(|part| match part {
-            Part::Mac { selector, .. } => Some(selector),
+            ResponsePiece::Mac { selector, .. } => Some(selector),
             _ => None,
         })
     }
 
     pub(crate) fn echoes(&self) -> bool {
-        self.parts().any(|part| matches!(part, Part::Echo { .. }))
+        self.parts()
+            .any(|part| matches!(part, ResponsePiece::Echo { .. }))
     }
 
     /// Builds the headers and the body of the response to a request.
@@ -145,7 +146,7 @@ fn add_if_missing(headers: &mut Vec<ResponseHeader>, name: &str, value: &str) {
 }
 
 fn fill(
-    parts: &[Part],
+    parts: &[ResponsePiece],
     view: &RequestView<'_>,
     key: Option<&MacKey>,
     escaping: Escaping,
@@ -153,16 +154,16 @@ fn fill(
     let mut out = String::new();
     for part in parts {
         match part {
-            Part::Text(text) => out.push_str(text),
-            Part::Echo {
+            ResponsePiece::Text(text) => out.push_str(text),
+            ResponsePiece::Echo {
                 selector,
                 otherwise: Some(text),
             } if selector.get(view)?.is_none() => out.push_str(text),
-            Part::Echo { selector, .. } if escaping == Escaping::JsonString => {
+            ResponsePiece::Echo { selector, .. } if escaping == Escaping::JsonString => {
                 out.push_str(&json::escape_string(&echo(selector, view)?))
             }
-            Part::Echo { selector, .. } => out.push_str(&echo(selector, view)?),
-            Part::Mac { selector, encoding } => {
+            ResponsePiece::Echo { selector, .. } => out.push_str(&echo(selector, view)?),
+            ResponsePiece::Mac { selector, encoding } => {
                 let Some(key) = key else {
                     return Err(Rejection::bad_signature(
                         "the handshake needs a secret, and none is configured",
@@ -193,11 +194,11 @@ pub(super) fn is_safe_to_echo(text: &str) -> bool {
     !text.is_empty() && text.len() <= MAX_ECHO_BYTES && !text.chars().any(char::is_control)
 }
 
-fn parse_template(text: &str) -> Result<Vec<Part>, SettingsError> {
+fn parse_template(text: &str) -> Result<Vec<ResponsePiece>, SettingsError> {
     let mut parts = Vec::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('{') {
-        parts.push(Part::Text(before.to_owned()));
+        parts.push(ResponsePiece::Text(before.to_owned()));
         rest = after;
 
         match after.split_once('}') {
@@ -205,34 +206,34 @@ fn parse_template(text: &str) -> Result<Vec<Part>, SettingsError> {
                 parts.push(placeholder(name)?);
                 rest = after;
             }
-            _ => parts.push(Part::Text("{".into())),
+            _ => parts.push(ResponsePiece::Text("{".into())),
         }
     }
 
     if !rest.is_empty() {
-        parts.push(Part::Text(rest.to_owned()));
+        parts.push(ResponsePiece::Text(rest.to_owned()));
     }
     Ok(parts)
 }
 
 /// Parses the text between two braces, such as `query:a|default` or `hmac_hex:query:a`.
-fn placeholder(text: &str) -> Result<Part, SettingsError> {
+fn placeholder(text: &str) -> Result<ResponsePiece, SettingsError> {
     for (prefix, encoding) in [
         ("hmac_hex:", Encoding::Hex),
         ("hmac_base64:", Encoding::Base64),
     ] {
         if let Some(selector) = text.strip_prefix(prefix) {
             let selector = Selector::parse(selector)?;
-            return Ok(Part::Mac { selector, encoding });
+            return Ok(ResponsePiece::Mac { selector, encoding });
         }
     }
 
     match text.split_once('|') {
-        Some((selector, default)) => Ok(Part::Echo {
+        Some((selector, default)) => Ok(ResponsePiece::Echo {
             selector: Selector::parse(selector)?,
             otherwise: Some(default.to_owned()),
         }),
-        None => Ok(Part::Echo {
+        None => Ok(ResponsePiece::Echo {
             selector: Selector::parse(text)?,
             otherwise: None,
         }),

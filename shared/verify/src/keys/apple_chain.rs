@@ -31,11 +31,11 @@ const ALGORITHMS: [&dyn SignatureVerificationAlgorithm; 4] = [
 
 /// The certificate that a chain must lead to.
 #[derive(Debug)]
-pub(crate) struct Root(TrustAnchor<'static>);
+pub(crate) struct TrustedRoot(TrustAnchor<'static>);
 
 /// The certificates that a token brings, in DER. Nothing about them is verified yet.
 #[derive(Debug)]
-pub(crate) struct Chain {
+pub(crate) struct CertificateChain {
     pub(crate) leaf: CertificateDer<'static>,
     pub(crate) intermediate: CertificateDer<'static>,
 }
@@ -46,9 +46,9 @@ pub(crate) enum ChainError {
     #[error("the token's certificates do not lead to the trusted root")]
     Untrusted,
     #[error("a certificate of the token was not valid at its signedDate")]
-    NotValidThen,
+    NotValidAtSigning,
     #[error("the token's certificates lack the extensions of the App Store")]
-    NotOfAppStore,
+    MissingAppStoreExtension,
 }
 
 /// The public key of a leaf whose chain is verified, as a point of P-256.
@@ -65,7 +65,7 @@ impl ExtendedKeyUsageValidator for AnyUsage {
     }
 }
 
-impl Root {
+impl TrustedRoot {
     /// Reads the first certificate of a PEM text, and trusts it as it is.
     pub(crate) fn from_pem(pem: &str) -> Result<Self, CertificateError> {
         let der =
@@ -77,7 +77,11 @@ impl Root {
 
     /// Verifies a chain as it was at `time`, a duration since 1970. The chain has a single
     /// intermediate, so this checks at most two signatures.
-    pub(crate) fn verify(&self, chain: &Chain, time: Duration) -> Result<SigningKey, ChainError> {
+    pub(crate) fn verify(
+        &self,
+        chain: &CertificateChain,
+        time: Duration,
+    ) -> Result<SigningKey, ChainError> {
         let leaf = EndEntityCert::try_from(&chain.leaf).map_err(|_| ChainError::Untrusted)?;
         let path = leaf.verify_for_usage(
             &ALGORITHMS,
@@ -90,7 +94,7 @@ impl Root {
         );
         let path = path.map_err(|error| match error {
             webpki::Error::CertExpired { .. } | webpki::Error::CertNotValidYet { .. } => {
-                ChainError::NotValidThen
+                ChainError::NotValidAtSigning
             }
             _ => ChainError::Untrusted,
         })?;
@@ -98,7 +102,7 @@ impl Root {
         // Take the intermediate from the verified path, not from the token. If the root issued the
         // leaf directly, the token's intermediate was never verified.
         let issuer = path.intermediate_certificates().next();
-        let issuer = issuer.ok_or(ChainError::NotOfAppStore)?;
+        let issuer = issuer.ok_or(ChainError::MissingAppStoreExtension)?;
         with_extension(&issuer.der(), INTERMEDIATE_EXTENSION)?;
 
         let leaf = with_extension(&chain.leaf, LEAF_EXTENSION)?;
@@ -125,7 +129,7 @@ fn with_extension(
 
     let mut extensions = content.extensions.iter().flatten();
     if !extensions.any(|extension| extension.extn_id == id) {
-        return Err(ChainError::NotOfAppStore);
+        return Err(ChainError::MissingAppStoreExtension);
     }
     Ok(content)
 }
@@ -140,9 +144,9 @@ mod tests {
     /// 1 November 2025.
     const WHILE_VALID: Duration = Duration::from_secs(1_761_962_975);
 
-    fn real_chain() -> Chain {
+    fn real_chain() -> CertificateChain {
         let mut certificates = CertificateDer::pem_slice_iter(REAL_CHAIN).map(Result::unwrap);
-        Chain {
+        CertificateChain {
             leaf: certificates.next().unwrap(),
             intermediate: certificates.next().unwrap(),
         }
@@ -160,13 +164,13 @@ mod tests {
 
     #[test]
     fn pinned_root_verifies_the_real_chain_only_while_that_is_valid() {
-        let root = Root::from_pem(APPLE_ROOT).unwrap();
+        let root = TrustedRoot::from_pem(APPLE_ROOT).unwrap();
         let three_years = Duration::from_hours(3 * 365 * 24);
 
         assert!(root.verify(&real_chain(), WHILE_VALID).is_ok());
         for time in [WHILE_VALID - three_years, WHILE_VALID + three_years] {
             let error = root.verify(&real_chain(), time).unwrap_err();
-            assert_eq!(error, ChainError::NotValidThen);
+            assert_eq!(error, ChainError::NotValidAtSigning);
         }
     }
 }

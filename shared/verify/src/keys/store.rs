@@ -109,7 +109,7 @@ pub trait Fetch: fmt::Debug + Send + Sync {
 }
 
 #[derive(Debug, Clone)]
-enum Key {
+enum FetchedKey {
     Certificate(Arc<Certificate>),
     Jwk(Arc<Jwk>),
     Set(Arc<KeySet>),
@@ -119,11 +119,11 @@ enum Key {
 
 /// The keys fetched so far. All sources of a process share one store.
 #[derive(Debug, Default)]
-pub struct KeyStore(Mutex<State>);
+pub struct KeyStore(Mutex<KeyCache>);
 
 #[derive(Debug)]
 struct CacheEntry {
-    key: Key,
+    key: FetchedKey,
     /// When the key is fetched again.
     fresh_until: OffsetDateTime,
 }
@@ -140,13 +140,13 @@ struct SetEntry {
 }
 
 /// Keys by their names.
-type Keys = HashMap<String, CacheEntry>;
+type KeysByName = HashMap<String, CacheEntry>;
 
 #[derive(Debug, Default)]
-struct State {
+struct KeyCache {
     /// Keys that have verified a request. Fetching other keys never evicts them.
-    proved: Keys,
-    unproved: Keys,
+    proved: KeysByName,
+    unproved: KeysByName,
     /// A lock for each key that is being fetched.
     fetching: HashMap<String, Weak<tokio::sync::Mutex<()>>>,
     /// The fetches of unproved keys that each sender has caused since `counted_since`.
@@ -189,29 +189,29 @@ impl KeyRequest {
         }
     }
 
-    fn read(&self, response: &[u8]) -> Result<Key, FetchError> {
+    fn read(&self, response: &[u8]) -> Result<FetchedKey, FetchError> {
         match self {
-            Self::Certificate { .. } => {
-                Ok(Key::Certificate(Arc::new(Certificate::from_pem(response)?)))
-            }
+            Self::Certificate { .. } => Ok(FetchedKey::Certificate(Arc::new(
+                Certificate::from_pem(response)?,
+            ))),
             Self::PlaidKey { .. } => {
                 let response: Value =
                     serde_json::from_slice(response).map_err(|_| "is not JSON")?;
                 let key = Jwk::parse(response["key"].to_string().as_bytes())
                     .ok_or("is not a P-256 key")?;
-                Ok(Key::Jwk(Arc::new(key)))
+                Ok(FetchedKey::Jwk(Arc::new(key)))
             }
             Self::KeySet { .. } => {
                 let response: Value =
                     serde_json::from_slice(response).map_err(|_| "is not JSON")?;
                 let keys = KeySet::parse(&response).ok_or("is not a JWK Set with RS256 keys")?;
-                Ok(Key::Set(Arc::new(keys)))
+                Ok(FetchedKey::Set(Arc::new(keys)))
             }
         }
     }
 
     /// Fetches and reads the key. A failure is logged.
-    async fn download(&self, fetch: &dyn Fetch) -> Key {
+    async fn download(&self, fetch: &dyn Fetch) -> FetchedKey {
         let response = tokio::time::timeout(TIMEOUT, fetch.fetch(self.request())).await;
         let response = response.unwrap_or_else(|_| Err("took too long".into()));
 
@@ -219,7 +219,7 @@ impl KeyRequest {
             Ok(key) => key,
             Err(error) => {
                 log::warn!(error:% = error; "a provider's key could not be fetched");
-                Key::Failed
+                FetchedKey::Failed
             }
         }
     }
@@ -264,7 +264,7 @@ impl KeyStore {
 
         let key = key_request.download(fetch).await;
         let fresh_for = match key {
-            Key::Failed => RETRY_AFTER,
+            FetchedKey::Failed => RETRY_AFTER,
             _ => REFRESH_AFTER,
         };
         self.0.lock().put(key_request.name(), key, now + fresh_for);
@@ -289,7 +289,7 @@ impl KeyStore {
         if !self.0.lock().set_entry(&url).begin_fetch(now) {
             return;
         }
-        if let Key::Set(keys) = key_request.download(fetch).await {
+        if let FetchedKey::Set(keys) = key_request.download(fetch).await {
             self.0.lock().set_entry(&url).fetched = Some((keys, now));
         }
     }
@@ -320,7 +320,7 @@ impl KeyStore {
     /// Records that a key has verified a request. If there are too many proved keys, evicts those
     /// that are due for a refresh. If that frees no room, the key stays unproved.
     pub(crate) fn mark_proved(&self, key_request: &KeyRequest, now: OffsetDateTime) {
-        let State {
+        let KeyCache {
             proved, unproved, ..
         } = &mut *self.0.lock();
         let name = key_request.name();
@@ -335,15 +335,15 @@ impl KeyStore {
 
     pub(crate) fn certificate(&self, url: &str) -> Option<Arc<Certificate>> {
         match &self.0.lock().get(url)?.key {
-            Key::Certificate(certificate) => Some(certificate.clone()),
-            Key::Jwk(_) | Key::Set(_) | Key::Failed => None,
+            FetchedKey::Certificate(certificate) => Some(certificate.clone()),
+            FetchedKey::Jwk(_) | FetchedKey::Set(_) | FetchedKey::Failed => None,
         }
     }
 
     pub(crate) fn jwk(&self, key_request: &KeyRequest) -> Option<Arc<Jwk>> {
         match &self.0.lock().get(&key_request.name())?.key {
-            Key::Jwk(key) => Some(key.clone()),
-            Key::Certificate(_) | Key::Set(_) | Key::Failed => None,
+            FetchedKey::Jwk(key) => Some(key.clone()),
+            FetchedKey::Certificate(_) | FetchedKey::Set(_) | FetchedKey::Failed => None,
         }
     }
 
@@ -367,7 +367,7 @@ impl SetEntry {
     }
 }
 
-impl State {
+impl KeyCache {
     fn set_entry(&mut self, url: &str) -> &mut SetEntry {
         self.sets.entry(url.to_owned()).or_default()
     }
@@ -436,10 +436,10 @@ impl State {
     }
 
     /// Stores the result of a fetch. A new key starts as unproved.
-    fn put(&mut self, name: String, key: Key, fresh_until: OffsetDateTime) {
+    fn put(&mut self, name: String, key: FetchedKey, fresh_until: OffsetDateTime) {
         if let Some(entry) = self.proved.get_mut(&name).or(self.unproved.get_mut(&name)) {
             // Keep using an outdated key while the provider cannot be reached.
-            if !matches!(key, Key::Failed) {
+            if !matches!(key, FetchedKey::Failed) {
                 entry.key = key;
             }
             entry.fresh_until = fresh_until;

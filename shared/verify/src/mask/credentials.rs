@@ -35,7 +35,7 @@ pub(super) const WEAK_QUERY: &str = "weak_query:";
 /// The locations where presets receive a secret in a handshake, such as Notion's
 /// `json:/verification_token`. Handshakes are not stored, so events normally have no credential
 /// there.
-static IN_HANDSHAKES: LazyLock<Vec<String>> = LazyLock::new(|| {
+static HANDSHAKE_LOCATIONS: LazyLock<Vec<String>> = LazyLock::new(|| {
     presets()
         .flat_map(|preset| plan::tables(preset.verifier))
         .flat_map(|table| handshake_credentials(&table))
@@ -117,15 +117,15 @@ pub(super) fn event_markers(verifier: &Value) -> Vec<String> {
     plan::tables(verifier)
         .iter()
         .flat_map(event_credentials)
-        .filter(|place| IN_HANDSHAKES.contains(place))
+        .filter(|place| HANDSHAKE_LOCATIONS.contains(place))
         .map(|place| format!("{IN_EVENTS}{place}"))
         .collect()
 }
 
 /// Converts a recorded location into the selector of a credential in events, by removing any
 /// [`IN_EVENTS`] prefix. `None` if only handshakes use the location.
-pub(super) fn place_in_events(location: &str) -> Option<&str> {
-    if IN_HANDSHAKES.iter().any(|place| place == location) {
+pub(super) fn location_in_events(location: &str) -> Option<&str> {
+    if HANDSHAKE_LOCATIONS.iter().any(|place| place == location) {
         return None;
     }
     Some(location.strip_prefix(IN_EVENTS).unwrap_or(location))

@@ -22,14 +22,14 @@ const ENTITIES: [(&str, u8); 12] = [
 
 /// A text after zero or more layers of decoding. Every `+` is replaced with a space, because forms
 /// encode a space as `+`.
-pub(super) struct Reading {
+pub(super) struct DecodedText {
     pub bytes: Vec<u8>,
     /// The position of each byte in the original text, followed by the end of the last byte.
     pub offsets: Vec<usize>,
 }
 
 /// The escape sequence that a text begins with in a given encoding, or `Plain` if there is none.
-enum Token {
+enum EscapeSequence {
     Plain,
     /// The decoded byte, and the length of its escape.
     Byte(u8, usize),
@@ -41,8 +41,8 @@ enum Token {
 
 /// Calls `visit` with the text itself, and with the result of every sequence of decodings that
 /// changes the text.
-pub(super) fn each_reading(text: &[u8], visit: &mut impl FnMut(&Reading)) {
-    let undecoded = Reading {
+pub(super) fn for_each_decoding(text: &[u8], visit: &mut impl FnMut(&DecodedText)) {
+    let undecoded = DecodedText {
         bytes: text.iter().copied().map(plus_to_space).collect(),
         offsets: (0..=text.len()).collect(),
     };
@@ -57,7 +57,7 @@ pub(super) fn each_reading(text: &[u8], visit: &mut impl FnMut(&Reading)) {
     }
 }
 
-impl Reading {
+impl DecodedText {
     /// Visits this text, and every text that results from up to `layers` more decodings.
     fn descend(&self, layers: usize, visit: &mut impl FnMut(&Self)) {
         visit(self);
@@ -75,7 +75,7 @@ impl Reading {
     }
 
     /// Removes one layer of an encoding.
-    fn decode(&self, encoding: fn(&[u8]) -> Token) -> Self {
+    fn decode(&self, encoding: fn(&[u8]) -> EscapeSequence) -> Self {
         let mut bytes = Vec::new();
         let mut offsets = Vec::new();
         let mut at = 0;
@@ -83,12 +83,12 @@ impl Reading {
         while let Some(&first) = self.bytes.get(at) {
             let mut buffer = [0; 4];
             let (decoded, length): (&[u8], _) = match encoding(&self.bytes[at..]) {
-                Token::Plain => (&[first], 1),
-                Token::Byte(byte, length) => (&[byte], length),
-                Token::Character(character, length) => {
+                EscapeSequence::Plain => (&[first], 1),
+                EscapeSequence::Byte(byte, length) => (&[byte], length),
+                EscapeSequence::Character(character, length) => {
                     (character.encode_utf8(&mut buffer).as_bytes(), length)
                 }
-                Token::TruncatedEscape => break,
+                EscapeSequence::TruncatedEscape => break,
             };
 
             bytes.extend(decoded.iter().copied().map(plus_to_space));
@@ -105,59 +105,61 @@ fn plus_to_space(byte: u8) -> u8 {
     if byte == b'+' { b' ' } else { byte }
 }
 
-fn percent(text: &[u8]) -> Token {
+fn percent(text: &[u8]) -> EscapeSequence {
     match text {
         [b'%', high, low, ..] => match hex(&[*high, *low]) {
-            Some(byte) => Token::Byte(byte as u8, "%xx".len()),
-            None => Token::Plain,
+            Some(byte) => EscapeSequence::Byte(byte as u8, "%xx".len()),
+            None => EscapeSequence::Plain,
         },
-        [b'%', ..] => Token::TruncatedEscape,
-        _ => Token::Plain,
+        [b'%', ..] => EscapeSequence::TruncatedEscape,
+        _ => EscapeSequence::Plain,
     }
 }
 
-fn html(text: &[u8]) -> Token {
+fn html(text: &[u8]) -> EscapeSequence {
     if !text.starts_with(b"&") {
-        return Token::Plain;
+        return EscapeSequence::Plain;
     }
 
     for (entity, byte) in ENTITIES {
         if text.starts_with(entity.as_bytes()) {
-            return Token::Byte(byte, entity.len());
+            return EscapeSequence::Byte(byte, entity.len());
         }
         if text.len() > 1 && entity.as_bytes().starts_with(text) {
-            return Token::TruncatedEscape;
+            return EscapeSequence::TruncatedEscape;
         }
     }
-    Token::Plain
+    EscapeSequence::Plain
 }
 
-fn json(text: &[u8]) -> Token {
+fn json(text: &[u8]) -> EscapeSequence {
     match text {
-        [b'\\', byte @ (b'"' | b'\\' | b'/'), ..] => Token::Byte(*byte, 2),
-        [b'\\', b'b', ..] => Token::Byte(0x08, 2),
-        [b'\\', b'f', ..] => Token::Byte(0x0c, 2),
-        [b'\\', b'n', ..] => Token::Byte(b'\n', 2),
-        [b'\\', b'r', ..] => Token::Byte(b'\r', 2),
-        [b'\\', b't', ..] => Token::Byte(b'\t', 2),
+        [b'\\', byte @ (b'"' | b'\\' | b'/'), ..] => EscapeSequence::Byte(*byte, 2),
+        [b'\\', b'b', ..] => EscapeSequence::Byte(0x08, 2),
+        [b'\\', b'f', ..] => EscapeSequence::Byte(0x0c, 2),
+        [b'\\', b'n', ..] => EscapeSequence::Byte(b'\n', 2),
+        [b'\\', b'r', ..] => EscapeSequence::Byte(b'\r', 2),
+        [b'\\', b't', ..] => EscapeSequence::Byte(b'\t', 2),
         [b'\\', b'u', ..] => unicode(text),
-        [b'\\'] => Token::TruncatedEscape,
-        _ => Token::Plain,
+        [b'\\'] => EscapeSequence::TruncatedEscape,
+        _ => EscapeSequence::Plain,
     }
 }
 
 /// Reads `\u00e9`, or two such escapes for a character beyond the first 65,536.
-fn unicode(text: &[u8]) -> Token {
+fn unicode(text: &[u8]) -> EscapeSequence {
     const ESCAPE_BYTES: usize = 6;
     let units = text
         .chunks_exact(ESCAPE_BYTES)
         .map_while(|escape| hex(escape.strip_prefix(b"\\u")?));
 
     match char::decode_utf16(units).next() {
-        Some(Ok(character)) => Token::Character(character, ESCAPE_BYTES * character.len_utf16()),
+        Some(Ok(character)) => {
+            EscapeSequence::Character(character, ESCAPE_BYTES * character.len_utf16())
+        }
         // The text may end inside the escape, or inside the second one of a surrogate pair.
-        _ if text.len() < 2 * ESCAPE_BYTES => Token::TruncatedEscape,
-        _ => Token::Plain,
+        _ if text.len() < 2 * ESCAPE_BYTES => EscapeSequence::TruncatedEscape,
+        _ => EscapeSequence::Plain,
     }
 }
 

@@ -21,7 +21,7 @@ use crate::keys::encoding::Encoding;
 use crate::presets::presets;
 use crate::request::form;
 use crate::request::recorded::OwnedRequest;
-use crate::request::selector::{Pointer, Selector};
+use crate::request::selector::{JsonPointer, Selector};
 use credentials::{is_sensitive_field, selectors as credential_selectors};
 use locations::{Locations, is_same_name};
 use std::sync::LazyLock;
@@ -151,7 +151,7 @@ fn mask_fields(request: &mut OwnedRequest, selectors: &[Selector], is_sensitive:
             Selector::Json(pointer) => Some(pointer),
             _ => None,
         })
-        .map(Pointer::last_name)
+        .map(JsonPointer::last_name)
         .collect();
     request.body = match json_names {
         Some(names) => body::json(&request.body, |name| {

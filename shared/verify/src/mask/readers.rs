@@ -1,7 +1,7 @@
 //! Hides credentials from *readers*, who can view or stream a source's events. A reader who saw a
 //! reusable credential could forge events (ADR 29).
 
-use super::credentials::place_in_events;
+use super::credentials::location_in_events;
 use super::locations::{Locations, basic_password, is_same_name, replace_values};
 use super::{MASK, MIN_SECRET_LENGTH, Secrets, mask_fields};
 use crate::Header;
@@ -66,7 +66,7 @@ impl Locations {
         let in_events = self
             .credentials
             .iter()
-            .filter_map(|location| place_in_events(location));
+            .filter_map(|location| location_in_events(location));
         in_events
             .filter_map(|place| Selector::parse(place).ok())
             .filter(Selector::in_body)

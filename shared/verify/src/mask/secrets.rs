@@ -1,7 +1,7 @@
 //! Masks known secrets in a text, such as a response that repeats the credentials of its request.
 
 use super::MASK;
-use super::decoded::{Reading, each_reading};
+use super::decoded::{DecodedText, for_each_decoding};
 use memchr::memmem::{self, Finder};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -26,8 +26,8 @@ impl Secrets {
     /// Adds a secret, unless it is too short to be told from ordinary text.
     pub fn add(&mut self, secret: &str) {
         // Some servers drop the padding of Base64, and some decode a value before they repeat it.
-        each_reading(secret.as_bytes(), &mut |reading| {
-            let padded = reading.bytes.as_slice();
+        for_each_decoding(secret.as_bytes(), &mut |decoded_text| {
+            let padded = decoded_text.bytes.as_slice();
             let padding = padded
                 .iter()
                 .rev()
@@ -87,11 +87,11 @@ impl Secrets {
         }
 
         let mut is_found = false;
-        each_reading(text.as_bytes(), &mut |reading| {
+        for_each_decoding(text.as_bytes(), &mut |decoded_text| {
             is_found |= self
                 .0
                 .iter()
-                .any(|secret| memmem::find(&reading.bytes, secret).is_some());
+                .any(|secret| memmem::find(&decoded_text.bytes, secret).is_some());
         });
         is_found
     }
@@ -142,11 +142,11 @@ fn replace(text: &[u8], limit: usize, secrets: &[&Vec<u8>], truncated: Truncated
 
     // For each visible byte, where the longest secret that begins there ends.
     let mut secret_ends = vec![0; visible.len()];
-    each_reading(&text[..search_end], &mut |reading| {
+    for_each_decoding(&text[..search_end], &mut |decoded_text| {
         for secret in secrets {
-            let mut ranges = occurrences(reading, secret);
+            let mut ranges = occurrences(decoded_text, secret);
             if truncated == TruncatedSecret::Mask
-                && let Some(start) = truncated_secret_start(reading, secret)
+                && let Some(start) = truncated_secret_start(decoded_text, secret)
             {
                 ranges.push(start..search_end);
             }
@@ -184,24 +184,24 @@ fn write_masks(text: &[u8], secret_ends: &[usize]) -> Vec<u8> {
 }
 
 /// The range of each occurrence of the secret in the original text, including overlapping ones.
-fn occurrences(reading: &Reading, secret: &[u8]) -> Vec<Range<usize>> {
+fn occurrences(decoded_text: &DecodedText, secret: &[u8]) -> Vec<Range<usize>> {
     let finder = Finder::new(secret);
     let mut ranges = Vec::new();
 
     let mut search_from = 0;
-    while let Some(distance) = finder.find(&reading.bytes[search_from..]) {
+    while let Some(distance) = finder.find(&decoded_text.bytes[search_from..]) {
         let start = search_from + distance;
-        ranges.push(reading.offsets[start]..reading.offsets[start + secret.len()]);
+        ranges.push(decoded_text.offsets[start]..decoded_text.offsets[start + secret.len()]);
         search_from = start + 1;
     }
     ranges
 }
 
 /// Where the secret begins in the encoded text, if the text ends inside it.
-fn truncated_secret_start(reading: &Reading, secret: &[u8]) -> Option<usize> {
-    let length =
-        (MIN_LENGTH..secret.len()).rfind(|length| reading.bytes.ends_with(&secret[..*length]))?;
-    Some(reading.offsets[reading.bytes.len() - length])
+fn truncated_secret_start(decoded_text: &DecodedText, secret: &[u8]) -> Option<usize> {
+    let length = (MIN_LENGTH..secret.len())
+        .rfind(|length| decoded_text.bytes.ends_with(&secret[..*length]))?;
+    Some(decoded_text.offsets[decoded_text.bytes.len() - length])
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ pub struct SourceCredential {
 
 impl SourceCredential {
     /// Advice for a credential that expires. The text has no final full stop.
-    pub const INSTEAD: &str = "The token expires and cannot be renewed, so a handler that checks \
+    pub const EXPIRY_ADVICE: &str = "The token expires and cannot be renewed, so a handler that checks \
         it would reject late deliveries. Let the handler check the subscription's own signature \
         instead";
 

@@ -5,7 +5,7 @@ use crate::SettingsError;
 
 /// A source's public URL, or the base from which it is built.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Address {
+pub(crate) enum PublicUrl {
     /// The full URL that is configured for the source.
     Source(String),
     /// The relay's URL. The request's path and query are appended.
@@ -14,7 +14,7 @@ pub(crate) enum Address {
     Unset,
 }
 
-impl Address {
+impl PublicUrl {
     /// Takes the source's URL if it has one, and otherwise the relay's.
     pub(crate) fn new(
         source_url: Option<&str>,
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn configured_url_takes_the_query_of_the_request() {
-        let address = Address::new(Some("https://r.example/in/a?x=1"), None).unwrap();
+        let address = PublicUrl::new(Some("https://r.example/in/a?x=1"), None).unwrap();
 
         assert_eq!(address.url("/ingest/a"), "https://r.example/in/a?x=1");
         assert_eq!(address.url("/ingest/a?y=2"), "https://r.example/in/a?y=2");
@@ -99,10 +99,10 @@ mod tests {
 
     #[test]
     fn base_url_takes_path_and_query_of_the_request() {
-        let base = Address::new(None, Some("https://r.example/")).unwrap();
+        let base = PublicUrl::new(None, Some("https://r.example/")).unwrap();
 
         assert_eq!(base.url("/ingest/a?y=2"), "https://r.example/ingest/a?y=2");
-        assert!(Address::new(None, Some("r.example")).is_err());
+        assert!(PublicUrl::new(None, Some("r.example")).is_err());
     }
 
     #[test]

@@ -4,7 +4,7 @@ use super::form;
 use memchr::memmem;
 
 /// A slice of a body, and the text that replaces it.
-pub(crate) type Edit<'b> = (&'b [u8], String);
+pub(crate) type BodyEdit<'b> = (&'b [u8], String);
 
 /// The bytes before and after `part`. `None` unless `part` is a slice that points into `body`.
 pub(crate) fn split_around<'b>(body: &'b [u8], part: &[u8]) -> Option<(&'b [u8], &'b [u8])> {
@@ -16,7 +16,7 @@ pub(crate) fn split_around<'b>(body: &'b [u8], part: &[u8]) -> Option<(&'b [u8],
 
 /// Applies the edits, which must be sorted by their position in the body. `None` if there is
 /// nothing to replace.
-pub(crate) fn apply(body: &[u8], edits: &[Edit<'_>]) -> Option<Vec<u8>> {
+pub(crate) fn apply(body: &[u8], edits: &[BodyEdit<'_>]) -> Option<Vec<u8>> {
     if edits.is_empty() {
         return None;
     }
@@ -37,9 +37,9 @@ pub(crate) fn apply(body: &[u8], edits: &[Edit<'_>]) -> Option<Vec<u8>> {
 /// Sets a field of a URL-encoded form.
 pub(crate) fn set_url_encoded(body: &[u8], name: &str, value: &str) -> Vec<u8> {
     let pair = form::encode_pair(name.as_bytes(), value.as_bytes());
-    let edits: Vec<Edit<'_>> = body
+    let edits: Vec<BodyEdit<'_>> = body
         .split(|byte| *byte == b'&')
-        .filter(|piece| form::encoded_pairs(piece).any(|(key, _)| form::is_encoded(key, name)))
+        .filter(|piece| form::encoded_pairs(piece).any(|(key, _)| form::decodes_to(key, name)))
         .map(|piece| (piece, pair.clone()))
         .collect();
     if let Some(edited) = apply(body, &edits) {
@@ -57,7 +57,7 @@ pub(crate) fn set_multipart(
     name: &str,
     value: &str,
 ) -> Option<Vec<u8>> {
-    let edits: Vec<Edit<'_>> = form::multipart(content_type, body)?
+    let edits: Vec<BodyEdit<'_>> = form::multipart(content_type, body)?
         .into_iter()
         .filter(|(key, _)| key == name)
         .map(|(_, old_value)| (old_value, value.to_owned()))

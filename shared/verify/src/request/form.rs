@@ -7,9 +7,9 @@ use std::borrow::Cow;
 use std::convert::Infallible;
 
 /// The decoded name and value of a query parameter or a form field.
-pub(crate) type Pair = (Vec<u8>, Vec<u8>);
+pub(crate) type FormPair = (Vec<u8>, Vec<u8>);
 /// The name and the value of a field in a multipart form.
-pub(crate) type Part<'b> = (String, &'b [u8]);
+pub(crate) type MultipartField<'b> = (String, &'b [u8]);
 
 /// The most pairs in a query or a form. No provider sends as many.
 const MAX_PAIRS: usize = 10_000;
@@ -23,7 +23,7 @@ const HEAD_END: &[u8] = b"\r\n\r\n";
 ///
 /// Returns no pairs at all if there are too many, because any pairs that were left out would escape
 /// verification.
-pub(crate) fn pairs(text: &[u8]) -> Vec<Pair> {
+pub(crate) fn pairs(text: &[u8]) -> Vec<FormPair> {
     encoded_pairs(text)
         .map(|(name, value)| (decode(name), decode(value)))
         .collect()
@@ -58,7 +58,7 @@ pub(crate) fn encode_pair(name: &[u8], value: &[u8]) -> String {
 }
 
 /// Whether `encoded` decodes to `name`. A value that is too long to match is not decoded.
-pub(crate) fn is_encoded(encoded: &[u8], name: &str) -> bool {
+pub(crate) fn decodes_to(encoded: &[u8], name: &str) -> bool {
     encoded.len() <= name.len() * "%xx".len() && decode(encoded) == name.as_bytes()
 }
 
@@ -66,7 +66,10 @@ pub(crate) fn is_encoded(encoded: &[u8], name: &str) -> bool {
 /// a broken body, or too many parts.
 ///
 /// This splits the body by hand, because the crate `multer` would copy all of it.
-pub(crate) fn multipart<'b>(content_type: &[u8], body: &'b [u8]) -> Option<Vec<Part<'b>>> {
+pub(crate) fn multipart<'b>(
+    content_type: &[u8],
+    body: &'b [u8],
+) -> Option<Vec<MultipartField<'b>>> {
     let delimiter = delimiter(content_type)?;
 
     // The first delimiter needs no line break before it.
@@ -94,7 +97,7 @@ pub(crate) fn delimiter(content_type: &[u8]) -> Option<String> {
 }
 
 /// Parses the text between two delimiters. Returns `None` for a file.
-pub(crate) fn field(part: &[u8]) -> Option<Part<'_>> {
+pub(crate) fn field(part: &[u8]) -> Option<MultipartField<'_>> {
     let start = &part[..part.len().min(MAX_PART_HEAD_BYTES)];
     let head_length = memmem::find(start, HEAD_END)? + HEAD_END.len();
     let (head, value) = part.split_at(head_length);

@@ -131,7 +131,7 @@ impl<'t> Json<'t> {
     fn for_each(self, visit: impl FnMut(Option<Self>, Self)) {
         if self.0.starts_with(['{', '[']) {
             // The text is valid, so there is no error.
-            let _ = serde_json::Deserializer::from_str(self.0).deserialize_any(Children(visit));
+            let _ = serde_json::Deserializer::from_str(self.0).deserialize_any(ChildVisitor(visit));
         }
     }
 }
@@ -187,9 +187,9 @@ fn unit(text: &str) -> Option<u16> {
 }
 
 /// Calls a function for each member of an object, or each item of a list.
-struct Children<F>(F);
+struct ChildVisitor<F>(F);
 
-impl<'t, F: FnMut(Option<Json<'t>>, Json<'t>)> Visitor<'t> for Children<F> {
+impl<'t, F: FnMut(Option<Json<'t>>, Json<'t>)> Visitor<'t> for ChildVisitor<F> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -7,7 +7,7 @@ pub(crate) mod json;
 pub(crate) mod recorded;
 pub(crate) mod selector;
 
-use form::{Pair, Part};
+use form::{FormPair, MultipartField};
 use json::Json;
 
 use crate::verdict::Rejection;
@@ -57,8 +57,8 @@ pub(crate) struct RequestView<'a> {
     json: OnceCell<Option<Json<'a>>>,
     /// Caches the value at each JSON pointer, because a scheme reads the same value several times.
     json_lookups: RefCell<Vec<(String, Option<Json<'a>>)>>,
-    multipart: OnceCell<Vec<Part<'a>>>,
-    query: OnceCell<Vec<Pair>>,
+    multipart: OnceCell<Vec<MultipartField<'a>>>,
+    query: OnceCell<Vec<FormPair>>,
 }
 
 impl<'a> RequestView<'a> {
@@ -114,12 +114,12 @@ impl<'a> RequestView<'a> {
     }
 
     /// The fields of a multipart form, without its files.
-    pub(crate) fn multipart(&self) -> &[Part<'a>] {
+    pub(crate) fn multipart(&self) -> &[MultipartField<'a>] {
         let read = || form::multipart(self.header_lines("content-type").next()?, self.request.body);
         self.multipart.get_or_init(|| read().unwrap_or_default())
     }
 
-    pub(crate) fn query(&self) -> &[Pair] {
+    pub(crate) fn query(&self) -> &[FormPair] {
         self.query
             .get_or_init(|| match self.request.target.split_once('?') {
                 Some((_, query)) => form::pairs(query.as_bytes()),
@@ -201,7 +201,7 @@ impl<'a> RequestView<'a> {
     /// All values of a field in a URL-encoded form, not yet decoded.
     fn url_encoded_values(&self, name: &str) -> impl Iterator<Item = &[u8]> {
         form::encoded_pairs(self.form())
-            .filter(move |(key, _)| form::is_encoded(key, name))
+            .filter(move |(key, _)| form::decodes_to(key, name))
             .map(|(_, value)| value)
     }
 

@@ -1,7 +1,7 @@
 //! Selectors say where in a request a value is: `header:Name`, `query:name`, `json:/pointer` and so
 //! on.
 
-use super::edit::{self, Edit};
+use super::edit::{self, BodyEdit};
 use super::json::{self, Json};
 use crate::request::RequestView;
 use crate::verdict::Rejection;
@@ -25,7 +25,7 @@ pub(crate) enum Selector {
     HeaderFamily(String),
     Query(String),
     Form(String),
-    Json(Pointer),
+    Json(JsonPointer),
     /// A claim of a signed token. Only the type `jws` can read it.
     Claim(String),
 }
@@ -58,7 +58,7 @@ impl Selector {
             }),
             "query" => Ok(Self::Query(name.to_owned())),
             "form" => Ok(Self::Form(name.to_owned())),
-            "json" => Pointer::parse(name).map(Self::Json),
+            "json" => JsonPointer::parse(name).map(Self::Json),
             "claim" => Ok(Self::Claim(name.to_owned())),
             _ => Err(unknown_selector(text)),
         }
@@ -268,19 +268,19 @@ pub(crate) fn describe(selectors: &[Selector]) -> String {
 
 /// A JSON pointer (RFC 6901) in which `*` means every item of a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Pointer {
+pub(crate) struct JsonPointer {
     text: String,
-    steps: Vec<Step>,
+    steps: Vec<PointerSegment>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Step {
+enum PointerSegment {
     Name(String),
     /// `*`: every item of a list.
     Every,
 }
 
-impl Pointer {
+impl JsonPointer {
     /// The whole body.
     pub(crate) const ROOT: Self = Self {
         text: String::new(),
@@ -295,8 +295,8 @@ impl Pointer {
         let steps = path
             .split('/')
             .map(|step| match step {
-                "*" => Step::Every,
-                name => Step::Name(name.replace("~1", "/").replace("~0", "~")),
+                "*" => PointerSegment::Every,
+                name => PointerSegment::Name(name.replace("~1", "/").replace("~0", "~")),
             })
             .collect();
         Ok(Self {
@@ -312,14 +312,14 @@ impl Pointer {
     }
 
     pub(crate) fn is_list(&self) -> bool {
-        self.steps.contains(&Step::Every)
+        self.steps.contains(&PointerSegment::Every)
     }
 
     /// The names in the path, without any `*`.
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.steps.iter().filter_map(|step| match step {
-            Step::Name(name) => Some(name.as_str()),
-            Step::Every => None,
+            PointerSegment::Name(name) => Some(name.as_str()),
+            PointerSegment::Every => None,
         })
     }
 
@@ -363,7 +363,7 @@ impl Pointer {
         let mut fields = Vec::new();
         self.for_each_in(Json::parse(body), &mut |field| fields.push(field));
 
-        let mut edits: Vec<Edit<'_>> = Vec::new();
+        let mut edits: Vec<BodyEdit<'_>> = Vec::new();
         for field in fields {
             let old = field?.as_written();
             let new = json_value(value, old.starts_with('"'));
@@ -383,16 +383,20 @@ impl Pointer {
     }
 }
 
-fn follow<'t>(node: Option<Json<'t>>, steps: &[Step], visit: &mut dyn FnMut(Option<Json<'t>>)) {
+fn follow<'t>(
+    node: Option<Json<'t>>,
+    steps: &[PointerSegment],
+    visit: &mut dyn FnMut(Option<Json<'t>>),
+) {
     match (steps, node) {
         ([], _) => visit(node),
-        ([Step::Name(name), rest @ ..], _) => {
+        ([PointerSegment::Name(name), rest @ ..], _) => {
             follow(node.and_then(|node| node.get(name)), rest, visit)
         }
-        ([Step::Every, rest @ ..], Some(list)) => {
+        ([PointerSegment::Every, rest @ ..], Some(list)) => {
             list.for_each_item(|item| follow(Some(item), rest, visit))
         }
-        ([Step::Every, ..], None) => {}
+        ([PointerSegment::Every, ..], None) => {}
     }
 }
 
@@ -404,13 +408,13 @@ fn json_value(value: &str, replaces_string: bool) -> Value {
     }
 }
 
-fn set(node: &mut Value, steps: &[Step], value: &str) -> Result<(), SignError> {
+fn set(node: &mut Value, steps: &[PointerSegment], value: &str) -> Result<(), SignError> {
     match steps {
         [] => {
             *node = json_value(value, node.is_string());
             Ok(())
         }
-        [Step::Name(name), rest @ ..] => {
+        [PointerSegment::Name(name), rest @ ..] => {
             let map = node.as_object_mut().ok_or(SignError::UnsupportedBody(
                 "the body is not the JSON object that this scheme signs",
             ))?;
@@ -421,7 +425,7 @@ fn set(node: &mut Value, steps: &[Step], value: &str) -> Result<(), SignError> {
             };
             set(map.entry(name).or_insert(missing), rest, value)
         }
-        [Step::Every, rest @ ..] => {
+        [PointerSegment::Every, rest @ ..] => {
             let items = node.as_array_mut().filter(|items| !items.is_empty());
             let items = items.ok_or(SignError::UnsupportedBody(
                 "the body has no items in the list that this scheme signs",
@@ -447,7 +451,7 @@ mod tests {
 
     fn every(pointer: &str, root: &Value) -> Vec<Option<String>> {
         let text = root.to_string();
-        let pointer = Pointer::parse(pointer).unwrap();
+        let pointer = JsonPointer::parse(pointer).unwrap();
 
         let mut values = Vec::new();
         pointer.for_each_in(Json::parse(text.as_bytes()), &mut |value| {
@@ -464,7 +468,7 @@ mod tests {
         assert_eq!(every("/value/*/c", &root), [None, Some("2".to_owned())]);
         assert_eq!(every("/n", &root), [Some("7".to_owned())]);
         assert!(every("/none/*/c", &root).is_empty());
-        assert!(Pointer::parse("value").is_err());
+        assert!(JsonPointer::parse("value").is_err());
     }
 
     #[test]

@@ -16,7 +16,7 @@ const HEADER: &str = "Authorization";
 const PREFIX: &[u8] = b"basic ";
 
 #[derive(Debug)]
-struct Basic {
+struct BasicAuthCheck {
     /// The accepted credentials, each as `user:password`.
     pairs: Vec<Zeroizing<Vec<u8>>>,
 }
@@ -28,10 +28,10 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
         }
         Ok(pair)
     });
-    Some(Box::new(Basic { pairs }))
+    Some(Box::new(BasicAuthCheck { pairs }))
 }
 
-impl Check for Basic {
+impl Check for BasicAuthCheck {
     fn is_present(&self, view: &RequestView<'_>) -> Result<bool, Rejection> {
         Ok(view.header(HEADER)?.is_some())
     }

@@ -10,7 +10,7 @@ use crate::keys::spec::KeySpec;
 use crate::keys::store::KeyRequest;
 use crate::message::{Message, SigningChanges};
 use crate::request::RequestView;
-use crate::request::address::Address;
+use crate::request::address::PublicUrl;
 use crate::request::selector::Selector;
 use crate::verdict::{Rejection, Verdict};
 use crate::{Secret, SettingsError, SignError};
@@ -68,7 +68,7 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
     /// Whether the request's signed text is among `open`, the texts that a handshake signs for
     /// anybody. Such a signature proves nothing. Every type that compares an HMAC must implement
     /// this, unless no handshake can sign its texts.
-    fn signs_any_of(&self, _open: &OpenTexts, _view: &RequestView<'_>) -> bool {
+    fn covers_open_text(&self, _open: &OpenTexts, _view: &RequestView<'_>) -> bool {
         false
     }
 
@@ -170,7 +170,7 @@ pub(crate) struct CompileContext<'a> {
     pub(crate) settings: &'a VerifierSettings,
     pub(crate) fields: &'a Fields<'a>,
     pub(crate) secrets: &'a [Secret],
-    pub(crate) address: &'a Address,
+    pub(crate) address: &'a PublicUrl,
     pub(crate) time: &'a TimeRule,
     pub(crate) id: &'a [Selector],
     /// Whether the provider will send the secret in a handshake.
@@ -236,7 +236,7 @@ pub(crate) fn secret_key(number: usize, count: usize) -> String {
 pub(crate) struct TimeRule {
     /// Where the signed time is. `Nowhere` if the scheme has no time, or if its type has a fixed
     /// location for the time.
-    pub(crate) from: TimeFrom,
+    pub(crate) from: TimeLocation,
     pub(crate) unit: TimeUnit,
     pub(crate) limits: TimeLimits,
     /// The age that the provider's SDK allows, if it is known.
@@ -258,7 +258,7 @@ impl TimeRule {
 
 /// Where a request has its signed time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum TimeFrom {
+pub(crate) enum TimeLocation {
     Nowhere,
     /// In the signature header itself.
     Signature,

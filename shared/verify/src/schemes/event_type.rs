@@ -2,19 +2,19 @@
 
 use crate::SettingsError;
 use crate::request::RequestView;
-use crate::request::selector::{MAX_LIST_VALUES, Pointer, Selector};
+use crate::request::selector::{JsonPointer, MAX_LIST_VALUES, Selector};
 use crate::verdict::types_text;
 use std::borrow::Cow;
 
 /// One entry of `event_type`: a location where a request may have its type.
 #[derive(Debug)]
-pub(super) enum TypeFrom {
+pub(super) enum EventTypeLocation {
     /// The value of a selector.
     Value(Selector),
     /// `member:/pointer except a b`: the type is the name of a member of the object at the pointer.
     /// The first member that holds an object or a list is used, except for `a` and `b`.
     Member {
-        of: Pointer,
+        of: JsonPointer,
         except: Vec<String>,
         spelling: String,
     },
@@ -22,7 +22,7 @@ pub(super) enum TypeFrom {
     Text(String),
 }
 
-impl TypeFrom {
+impl EventTypeLocation {
     pub(super) fn parse(text: &str) -> Result<Self, SettingsError> {
         match text.split_once(':') {
             Some(("text", name)) if !name.is_empty() => Ok(Self::Text(name.to_owned())),
@@ -30,9 +30,9 @@ impl TypeFrom {
                 let (path, except) = rest.split_once(" except ").unwrap_or((rest, ""));
                 Ok(Self::Member {
                     of: if path == "/" {
-                        Pointer::ROOT
+                        JsonPointer::ROOT
                     } else {
-                        Pointer::parse(path)?
+                        JsonPointer::parse(path)?
                     },
                     except: except.split_whitespace().map(str::to_owned).collect(),
                     spelling: text.to_owned(),
@@ -87,16 +87,16 @@ impl TypeFrom {
 }
 
 /// Reads the event's type from the first location that has a value.
-pub(super) fn read(places: &[TypeFrom], view: &RequestView<'_>) -> Option<String> {
-    for (at, place) in places.iter().enumerate() {
-        let mut types = place.types(view);
+pub(super) fn read(locations: &[EventTypeLocation], view: &RequestView<'_>) -> Option<String> {
+    for (at, location) in locations.iter().enumerate() {
+        let mut types = location.types(view);
         if types.iter().all(|text| text.is_empty()) {
             continue;
         }
 
         // The items of a batch can have their types in different members.
-        if place.is_list() {
-            for other in places[at + 1..].iter().filter(|other| other.is_list()) {
+        if location.is_list() {
+            for other in locations[at + 1..].iter().filter(|other| other.is_list()) {
                 types.extend(other.types(view));
             }
         }

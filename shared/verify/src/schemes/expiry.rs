@@ -1,8 +1,8 @@
 //! Recognizes a signature that its provider's libraries consider expired. This needs neither the
 //! source nor its secret, and verifies nothing, so it is only good for warnings.
 
-use super::check::TimeFrom;
-use super::signature_header::{Format, OfferedSignatures};
+use super::check::TimeLocation;
+use super::signature_header::{OfferedSignatures, SignatureFormat};
 use super::special::contentful;
 use super::timestamp::TimeUnit;
 use super::{jws, signature, time_rule};
@@ -99,8 +99,8 @@ struct ExpiryRule {
     /// Text before a token, such as `Bearer `.
     prefix: String,
     /// `None` for a token, whose time is a claim.
-    format: Option<Format>,
-    time: TimeFrom,
+    format: Option<SignatureFormat>,
+    time: TimeLocation,
     unit: TimeUnit,
     lifetime: Duration,
 }
@@ -127,7 +127,7 @@ impl ExpiryRule {
             SchemeType::Contentful => {
                 rule.signature = vec![Selector::Header(contentful::SIGNATURE.into())];
                 rule.time =
-                    TimeFrom::Selectors(vec![Selector::Header(contentful::TIMESTAMP.into())]);
+                    TimeLocation::Selectors(vec![Selector::Header(contentful::TIMESTAMP.into())]);
                 rule.unit = TimeUnit::Millis;
             }
             _ => {}
@@ -149,8 +149,10 @@ impl ExpiryRule {
         }
 
         let text = match &self.time {
-            TimeFrom::Selectors(places) => selector::peek_first(places, view)?.into_owned(),
-            TimeFrom::Signature | TimeFrom::Nowhere => offered.time?,
+            TimeLocation::Selectors(locations) => {
+                selector::peek_first(locations, view)?.into_owned()
+            }
+            TimeLocation::Signature | TimeLocation::Nowhere => offered.time?,
         };
         self.unit.read(&text)
     }
@@ -159,8 +161,8 @@ impl ExpiryRule {
     /// minus its lifetime.
     fn issued_at(&self, value: &[u8]) -> Option<Duration> {
         let claims = jws::unverified_claims(value.strip_prefix(self.prefix.as_bytes())?)?;
-        if let TimeFrom::Selectors(places) = &self.time
-            && let [Selector::Claim(name)] = places.as_slice()
+        if let TimeLocation::Selectors(locations) = &self.time
+            && let [Selector::Claim(name)] = locations.as_slice()
         {
             let text = selector::scalar(claims.get(name)?)?;
             return self.unit.read(&text);

@@ -4,8 +4,8 @@
 //! Only `alg`, `kid` and `crit` are read from a token's header, so a token cannot supply its own
 //! key through `jku`, `jwk`, `x5u` or `x5c`.
 
-use super::check::{Check, CompileContext, Coverage, SignsUrl, TimeFrom};
-use super::parties::Parties;
+use super::check::{Check, CompileContext, Coverage, SignsUrl, TimeLocation};
+use super::parties::AcceptedParties;
 use super::renewable::NotRenewable;
 use super::time_rule;
 use super::timestamp::{TimeUnit, describe_duration};
@@ -58,7 +58,7 @@ struct Jws {
     /// Text before the token, such as `Bearer `.
     prefix: Option<String>,
     keys: JwsKeys,
-    parties: Parties,
+    parties: AcceptedParties,
     /// The claims that a token must have, with their values.
     claims: Vec<(String, Value)>,
     body_hash: Option<BodyHash>,
@@ -110,7 +110,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     }
 
     let prefix = fields.text("prefix").map(str::to_owned);
-    if prefix.is_some() && signature.iter().any(|place| place.header().is_none()) {
+    if prefix.is_some() && signature.iter().any(|location| location.header().is_none()) {
         fields.error("prefix", "needs headers in `signature`");
     }
 
@@ -119,7 +119,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
         Some(JwsKeys::Rs256(RsaKeys::Published { url, .. })) => Some(url.as_str()),
         _ => None,
     };
-    let parties = Parties::read(fields, key_set_url);
+    let parties = AcceptedParties::read(fields, key_set_url);
     let keys = keys?;
 
     let body_hash = body_hash(context);
@@ -292,15 +292,15 @@ fn body_hash(context: &CompileContext<'_>) -> Option<BodyHash> {
 /// The name of the claim with the signed time. Reports an error if the time is anywhere else.
 fn time_claim(context: &CompileContext<'_>) -> Option<String> {
     let problem = match &context.time.from {
-        TimeFrom::Nowhere if context.fields.has("timestamp") => {
+        TimeLocation::Nowhere if context.fields.has("timestamp") => {
             "must say which claim holds the time"
         }
-        TimeFrom::Nowhere => return None,
-        TimeFrom::Selectors(selectors) => match selectors.as_slice() {
+        TimeLocation::Nowhere => return None,
+        TimeLocation::Selectors(selectors) => match selectors.as_slice() {
             [Selector::Claim(name)] => return Some(name.clone()),
             _ => "must be one claim: only claims are signed",
         },
-        TimeFrom::Signature => "must be a claim for type jws",
+        TimeLocation::Signature => "must be a claim for type jws",
     };
 
     context.fields.error("timestamp.from", problem);
@@ -308,7 +308,7 @@ fn time_claim(context: &CompileContext<'_>) -> Option<String> {
 }
 
 /// The three parts of a compact token.
-struct Token {
+struct JwsToken {
     header: Map<String, Value>,
     claims: Map<String, Value>,
     signature: Vec<u8>,
@@ -316,11 +316,11 @@ struct Token {
     signing_input: Vec<u8>,
 }
 
-fn parse(value: &[u8]) -> Option<Token> {
+fn parse(value: &[u8]) -> Option<JwsToken> {
     let text = std::str::from_utf8(value).ok()?;
     let parts = JwtParts::split(text)?;
 
-    Some(Token {
+    Some(JwsToken {
         header: decode_object(parts.header.as_bytes())?,
         claims: decode_object(parts.claims.as_bytes())?,
         signature: Encoding::Base64Url.decode(parts.signature.as_bytes())?,
@@ -336,7 +336,7 @@ fn decode_object(part: &[u8]) -> Option<Map<String, Value>> {
     }
 }
 
-impl Token {
+impl JwsToken {
     /// Whether the token names this algorithm, and needs no extension.
     ///
     /// `crit` lists extensions that the recipient must support (RFC 7515 section 4.1.11). None are
@@ -365,7 +365,7 @@ impl JwsKeys {
 
 impl RsaKeys {
     /// Whether the key that the token names has signed it.
-    fn verify(&self, token: &Token, now: OffsetDateTime) -> Result<bool, Rejection> {
+    fn verify(&self, token: &JwsToken, now: OffsetDateTime) -> Result<bool, Rejection> {
         let Some(kid) = token.kid() else {
             return Ok(false);
         };
@@ -385,7 +385,7 @@ impl RsaKeys {
 }
 
 impl Jws {
-    fn token(&self, view: &RequestView<'_>) -> Result<Token, Rejection> {
+    fn token(&self, view: &RequestView<'_>) -> Result<JwsToken, Rejection> {
         let value = selector::required(&self.signature, view)?;
         if value.len() > MAX_TOKEN_BYTES {
             return Err(Rejection::malformed(format!(
@@ -413,7 +413,11 @@ impl Jws {
     }
 
     /// Whether the token names the configured algorithm, and one of the keys has signed it.
-    fn has_valid_signature(&self, token: &Token, now: OffsetDateTime) -> Result<bool, Rejection> {
+    fn has_valid_signature(
+        &self,
+        token: &JwsToken,
+        now: OffsetDateTime,
+    ) -> Result<bool, Rejection> {
         if !token.uses(self.keys.algorithm()) {
             return Ok(false);
         }
@@ -440,7 +444,7 @@ impl Jws {
 
     /// The request to fetch the token's key from Plaid. `None` if the key is configured, or if the
     /// scheme has no Plaid account.
-    fn plaid_key_request(&self, token: &Token) -> Option<KeyRequest> {
+    fn plaid_key_request(&self, token: &JwsToken) -> Option<KeyRequest> {
         let JwsKeys::Es256 {
             configured_keys,
             account: Some(account),
@@ -477,7 +481,7 @@ impl Jws {
 
     /// The key that was fetched from Plaid for this token. `None` if the token needs no fetched
     /// key.
-    fn fetched_key(&self, token: &Token) -> Result<Option<Arc<Jwk>>, Rejection> {
+    fn fetched_key(&self, token: &JwsToken) -> Result<Option<Arc<Jwk>>, Rejection> {
         let Some(key_request) = self.plaid_key_request(token) else {
             return Ok(None);
         };
@@ -491,7 +495,7 @@ impl Jws {
         }
     }
 
-    fn body_matches(&self, token: &Token, view: &RequestView<'_>) -> bool {
+    fn body_matches(&self, token: &JwsToken, view: &RequestView<'_>) -> bool {
         let Some(rule) = &self.body_hash else {
             return true;
         };
@@ -506,7 +510,7 @@ impl Jws {
         claimed_digest.ct_eq(&digest).into()
     }
 
-    fn time_in(&self, token: &Token) -> Result<Option<Duration>, Rejection> {
+    fn time_in(&self, token: &JwsToken) -> Result<Option<Duration>, Rejection> {
         let Some(claim) = &self.time else {
             return Ok(None);
         };
@@ -518,7 +522,7 @@ impl Jws {
     }
 
     /// Rejects a token that has expired or is not valid yet (RFC 7519, sections 4.1.4 and 4.1.5).
-    fn check_lifetime(&self, token: &Token, now: OffsetDateTime) -> Result<(), Rejection> {
+    fn check_lifetime(&self, token: &JwsToken, now: OffsetDateTime) -> Result<(), Rejection> {
         let now = now - OffsetDateTime::UNIX_EPOCH;
 
         if self.needs_lifetime() {
@@ -550,7 +554,7 @@ impl Jws {
     /// Rejects a token if this claim is too far ahead of `now`, a duration since 1970.
     fn check_start(
         &self,
-        token: &Token,
+        token: &JwsToken,
         claim: &'static str,
         now: Duration,
     ) -> Result<(), Rejection> {
@@ -577,7 +581,7 @@ impl Jws {
 
     /// Reads `exp`, `nbf` or `iat` as a duration since 1970. They are in seconds, possibly with a
     /// fraction, unless `timestamp` names the claim and another unit.
-    fn lifetime_claim(&self, token: &Token, name: &str) -> Result<Option<Duration>, Rejection> {
+    fn lifetime_claim(&self, token: &JwsToken, name: &str) -> Result<Option<Duration>, Rejection> {
         if self.time.as_deref() == Some(name) {
             return self.time_in(token);
         }
@@ -619,7 +623,7 @@ pub(super) fn unverified_claims(token: &[u8]) -> Option<Map<String, Value>> {
     Some(parse(token)?.claims)
 }
 
-fn hmac_matches(keys: &[MacKey], token: &Token) -> bool {
+fn hmac_matches(keys: &[MacKey], token: &JwsToken) -> bool {
     let is_match = keys.iter().fold(Choice::from(0), |is_match, key| {
         is_match | key.digest(&token.signing_input).ct_eq(&token.signature)
     });
@@ -690,7 +694,7 @@ impl Check for Jws {
         Ok(time)
     }
 
-    fn signs_any_of(&self, open: &OpenTexts, view: &RequestView<'_>) -> bool {
+    fn covers_open_text(&self, open: &OpenTexts, view: &RequestView<'_>) -> bool {
         matches!(self.keys, JwsKeys::Hs256(_))
             && self
                 .token(view)

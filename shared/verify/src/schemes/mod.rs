@@ -21,9 +21,9 @@ pub(crate) mod transform;
 use crate::config::fields::Fields;
 use crate::config::scheme_type::SchemeType;
 use crate::config::settings::VerifierSettings;
-use crate::handshake::{self, Challenge, OpenTexts};
+use crate::handshake::{self, HandshakeRule, OpenTexts};
 use crate::message::{Message, SigningChanges};
-use crate::request::address::Address;
+use crate::request::address::PublicUrl;
 use crate::request::edit::split_around;
 use crate::request::selector::{self, Selector};
 use crate::request::{RequestView, media_type};
@@ -31,8 +31,8 @@ use crate::verdict::{
     Dedupe, DuplicatePolicy, Reason, Rejection, SchemeSummary, Verdict, VerifiedEvent, id_text,
     type_text,
 };
-use check::{Check, CompileContext, SignedTime, SignsUrl, TimeFrom};
-use event_type::TypeFrom;
+use check::{Check, CompileContext, SignedTime, SignsUrl, TimeLocation};
+use event_type::EventTypeLocation;
 use renewable::{NotRenewable, Renewable};
 use timestamp::{MAX_VALIDITY, TimeLimits};
 
@@ -55,10 +55,10 @@ pub(crate) struct Scheme {
     only_if: Vec<(Selector, String)>,
     pub(crate) check: Box<dyn Check>,
     pub(crate) limits: TimeLimits,
-    pub(crate) address: Address,
+    pub(crate) address: PublicUrl,
     /// Whether the relay can renew the signatures. `None` if the scheme signs no time.
     pub(crate) renewal: Option<Result<Renewable, NotRenewable>>,
-    challenges: Vec<Challenge>,
+    challenges: Vec<HandshakeRule>,
     /// The texts that this scheme's handshakes sign for anybody, and that therefore prove nothing.
     /// The verifier adds the texts of its other schemes.
     pub(crate) open_texts: OpenTexts,
@@ -75,7 +75,7 @@ pub(crate) struct Scheme {
     time_in_body: Option<Selector>,
     unique_bodies: bool,
     is_interactive: bool,
-    event_type: Vec<TypeFrom>,
+    event_type: Vec<EventTypeLocation>,
     has_secret: bool,
     handshake_until: Option<OffsetDateTime>,
 }
@@ -159,7 +159,7 @@ impl Scheme {
             duplicate_policy: duplicate_policy.unwrap_or_default(),
             unique_bodies: fields.flag("unique_bodies", false),
             is_interactive: fields.flag("interactive", false),
-            event_type: fields.parsed("event_type", TypeFrom::parse),
+            event_type: fields.parsed("event_type", EventTypeLocation::parse),
             has_secret: !secrets.is_empty(),
             handshake_until: settings.handshake_until,
         });
@@ -341,7 +341,7 @@ impl Scheme {
 
     /// Whether anybody could have obtained the request's signature from a handshake.
     pub(crate) fn signs_open_text(&self, view: &RequestView<'_>) -> bool {
-        !self.open_texts.0.is_empty() && self.check.signs_any_of(&self.open_texts, view)
+        !self.open_texts.0.is_empty() && self.check.covers_open_text(&self.open_texts, view)
     }
 
     /// Replaces "bad signature" with the real cause if the source still waits for its secret.
@@ -365,16 +365,16 @@ impl Scheme {
         // If a signed request already has a header for the id or the type, add no other. For
         // example, a request with `webhook-id` does not also get `svix-id`.
         let type_headers = self.type_headers();
-        for (places, value) in [
+        for (locations, value) in [
             (&self.id, Some(message.id)),
             (&type_headers, message.event_type),
         ] {
             let has_own = is_signed
-                && places
+                && locations
                     .iter()
-                    .any(|place| place.header().is_some() && place.is_in(&view));
+                    .any(|location| location.header().is_some() && location.is_in(&view));
             if !has_own && let Some(value) = value {
-                signed.add_default(places, value);
+                signed.add_default(locations, value);
             }
         }
 
@@ -394,14 +394,14 @@ impl Scheme {
         self.event_type
             .iter()
             .map_while(|from| match from {
-                TypeFrom::Value(place @ Selector::Header(_)) => Some(place.clone()),
+                EventTypeLocation::Value(location @ Selector::Header(_)) => Some(location.clone()),
                 _ => None,
             })
             .collect()
     }
 
     pub(crate) fn has_type_in_body(&self) -> bool {
-        self.event_type.iter().any(TypeFrom::in_body)
+        self.event_type.iter().any(EventTypeLocation::in_body)
     }
 
     pub(crate) fn event_type(&self, view: &RequestView<'_>) -> Option<String> {
@@ -456,9 +456,9 @@ impl Scheme {
 
     /// The first value that one of the selectors in `id` finds.
     fn single_id(&self, view: &RequestView<'_>) -> Option<String> {
-        self.id.iter().find_map(|place| match place {
+        self.id.iter().find_map(|location| match location {
             Selector::Claim(name) => Some(id_text(self.check.claim(view, name)?.as_bytes())),
-            _ => Some(id_text(&place.peek(view)?)),
+            _ => Some(id_text(&location.peek(view)?)),
         })
     }
 
@@ -475,7 +475,7 @@ impl Scheme {
 
         // Two endpoints can get the same event in different API versions. Keep both, because a
         // handler may ignore either version.
-        if let Some(version) = self.version.iter().find_map(|place| place.peek(view)) {
+        if let Some(version) = self.version.iter().find_map(|location| location.peek(view)) {
             ids.push(id_text(&version));
         }
 
@@ -519,7 +519,10 @@ impl Scheme {
         };
 
         let id_event_type = if self.id_with_event_type {
-            self.event_type.iter().map(TypeFrom::spelling).collect()
+            self.event_type
+                .iter()
+                .map(EventTypeLocation::spelling)
+                .collect()
         } else {
             Vec::new()
         };
@@ -603,7 +606,7 @@ fn has_one_time_token(check: &dyn Check, duplicates: Option<DuplicatePolicy>) ->
 /// an error if the scheme has no such time.
 fn time_in_body(context: &CompileContext<'_>, check: &dyn Check) -> Option<Selector> {
     let signs_body = check.coverage().body_warning.is_none();
-    if let TimeFrom::Selectors(selectors) = &context.time.from
+    if let TimeLocation::Selectors(selectors) = &context.time.from
         && let [selector @ Selector::Json(_)] = selectors.as_slice()
         && signs_body
     {
@@ -690,16 +693,16 @@ pub(crate) fn secrets(fields: &Fields<'_>, settings: &VerifierSettings) -> Vec<S
 
 /// The public URL: the table's `url`, or else the source's `public_url`, or else a URL based on the
 /// relay's.
-pub(crate) fn address(fields: &Fields<'_>, settings: &VerifierSettings) -> Address {
+pub(crate) fn address(fields: &Fields<'_>, settings: &VerifierSettings) -> PublicUrl {
     let in_table = fields.text("url");
     let source_url = in_table.or(settings.public_url.as_deref());
 
-    Address::new(source_url, settings.base_url.as_deref()).unwrap_or_else(|message| {
+    PublicUrl::new(source_url, settings.base_url.as_deref()).unwrap_or_else(|message| {
         match in_table {
             Some(_) => fields.error("url", message),
             None => fields.report.error("public_url", message),
         }
-        Address::Unset
+        PublicUrl::Unset
     })
 }
 

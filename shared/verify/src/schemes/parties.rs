@@ -12,13 +12,13 @@ const GOOGLE_KEY_SETS: &str = "https://www.googleapis.com/oauth2/";
 
 /// The accepted values of the claims `iss`, `aud` and `email`. An empty list accepts any value.
 #[derive(Debug)]
-pub(super) struct Parties {
+pub(super) struct AcceptedParties {
     issuers: Vec<String>,
     audiences: Vec<String>,
     service_accounts: Vec<String>,
 }
 
-impl Parties {
+impl AcceptedParties {
     /// Reads `issuer`, `audience` and `service_account`. The last two are required in every scheme
     /// that trusts Google, even a custom one, because Google signs tokens for any customer.
     pub(super) fn read(fields: &Fields<'_>, key_set_url: Option<&str>) -> Self {

@@ -1,10 +1,10 @@
 //! Verifies, creates and renews signatures for the scheme types `hmac`, `hash`, `ed25519` and
 //! `ecdsa_p256_sha256`. A template such as `{timestamp}.{body}` defines the text that they sign.
 
-use super::check::{Check, CompileContext, Coverage, SignedTime, SignsUrl, TimeFrom};
+use super::check::{Check, CompileContext, Coverage, SignedTime, SignsUrl, TimeLocation};
 use super::renewable::{self, NotRenewable, RenewedSignature};
-use super::signature_header::{Format, OfferedSignatures};
-use super::template::{Piece, Template, TemplateValues};
+use super::signature_header::{OfferedSignatures, SignatureFormat};
+use super::template::{Template, TemplatePiece, TemplateValues};
 use super::timestamp::TimeUnit;
 use crate::config::fields::Fields;
 use crate::config::scheme_type::SignatureType;
@@ -13,7 +13,7 @@ use crate::keys::algorithm::{Algorithm, any_equal};
 use crate::keys::encoding::Encoding;
 use crate::keys::mac::Sink;
 use crate::message::{Message, SigningChanges};
-use crate::request::address::{self, Address};
+use crate::request::address::{self, PublicUrl};
 use crate::request::selector::{self, Selector};
 use crate::request::{Request, RequestView};
 use crate::verdict::{Reason, Rejection};
@@ -24,22 +24,22 @@ use std::borrow::Cow;
 use time::{Duration, OffsetDateTime};
 
 #[derive(Debug)]
-struct SignatureCheck {
+struct TemplateCheck {
     algorithm: Algorithm,
     /// The locations where the signature may be.
     signature: Vec<Selector>,
     /// Whether to try the signatures at all these locations, instead of only at the first location
     /// that has a value.
     signature_any: bool,
-    format: Format,
+    format: SignatureFormat,
     /// The texts that the provider may have signed. One match is enough.
     templates: Vec<Template>,
-    time: TimeFrom,
+    time: TimeLocation,
     unit: TimeUnit,
     id: Vec<Selector>,
     /// Other values that a request must have.
     require: Vec<(Selector, String)>,
-    address: Address,
+    address: PublicUrl,
     secrets_are_newest_first: bool,
 }
 
@@ -68,7 +68,7 @@ pub(crate) fn compile(context: &CompileContext<'_>, kind: SignatureType) -> Opti
         );
     }
 
-    Some(Box::new(SignatureCheck {
+    Some(Box::new(TemplateCheck {
         algorithm,
         signature,
         signature_any,
@@ -85,7 +85,7 @@ pub(crate) fn compile(context: &CompileContext<'_>, kind: SignatureType) -> Opti
 
 /// Reads the format of the signature header from `split`, `encoding`, `format`,
 /// `repeat_format` and `single_signature`.
-pub(super) fn read_format(fields: &Fields<'_>) -> Option<Format> {
+pub(super) fn read_format(fields: &Fields<'_>) -> Option<SignatureFormat> {
     let split = fields.typed(
         "split",
         "must be \" \", \",\" or \";\"",
@@ -101,7 +101,7 @@ pub(super) fn read_format(fields: &Fields<'_>) -> Option<Format> {
     let is_single = fields.flag("single_signature", false);
     let is_repeated = fields.flag("repeat_format", false);
 
-    Format::parse(format, split, encoding)
+    SignatureFormat::parse(format, split, encoding)
         .and_then(|format| format.with_repetition(is_repeated))
         .map(|format| format.with_single_signature(is_single))
         .map_err(|message| fields.error("format", message))
@@ -111,7 +111,7 @@ pub(super) fn read_format(fields: &Fields<'_>) -> Option<Format> {
 fn signs_id(templates: &[Template]) -> bool {
     templates
         .iter()
-        .any(|template| template.contains(&Piece::Id))
+        .any(|template| template.contains(&TemplatePiece::Id))
 }
 
 fn read_requirements(fields: &Fields<'_>) -> Vec<(Selector, String)> {
@@ -138,7 +138,7 @@ fn check_templates(context: &CompileContext<'_>, kind: SignatureType, templates:
     }
 
     for template in templates {
-        let has_secret = template.contains(&Piece::Secret);
+        let has_secret = template.contains(&TemplatePiece::Secret);
         if has_secret && kind != SignatureType::Hash {
             fields.error("signed", "{secret} is only for type hash");
         }
@@ -161,23 +161,28 @@ fn check_templates(context: &CompileContext<'_>, kind: SignatureType, templates:
 }
 
 /// Reports a timestamp that cannot be found, or that is not signed.
-fn check_time(context: &CompileContext<'_>, templates: &[Template], format: Option<&Format>) {
+fn check_time(
+    context: &CompileContext<'_>,
+    templates: &[Template],
+    format: Option<&SignatureFormat>,
+) {
     let fields = context.fields;
-    let has_timestamp = |template: &Template| template.contains(&Piece::Timestamp);
+    let has_timestamp = |template: &Template| template.contains(&TemplatePiece::Timestamp);
 
     match &context.time.from {
-        TimeFrom::Nowhere if fields.has("timestamp") => {
+        TimeLocation::Nowhere if fields.has("timestamp") => {
             fields.error("timestamp.from", "must say where to find the timestamp");
         }
-        TimeFrom::Nowhere => {
-            if templates.iter().any(has_timestamp) || format.is_some_and(Format::has_time) {
+        TimeLocation::Nowhere => {
+            if templates.iter().any(has_timestamp) || format.is_some_and(SignatureFormat::has_time)
+            {
                 fields.error(
                     "timestamp",
                     "the scheme uses {timestamp}, so `timestamp.from` must say where to find it",
                 );
             }
         }
-        TimeFrom::Signature => {
+        TimeLocation::Signature => {
             if format.is_some_and(|format| !format.has_time()) {
                 fields.error(
                     "timestamp.from",
@@ -188,7 +193,7 @@ fn check_time(context: &CompileContext<'_>, templates: &[Template], format: Opti
                 fields.error("timestamp", UNSIGNED_TIME);
             }
         }
-        TimeFrom::Selectors(selectors) => {
+        TimeLocation::Selectors(selectors) => {
             let is_signed = templates
                 .iter()
                 .all(|template| has_timestamp(template) || covers(template, selectors));
@@ -236,10 +241,10 @@ struct SignatureInput<'v, 'r> {
     candidates: Vec<Vec<u8>>,
     /// The signed time, as a duration since 1970.
     time: Option<Duration>,
-    fill: TemplateValues<'v, 'r>,
+    template_values: TemplateValues<'v, 'r>,
 }
 
-impl SignatureCheck {
+impl TemplateCheck {
     /// The values of the signature selectors.
     fn signatures<'v>(&self, view: &'v RequestView<'_>) -> Result<Vec<Cow<'v, [u8]>>, Rejection> {
         let mut values = Vec::new();
@@ -272,8 +277,8 @@ impl SignatureCheck {
         }
 
         let separate_time = match &self.time {
-            TimeFrom::Selectors(selectors) => Some(required_timestamp(selectors, view)?),
-            TimeFrom::Nowhere | TimeFrom::Signature => None,
+            TimeLocation::Selectors(selectors) => Some(required_timestamp(selectors, view)?),
+            TimeLocation::Nowhere | TimeLocation::Signature => None,
         };
 
         let id = if signs_id(&self.templates) {
@@ -298,7 +303,7 @@ impl SignatureCheck {
             None => None,
         };
 
-        let fill = TemplateValues {
+        let template_values = TemplateValues {
             view,
             timestamp,
             id,
@@ -307,22 +312,22 @@ impl SignatureCheck {
         Ok(SignatureInput {
             candidates: offered.candidates,
             time,
-            fill,
+            template_values,
         })
     }
 
     fn time_selectors(&self) -> &[Selector] {
         match &self.time {
-            TimeFrom::Selectors(selectors) => selectors,
-            TimeFrom::Nowhere | TimeFrom::Signature => &[],
+            TimeLocation::Selectors(selectors) => selectors,
+            TimeLocation::Nowhere | TimeLocation::Signature => &[],
         }
     }
 
     /// The signature for each template and, within that, for each secret.
-    fn all_signatures(&self, fill: &TemplateValues<'_, '_>) -> Option<Vec<Vec<u8>>> {
+    fn all_signatures(&self, template_values: &TemplateValues<'_, '_>) -> Option<Vec<Vec<u8>>> {
         let mut signatures = Vec::new();
         for template in &self.templates {
-            signatures.extend(self.sign_template(template, fill).ok()?);
+            signatures.extend(self.sign_template(template, template_values).ok()?);
         }
         Some(signatures)
     }
@@ -331,15 +336,17 @@ impl SignatureCheck {
     fn sign_template(
         &self,
         template: &Template,
-        fill: &TemplateValues<'_, '_>,
+        template_values: &TemplateValues<'_, '_>,
     ) -> Result<Vec<Vec<u8>>, Rejection> {
         self.algorithm
-            .sign(|secret, sink| template.feed(fill, secret, sink))
+            .sign(|secret, sink| template.feed(template_values, secret, sink))
     }
 
     /// Whether one of the request's signatures was made over this template's text.
     fn is_signed_with(&self, template: &Template, input: &SignatureInput<'_, '_>) -> bool {
-        let feed = |secret: &[u8], sink: &mut Sink<'_>| template.feed(&input.fill, secret, sink);
+        let feed = |secret: &[u8], sink: &mut Sink<'_>| {
+            template.feed(&input.template_values, secret, sink)
+        };
         self.algorithm.matches(&input.candidates, 0, feed) == Ok(true)
     }
 
@@ -375,7 +382,7 @@ impl SignatureCheck {
             changes.put(selector, value, message)?;
         }
 
-        if let TimeFrom::Selectors(selectors) = &self.time {
+        if let TimeLocation::Selectors(selectors) = &self.time {
             changes.put_all(selectors, time, message)?;
         }
 
@@ -384,7 +391,7 @@ impl SignatureCheck {
             .fields()
             .filter(|field| self.id.first() == Some(*field))
             .any(|field| !field.in_body() || !field.is_in(&message.view()));
-        if template.contains(&Piece::Id) || needs_id_field {
+        if template.contains(&TemplatePiece::Id) || needs_id_field {
             changes.put_all(&self.id, message.id, message)?;
         }
         Ok(())
@@ -394,7 +401,7 @@ impl SignatureCheck {
     /// configured secret made any offered signature.
     ///
     /// `old` and `new` are [`Self::all_signatures`] for the old and the new time.
-    fn successors(
+    fn renewed_signatures(
         &self,
         offered: &[Vec<u8>],
         old: &[Vec<u8>],
@@ -402,7 +409,7 @@ impl SignatureCheck {
     ) -> Option<Vec<Vec<u8>>> {
         let secret_count = old.len().checked_div(self.templates.len())?;
 
-        let mut successors = Vec::new();
+        let mut renewed_signatures = Vec::new();
         for (index, signature) in old.iter().enumerate() {
             if !bool::from(any_equal(offered, signature)) {
                 continue;
@@ -410,35 +417,35 @@ impl SignatureCheck {
 
             // Also sign with the secrets that are newer than the first match. Later matches add no
             // such secrets, because the same secret can appear again further down the list.
-            if self.secrets_are_newest_first && successors.is_empty() {
+            if self.secrets_are_newest_first && renewed_signatures.is_empty() {
                 let newest = index - index % secret_count;
-                successors.extend_from_slice(&new[newest..index]);
+                renewed_signatures.extend_from_slice(&new[newest..index]);
             }
-            if !successors.contains(&new[index]) {
-                successors.push(new[index].clone());
+            if !renewed_signatures.contains(&new[index]) {
+                renewed_signatures.push(new[index].clone());
             }
         }
 
-        if successors.is_empty() {
+        if renewed_signatures.is_empty() {
             return None;
         }
-        Some(successors)
+        Some(renewed_signatures)
     }
 
     fn has_id_without_body(&self, template: &Template) -> bool {
-        let has_id =
-            template.contains(&Piece::Id) || template.fields().any(|field| self.id.contains(field));
+        let has_id = template.contains(&TemplatePiece::Id)
+            || template.fields().any(|field| self.id.contains(field));
         has_id && !template.covers_body()
     }
 
     fn unreadable_time(&self) -> Rejection {
-        let place = match &self.time {
-            TimeFrom::Selectors(selectors) => selector::describe(selectors),
-            TimeFrom::Nowhere | TimeFrom::Signature => {
+        let location = match &self.time {
+            TimeLocation::Selectors(selectors) => selector::describe(selectors),
+            TimeLocation::Nowhere | TimeLocation::Signature => {
                 "the timestamp in the signature header".into()
             }
         };
-        Rejection::malformed(format!("{place} is not in this scheme's time format"))
+        Rejection::malformed(format!("{location} is not in this scheme's time format"))
     }
 
     /// A rejection that names a missing header, if every template signs a header that the request
@@ -471,10 +478,10 @@ fn first_missing_header<'t>(
 }
 
 /// SHA-256 of a template's text, without any secret.
-fn text_digest(template: &Template, fill: &TemplateValues<'_, '_>) -> Option<[u8; 32]> {
+fn text_digest(template: &Template, template_values: &TemplateValues<'_, '_>) -> Option<[u8; 32]> {
     let mut hash = Sha256::new();
     template
-        .feed(fill, b"", &mut |bytes| hash.update(bytes))
+        .feed(template_values, b"", &mut |bytes| hash.update(bytes))
         .ok()?;
     Some(hash.finalize().into())
 }
@@ -509,7 +516,7 @@ fn begins_like_form(body: &[u8]) -> bool {
     }
 }
 
-impl Check for SignatureCheck {
+impl Check for TemplateCheck {
     fn is_present(&self, view: &RequestView<'_>) -> Result<bool, Rejection> {
         Ok(!self.signatures(view)?.is_empty())
     }
@@ -541,7 +548,7 @@ impl Check for SignatureCheck {
         let SignatureInput {
             candidates,
             time,
-            fill,
+            template_values,
         } = self.read(view)?;
 
         for (selector, expected) in &self.require {
@@ -562,7 +569,8 @@ impl Check for SignatureCheck {
         for template in &self.templates {
             self.check_template_applies(template, view)?;
 
-            let feed = |secret: &[u8], sink: &mut Sink<'_>| template.feed(&fill, secret, sink);
+            let feed =
+                |secret: &[u8], sink: &mut Sink<'_>| template.feed(&template_values, secret, sink);
             let length = if template.covers_body() {
                 view.request.body.len()
             } else {
@@ -578,8 +586,11 @@ impl Check for SignatureCheck {
             .unwrap_or_else(|| Rejection::bad_signature("the signature does not match the secret")))
     }
 
-    fn signs_any_of(&self, open: &OpenTexts, view: &RequestView<'_>) -> bool {
-        let Ok(SignatureInput { fill, .. }) = self.read(view) else {
+    fn covers_open_text(&self, open: &OpenTexts, view: &RequestView<'_>) -> bool {
+        let Ok(SignatureInput {
+            template_values, ..
+        }) = self.read(view)
+        else {
             return false;
         };
         if !self.algorithm.is_shared() {
@@ -589,8 +600,8 @@ impl Check for SignatureCheck {
         // Handshakes compute only HMACs. A template with the secret in it is a plain hash.
         self.templates
             .iter()
-            .filter(|template| !template.contains(&Piece::Secret))
-            .any(|template| open.contains(|sink| drop(template.feed(&fill, b"", sink))))
+            .filter(|template| !template.contains(&TemplatePiece::Secret))
+            .any(|template| open.contains(|sink| drop(template.feed(&template_values, b"", sink))))
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut SigningChanges) -> Result<(), SignError> {
@@ -604,8 +615,8 @@ impl Check for SignatureCheck {
         } else {
             self.signature.len()
         };
-        let (places, optional_places) = self.signature.split_at(count);
-        if places.iter().any(Selector::in_body) && template.covers_body() {
+        let (locations, optional_locations) = self.signature.split_at(count);
+        if locations.iter().any(Selector::in_body) && template.covers_body() {
             return Err(SignError::UnsupportedScheme(
                 "the signature is inside the body that it covers, so the relay cannot create it",
             ));
@@ -623,8 +634,8 @@ impl Check for SignatureCheck {
             body: changes.body.as_deref().unwrap_or(message.body),
             remote_addr: None,
         });
-        let address = Address::new(Some(message.url), None).map_err(SignError::InvalidUrl)?;
-        let fill = TemplateValues {
+        let address = PublicUrl::new(Some(message.url), None).map_err(SignError::InvalidUrl)?;
+        let template_values = TemplateValues {
             view: &view,
             timestamp: Some(time.as_bytes().into()),
             id: Some(message.id.as_bytes().into()),
@@ -632,21 +643,21 @@ impl Check for SignatureCheck {
         };
 
         let signatures = self
-            .sign_template(template, &fill)
+            .sign_template(template, &template_values)
             .map_err(SignError::Malformed)?;
         let value = self.format.write(&time, &signatures);
 
         // Also replace any other signature that the request already has, such as Mailgun's
         // `parent-signature`, because a receiver may check that signature instead.
-        let occupied_places: Vec<&Selector> = optional_places
+        let occupied_locations: Vec<&Selector> = optional_locations
             .iter()
-            .filter(|place| place.is_in(&view))
+            .filter(|location| location.is_in(&view))
             .collect();
-        for place in occupied_places {
-            changes.put(place, &value, message)?;
+        for location in occupied_locations {
+            changes.put(location, &value, message)?;
         }
 
-        changes.put_all(places, &value, message)
+        changes.put_all(locations, &value, message)
     }
 
     fn renewable(&self) -> Result<SignsUrl, NotRenewable> {
@@ -660,8 +671,8 @@ impl Check for SignatureCheck {
             return Err(NotRenewable::TimeInBody);
         }
 
-        let mut places = self.signature.iter().chain(self.time_selectors());
-        if !places.all(|place| matches!(place, Selector::Header(_))) {
+        let mut locations = self.signature.iter().chain(self.time_selectors());
+        if !locations.all(|location| matches!(location, Selector::Header(_))) {
             return Err(NotRenewable::Format);
         }
 
@@ -670,7 +681,9 @@ impl Check for SignatureCheck {
 
     fn renew(&self, view: &RequestView<'_>, now: OffsetDateTime) -> Option<RenewedSignature> {
         let SignatureInput {
-            candidates, fill, ..
+            candidates,
+            template_values,
+            ..
         } = self.read(view).ok()?;
 
         let time = self.unit.write(now);
@@ -680,7 +693,7 @@ impl Check for SignatureCheck {
         }
 
         // Signing with the old time shows which secrets the provider has used.
-        let old = self.all_signatures(&fill)?;
+        let old = self.all_signatures(&template_values)?;
         let renewed_view = RequestView::new(Request {
             headers: &headers,
             ..view.request
@@ -689,11 +702,11 @@ impl Check for SignatureCheck {
         let new = self.all_signatures(&TemplateValues {
             view: &renewed_view,
             timestamp,
-            id: fill.id,
+            id: template_values.id,
             address: &self.address,
         })?;
 
-        let for_request = self.successors(&candidates, &old, &new);
+        let for_request = self.renewed_signatures(&candidates, &old, &new);
         let has_same_secret = for_request.is_some();
         let for_request = for_request.unwrap_or_else(|| new.iter().take(1).cloned().collect());
 
@@ -704,7 +717,7 @@ impl Check for SignatureCheck {
                 let _ = self.format.read(line, &mut offered);
             }
 
-            let for_header = self.successors(&offered.candidates, &old, &new);
+            let for_header = self.renewed_signatures(&offered.candidates, &old, &new);
             let signatures = for_header.as_ref().unwrap_or(&for_request);
 
             // Keep each signature's key id, because a handler may choose its secret by that id.
@@ -735,7 +748,7 @@ impl Check for SignatureCheck {
             .find(|template| self.is_signed_with(template, &input))
             .unwrap_or(first);
 
-        text_digest(template, &input.fill)
+        text_digest(template, &input.template_values)
     }
 
     fn is_reusable(&self) -> bool {
@@ -757,9 +770,9 @@ impl Check for SignatureCheck {
             .find(|template| self.is_signed_with(template, &input))?
             .with_timestamp_for(self.time_selectors());
 
-        let mut fill = input.fill;
+        let mut template_values = input.template_values;
         if time == SignedTime::Omitted
-            && let Some(timestamp) = &mut fill.timestamp
+            && let Some(timestamp) = &mut template_values.timestamp
         {
             // Keep the time's leading zeros, because an attacker may have moved them there from the
             // end of the token, which does not change the time's value.
@@ -767,7 +780,7 @@ impl Check for SignatureCheck {
             *timestamp = Cow::Owned(vec![b'0'; zeros]);
         }
 
-        text_digest(&template, &fill)
+        text_digest(&template, &template_values)
     }
 
     fn coverage(&self) -> Coverage {
@@ -780,7 +793,7 @@ impl Check for SignatureCheck {
         Coverage {
             what: format!("{} in {}", self.algorithm.name(), self.credential_name()),
             body_warning,
-            covers_time: self.time != TimeFrom::Nowhere,
+            covers_time: self.time != TimeLocation::Nowhere,
         }
     }
 }

@@ -16,7 +16,7 @@ const OWN_KEY_ID: &str = "hooks";
 
 /// The layout of a signature header, such as `t={timestamp},v1={sig}`.
 #[derive(Debug)]
-pub(crate) struct Format {
+pub(crate) struct SignatureFormat {
     /// The character between entries. A space stands for any white space.
     split: Option<char>,
     /// Whether a space follows `split` in a header that the relay writes. WorkOS's SDKs need it.
@@ -59,7 +59,7 @@ impl OfferedSignatures {
     }
 }
 
-impl Format {
+impl SignatureFormat {
     pub(crate) fn parse(
         text: &str,
         split: Option<char>,
@@ -282,7 +282,7 @@ mod tests {
     use super::*;
 
     /// The candidates and the timestamp.
-    fn read(format: &Format, values: &[&str]) -> Result<OfferedSignatures, Rejection> {
+    fn read(format: &SignatureFormat, values: &[&str]) -> Result<OfferedSignatures, Rejection> {
         let mut offered = OfferedSignatures::default();
         values
             .iter()
@@ -292,7 +292,8 @@ mod tests {
 
     #[test]
     fn keyed_format_skips_unknown_keys_and_reads_all_signatures() {
-        let stripe = Format::parse("t={timestamp},v1={sig}", Some(','), Encoding::Hex).unwrap();
+        let stripe =
+            SignatureFormat::parse("t={timestamp},v1={sig}", Some(','), Encoding::Hex).unwrap();
 
         let offered = read(&stripe, &["v1=0a, t=12 ,v0=ff,v1=0b,junk,v1=zz"]).unwrap();
 
@@ -301,8 +302,8 @@ mod tests {
         assert!(read(&stripe, &["t=1,t=1,v1=0a"]).is_err());
     }
 
-    fn with_time(text: &str) -> Format {
-        Format::parse(text, Some(','), Encoding::Hex).unwrap()
+    fn with_time(text: &str) -> SignatureFormat {
+        SignatureFormat::parse(text, Some(','), Encoding::Hex).unwrap()
     }
 
     #[test]
@@ -331,7 +332,7 @@ mod tests {
 
     #[test]
     fn entries_of_other_versions_are_skipped() {
-        let format = Format::parse("v1,{sig}", Some(' '), Encoding::Base64).unwrap();
+        let format = SignatureFormat::parse("v1,{sig}", Some(' '), Encoding::Base64).unwrap();
         let offered = read(&format, &["v1a,AAAA \t v1,AAAA", "v1,"]).unwrap();
 
         assert_eq!(offered.candidates, [[0, 0, 0]]);
@@ -339,7 +340,7 @@ mod tests {
 
     #[test]
     fn at_most_twenty_candidates_are_read() {
-        let format = Format::parse("{sig}", Some(','), Encoding::Hex).unwrap();
+        let format = SignatureFormat::parse("{sig}", Some(','), Encoding::Hex).unwrap();
 
         let offered = read(&format, &[&["0a"; 30].join(",")]).unwrap();
 
@@ -359,7 +360,10 @@ mod tests {
             ("{timestamp},v1={sig}", Some(',')),
             ("t={timestamp},v1={key_id}{sig}", Some(',')),
         ] {
-            assert!(Format::parse(text, split, Encoding::Hex).is_err(), "{text}");
+            assert!(
+                SignatureFormat::parse(text, split, Encoding::Hex).is_err(),
+                "{text}"
+            );
         }
     }
 }

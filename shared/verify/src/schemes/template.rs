@@ -6,14 +6,14 @@ use super::transform;
 use crate::SettingsError;
 use crate::keys::mac::Sink;
 use crate::request::RequestView;
-use crate::request::address::{self, Address};
+use crate::request::address::{self, PublicUrl};
 use crate::request::selector::Selector;
 use crate::verdict::Rejection;
 use std::borrow::Cow;
 
 /// Literal text or a placeholder. [`placeholder`] has the spelling of each.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Piece {
+pub(crate) enum TemplatePiece {
     Literal(Vec<u8>),
     Body,
     BodyEscaped,
@@ -29,7 +29,7 @@ pub(crate) enum Piece {
 
 /// The text that a scheme signs, such as `{timestamp}.{body}`.
 #[derive(Debug)]
-pub(crate) struct Template(Vec<Piece>);
+pub(crate) struct Template(Vec<TemplatePiece>);
 
 /// The values of one request that fill a template's placeholders.
 pub(crate) struct TemplateValues<'a, 'r> {
@@ -37,7 +37,7 @@ pub(crate) struct TemplateValues<'a, 'r> {
     /// The timestamp exactly as received.
     pub(crate) timestamp: Option<Cow<'a, [u8]>>,
     pub(crate) id: Option<Cow<'a, [u8]>>,
-    pub(crate) address: &'a Address,
+    pub(crate) address: &'a PublicUrl,
 }
 
 impl Template {
@@ -48,23 +48,23 @@ impl Template {
             let (name, after) = after
                 .split_once('}')
                 .ok_or_else(|| format!("a {{ is not closed in `{text}`"))?;
-            pieces.push(Piece::Literal(before.into()));
+            pieces.push(TemplatePiece::Literal(before.into()));
             pieces.push(placeholder(name)?);
             rest = after;
         }
 
-        pieces.push(Piece::Literal(rest.into()));
+        pieces.push(TemplatePiece::Literal(rest.into()));
         Ok(Self(pieces))
     }
 
-    pub(crate) fn contains(&self, piece: &Piece) -> bool {
+    pub(crate) fn contains(&self, piece: &TemplatePiece) -> bool {
         self.0.contains(piece)
     }
 
     pub(crate) fn covers_body(&self) -> bool {
         self.0
             .iter()
-            .any(|piece| matches!(piece, Piece::Body | Piece::BodyEscaped))
+            .any(|piece| matches!(piece, TemplatePiece::Body | TemplatePiece::BodyEscaped))
     }
 
     /// Whether the signed text has no part of the body, so that its signature is valid for every
@@ -81,13 +81,17 @@ impl Template {
         if !self.covers_body() {
             return false;
         }
-        let Some(secret_at) = self.0.iter().rposition(|piece| *piece == Piece::Secret) else {
+        let Some(secret_at) = self
+            .0
+            .iter()
+            .rposition(|piece| *piece == TemplatePiece::Secret)
+        else {
             return true;
         };
 
         self.0[..secret_at]
             .iter()
-            .any(|piece| matches!(piece, Piece::Body | Piece::BodyEscaped))
+            .any(|piece| matches!(piece, TemplatePiece::Body | TemplatePiece::BodyEscaped))
     }
 
     /// Whether the form field `payload` is signed. Gitea and Forgejo send their JSON in it.
@@ -100,18 +104,18 @@ impl Template {
     pub(crate) fn needs_url(&self) -> bool {
         self.0
             .iter()
-            .any(|piece| matches!(piece, Piece::Url | Piece::UrlDecoded))
+            .any(|piece| matches!(piece, TemplatePiece::Url | TemplatePiece::UrlDecoded))
     }
 
     /// Whether the URL or its path is signed.
     pub(crate) fn covers_url(&self) -> bool {
-        self.needs_url() || self.contains(&Piece::Path)
+        self.needs_url() || self.contains(&TemplatePiece::Path)
     }
 
     /// The selectors among the placeholders.
     pub(crate) fn fields(&self) -> impl Iterator<Item = &Selector> {
         self.0.iter().filter_map(|piece| match piece {
-            Piece::Field(selector) => Some(selector),
+            TemplatePiece::Field(selector) => Some(selector),
             _ => None,
         })
     }
@@ -119,7 +123,9 @@ impl Template {
     /// This template with `{timestamp}` in place of the field that holds the time.
     pub(crate) fn with_timestamp_for(&self, time: &[Selector]) -> Self {
         let pieces = self.0.iter().map(|piece| match (piece, time) {
-            (Piece::Field(field), [time_field]) if field == time_field => Piece::Timestamp,
+            (TemplatePiece::Field(field), [time_field]) if field == time_field => {
+                TemplatePiece::Timestamp
+            }
             _ => piece.clone(),
         });
         Self(pieces.collect())
@@ -128,44 +134,48 @@ impl Template {
     /// Writes the signed text to `sink`, piece by piece.
     pub(crate) fn feed(
         &self,
-        fill: &TemplateValues<'_, '_>,
+        template_values: &TemplateValues<'_, '_>,
         secret: &[u8],
         sink: &mut Sink<'_>,
     ) -> Result<(), Rejection> {
-        let request = &fill.view.request;
-        let url = || fill.address.url(request.target);
+        let request = &template_values.view.request;
+        let url = || template_values.address.url(request.target);
 
         for piece in &self.0 {
             match piece {
-                Piece::Literal(bytes) => sink(bytes),
-                Piece::Body => sink(request.body),
-                Piece::BodyEscaped => transform::feed_escaped(request.body, sink),
-                Piece::Timestamp => sink(fill.timestamp.as_deref().unwrap_or_default()),
-                Piece::Id => sink(fill.id.as_deref().unwrap_or_default()),
-                Piece::Url => sink(url().as_bytes()),
-                Piece::UrlDecoded => sink(transform::hubspot_decode(&url()).as_bytes()),
-                Piece::Path => sink(address::path_and_query(&url()).as_bytes()),
-                Piece::Method => sink(request.method.as_bytes()),
-                Piece::Secret => sink(secret),
-                Piece::Field(selector) => sink(&selector.get(fill.view)?.unwrap_or_default()),
+                TemplatePiece::Literal(bytes) => sink(bytes),
+                TemplatePiece::Body => sink(request.body),
+                TemplatePiece::BodyEscaped => transform::feed_escaped(request.body, sink),
+                TemplatePiece::Timestamp => {
+                    sink(template_values.timestamp.as_deref().unwrap_or_default())
+                }
+                TemplatePiece::Id => sink(template_values.id.as_deref().unwrap_or_default()),
+                TemplatePiece::Url => sink(url().as_bytes()),
+                TemplatePiece::UrlDecoded => sink(transform::hubspot_decode(&url()).as_bytes()),
+                TemplatePiece::Path => sink(address::path_and_query(&url()).as_bytes()),
+                TemplatePiece::Method => sink(request.method.as_bytes()),
+                TemplatePiece::Secret => sink(secret),
+                TemplatePiece::Field(selector) => {
+                    sink(&selector.get(template_values.view)?.unwrap_or_default())
+                }
             }
         }
         Ok(())
     }
 }
 
-fn placeholder(name: &str) -> Result<Piece, SettingsError> {
+fn placeholder(name: &str) -> Result<TemplatePiece, SettingsError> {
     Ok(match name {
-        "body" => Piece::Body,
-        "body|escape_unicode" => Piece::BodyEscaped,
-        "timestamp" => Piece::Timestamp,
-        "id" => Piece::Id,
-        "url" => Piece::Url,
-        "url|hubspot_decode" => Piece::UrlDecoded,
-        "path" => Piece::Path,
-        "method" => Piece::Method,
-        "secret" => Piece::Secret,
-        other => Piece::Field(
+        "body" => TemplatePiece::Body,
+        "body|escape_unicode" => TemplatePiece::BodyEscaped,
+        "timestamp" => TemplatePiece::Timestamp,
+        "id" => TemplatePiece::Id,
+        "url" => TemplatePiece::Url,
+        "url|hubspot_decode" => TemplatePiece::UrlDecoded,
+        "path" => TemplatePiece::Path,
+        "method" => TemplatePiece::Method,
+        "secret" => TemplatePiece::Secret,
+        other => TemplatePiece::Field(
             Selector::parse(other)
                 .map_err(|_| format!("`{{{other}}}` is not a known placeholder"))?,
         ),
@@ -187,8 +197,8 @@ mod tests {
             remote_addr: None,
         };
         let view = RequestView::new(request);
-        let address = Address::new(None, Some("https://r.example")).unwrap();
-        let fill = TemplateValues {
+        let address = PublicUrl::new(None, Some("https://r.example")).unwrap();
+        let template_values = TemplateValues {
             view: &view,
             timestamp: Some(b"1".into()),
             id: Some(b"{timestamp}".into()),
@@ -198,7 +208,9 @@ mod tests {
         let mut out = Vec::new();
         let template = Template::parse(template).unwrap();
         template
-            .feed(&fill, b"s", &mut |bytes| out.extend_from_slice(bytes))
+            .feed(&template_values, b"s", &mut |bytes| {
+                out.extend_from_slice(bytes)
+            })
             .unwrap();
         out
     }

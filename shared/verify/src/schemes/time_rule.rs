@@ -1,6 +1,6 @@
 //! Reads the `timestamp` table of a scheme, and combines its limits with those of the source.
 
-use super::check::{TimeFrom, TimeRule};
+use super::check::{TimeLocation, TimeRule};
 use super::timestamp::{TimeLimits, TimeUnit, describe_duration};
 use crate::config::fields::{Fields, ValidationReport};
 use crate::config::scheme_type::SchemeType;
@@ -93,7 +93,7 @@ pub(crate) fn reads_time(table: &Map<String, Value>) -> bool {
 pub(crate) fn read(fields: &Fields<'_>, settings: &VerifierSettings) -> TimeRule {
     let Some(table) = fields.table("timestamp") else {
         return TimeRule {
-            from: TimeFrom::Nowhere,
+            from: TimeLocation::Nowhere,
             unit: TimeUnit::Seconds,
             limits: TimeLimits {
                 max_age: None,
@@ -108,9 +108,9 @@ pub(crate) fn read(fields: &Fields<'_>, settings: &VerifierSettings) -> TimeRule
         .one_of("unit", &TimeUnit::NAMES)
         .unwrap_or(TimeUnit::Seconds);
     let from = match table.texts("from").as_slice() {
-        [] => TimeFrom::Nowhere,
-        ["signature"] => TimeFrom::Signature,
-        _ => TimeFrom::Selectors(table.parsed("from", Selector::parse)),
+        [] => TimeLocation::Nowhere,
+        ["signature"] => TimeLocation::Signature,
+        _ => TimeLocation::Selectors(table.parsed("from", Selector::parse)),
     };
     let scheme_max_age = LimitSetting::read(&table, "max_age");
     let scheme_max_future = LimitSetting::read(&table, "max_future");

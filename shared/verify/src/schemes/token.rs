@@ -12,7 +12,7 @@ use time::{Duration, OffsetDateTime};
 use zeroize::Zeroizing;
 
 #[derive(Debug)]
-struct Token {
+struct TokenCheck {
     from: Vec<Selector>,
     /// Text before the token in a header, such as `Bearer `.
     prefix: Option<String>,
@@ -28,7 +28,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
 
     let prefix = fields.text("prefix").map(str::to_owned);
     let secrets = context.keys(&KeySpec::read(fields), Ok);
-    Some(Box::new(Token {
+    Some(Box::new(TokenCheck {
         from,
         prefix,
         secrets,
@@ -60,7 +60,7 @@ enum TokenStatus {
     Wrong,
 }
 
-impl Token {
+impl TokenCheck {
     /// Compares the secrets with the token at the first location in `from` that has a value.
     ///
     /// If the location is a JSON list, every item must have the right token.
@@ -127,7 +127,7 @@ impl Token {
     }
 }
 
-impl Check for Token {
+impl Check for TokenCheck {
     fn is_present(&self, view: &RequestView<'_>) -> Result<bool, Rejection> {
         Ok(self.status(view)? != TokenStatus::Missing)
     }

@@ -5,7 +5,8 @@
 use crate::Secret;
 use crate::request::recorded::OwnedRequest;
 use crate::{
-    Dedupe, Reason, Verifier, VerifierSettings, carries_several, preset, presets, stale_after,
+    Dedupe, Reason, Verifier, VerifierSettings, allows_several_signatures, preset, presets,
+    stale_after,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -271,7 +272,7 @@ fn http_complaints(value: &Value, verifier: &Verifier, expected: &Expectation) -
         complaints.push(format!("rejects with {:?}", verifier.reject_body()));
     }
 
-    if expected.single_signature && carries_several(value) {
+    if expected.single_signature && allows_several_signatures(value) {
         complaints.push("signs with several secrets".to_owned());
     }
 

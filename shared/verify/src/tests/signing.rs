@@ -207,7 +207,7 @@ fn old_secret_stays_valid_during_a_rotation() {
         "slack",
         "shopify",
     ] {
-        let several = crate::carries_several(&json!(preset));
+        let several = crate::allows_several_signatures(&json!(preset));
         assert_eq!(
             several,
             !matches!(preset, "github" | "slack" | "shopify"),

@@ -136,7 +136,7 @@ impl Inspector {
 
     pub async fn reactivate_user(&self, user: &User) -> Result<()> {
         let url = self.user_url(user, &["reactivate"]);
-        self.act(url, &NoParameters {}, &printable(&user.email))
+        self.post_expecting_no_content(url, &NoParameters {}, &printable(&user.email))
             .await
     }
 
@@ -145,7 +145,8 @@ impl Inspector {
             new_password: password.to_owned(),
         };
         let url = self.user_url(user, &["reset-password"]);
-        self.act(url, &request, &printable(&user.email)).await
+        self.post_expecting_no_content(url, &request, &printable(&user.email))
+            .await
     }
 
     /// Creates a link that connects the user's account to single sign-on.
@@ -208,13 +209,14 @@ impl Inspector {
 
     pub async fn revoke_token(&self, id: Uuid) -> Result<()> {
         let url = self.url(&["api", "tokens", &id.to_string(), "revoke"]);
-        self.act(url, &NoParameters {}, &format!("token {id}"))
+        self.post_expecting_no_content(url, &NoParameters {}, &format!("token {id}"))
             .await
     }
 
     /// Revokes the token of this client.
     pub async fn revoke_own_token(&self) -> Result<()> {
         let url = self.url(&["api", "me", "tokens", "self", "revoke"]);
-        self.act(url, &NoParameters {}, "your token").await
+        self.post_expecting_no_content(url, &NoParameters {}, "your token")
+            .await
     }
 }

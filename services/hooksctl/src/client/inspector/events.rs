@@ -60,7 +60,7 @@ impl Inspector {
     pub async fn replay_to_listeners(&self, source: &str, sequence: i64) -> Result<()> {
         let number = sequence.to_string();
         let url = self.url(&["api", "events", source, &number, "replay-to-listeners"]);
-        self.act(url, &NoParameters {}, &about(source, sequence))
+        self.post_expecting_no_content(url, &NoParameters {}, &about(source, sequence))
             .await
     }
 

@@ -15,7 +15,7 @@ impl Inspector {
 
     pub async fn dismiss_problem(&self, id: Uuid) -> Result<()> {
         let url = self.url(&["api", "problems", &id.to_string(), "dismiss"]);
-        self.act(url, &NoParameters {}, &format!("problem {id}"))
+        self.post_expecting_no_content(url, &NoParameters {}, &format!("problem {id}"))
             .await
     }
 }

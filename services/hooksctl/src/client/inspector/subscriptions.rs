@@ -128,12 +128,14 @@ impl Inspector {
         request: &PauseRequest,
     ) -> Result<()> {
         let url = self.subscription_url(id, &["pause"]);
-        self.act(url, request, &about(id)).await
+        self.post_expecting_no_content(url, request, &about(id))
+            .await
     }
 
     pub async fn resume_subscription(&self, id: &SubscriptionId) -> Result<()> {
         let url = self.subscription_url(id, &["resume"]);
-        self.act(url, &NoParameters {}, &about(id)).await
+        self.post_expecting_no_content(url, &NoParameters {}, &about(id))
+            .await
     }
 
     pub async fn rotate_secret(
@@ -183,7 +185,7 @@ impl Inspector {
 
     pub async fn cancel_delivery(&self, id: &DeliveryId) -> Result<()> {
         let url = self.url(&["api", "deliveries", id.as_str(), "cancel"]);
-        self.act(url, &NoParameters {}, &format!("delivery {id}"))
+        self.post_expecting_no_content(url, &NoParameters {}, &format!("delivery {id}"))
             .await
     }
 

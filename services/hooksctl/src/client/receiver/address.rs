@@ -11,13 +11,13 @@ const EXAMPLES: &str = "write a port such as 3000, or a URL such as http://local
 
 /// The http or https URL of the target, which is the receiver that `--to` names.
 #[derive(Debug, Clone)]
-pub struct Target {
+pub struct TargetUrl {
     url: Url,
     /// The host and port to connect to. The host is not resolved yet.
     pub route: Route,
 }
 
-impl Target {
+impl TargetUrl {
     /// Parses a URL, or a short form for this machine: `3000`, `:3000/webhooks`,
     /// `localhost:3000/x`.
     pub fn parse(text: &str) -> Result<Self, CommandError> {
@@ -62,7 +62,7 @@ impl Target {
     }
 
     /// Where the target must listen: `port 3000`, or `example.com:443` for another machine.
-    pub fn place(&self) -> String {
+    pub fn describe_address(&self) -> String {
         match self.route.host.as_str() {
             "localhost" | "127.0.0.1" | "::1" => format!("port {}", self.route.port),
             host => format!("{host}:{}", self.route.port),
@@ -93,13 +93,13 @@ mod tests {
 
     #[test]
     fn url_is_split_into_parts() {
-        let target = Target::parse("http://localhost:3000/a%2Fb?token=x#f").expect("a URL");
+        let target = TargetUrl::parse("http://localhost:3000/a%2Fb?token=x#f").expect("a URL");
         assert_eq!(target.route.authority, "localhost:3000");
         assert_eq!(target.path(), "/a%2Fb?token=x");
         assert_eq!(target.display_url(), "http://localhost:3000/a%2Fb");
-        assert_eq!(target.place(), "port 3000");
+        assert_eq!(target.describe_address(), "port 3000");
 
-        let target = Target::parse("https://[::1]").expect("a URL");
+        let target = TargetUrl::parse("https://[::1]").expect("a URL");
         assert_eq!(
             (
                 target.route.host.as_str(),
@@ -114,7 +114,9 @@ mod tests {
         );
 
         assert_eq!(
-            Target::parse("https://example.com").expect("a URL").place(),
+            TargetUrl::parse("https://example.com")
+                .expect("a URL")
+                .describe_address(),
             "example.com:443"
         );
     }
@@ -129,7 +131,7 @@ mod tests {
             ("127.0.0.1:3000", "http://127.0.0.1:3000/"),
             ("[::1]:3000/x", "http://[::1]:3000/x"),
         ] {
-            assert_eq!(Target::parse(text).expect(text).url().as_str(), expected);
+            assert_eq!(TargetUrl::parse(text).expect(text).url().as_str(), expected);
         }
     }
 
@@ -148,7 +150,7 @@ mod tests {
         ];
 
         for text in invalid_targets {
-            let error = Target::parse(text).expect_err(text).to_string();
+            let error = TargetUrl::parse(text).expect_err(text).to_string();
             assert!(
                 error.contains("--to") && !error.contains("hunter2"),
                 "{error}"

@@ -1,9 +1,9 @@
 //! Sends requests to one target and reuses the connection.
 
-use super::{Target, Trust};
+use super::{TargetUrl, Trust};
 use hooks_core::net::remote::is_localhost;
 use hooks_http1::destination::LOOPBACK;
-use hooks_http1::{ConnectError, Connection, Connector, Head, Request, Route};
+use hooks_http1::{ConnectError, Connection, Connector, Request, ResponseHead, Route};
 use hooks_outgoing::handler_error::{HandlerError, MAX_READ_BYTES, is_error};
 use hooks_verify::mask::Secrets;
 use std::io::ErrorKind;
@@ -23,7 +23,7 @@ const MAX_EXCERPT_BYTES: usize = 1024;
 /// A target's response.
 #[derive(Debug)]
 pub struct TargetResponse {
-    pub head: Head,
+    pub head: ResponseHead,
     /// The first bytes of the body. For an error response, there are enough to find its message.
     pub excerpt: Vec<u8>,
     /// Whether the body broke off, or reached [`MAX_READ_BYTES`].
@@ -86,8 +86,8 @@ impl TargetError {
 
 /// Sends requests to one target, one at a time.
 #[derive(Debug)]
-pub struct Client {
-    target: Target,
+pub struct TargetClient {
+    target: TargetUrl,
     timeout: Duration,
     /// Whether only loopback and private addresses are allowed, as with `--insecure`.
     only_local: bool,
@@ -96,10 +96,10 @@ pub struct Client {
     route: Route,
 }
 
-impl Client {
+impl TargetClient {
     /// Creates a client. `timeout` covers a whole attempt, from connecting until the response's
     /// headers have arrived.
-    pub fn new(target: Target, timeout: Duration, trust: &Trust) -> anyhow::Result<Self> {
+    pub fn new(target: TargetUrl, timeout: Duration, trust: &Trust) -> anyhow::Result<Self> {
         let route = target.route.clone();
         let trust = if route.tls { trust } else { &Trust::System };
         let connector = Connector::new(trust.connector()?, None);
@@ -114,7 +114,7 @@ impl Client {
         })
     }
 
-    pub fn target(&self) -> &Target {
+    pub fn target(&self) -> &TargetUrl {
         &self.target
     }
 
@@ -167,7 +167,7 @@ impl Client {
     }
 
     fn send_error(&self, error: &std::io::Error) -> TargetError {
-        let address = self.target.place();
+        let address = self.target.describe_address();
         if let Some(problem) = hooks_core::net::tls_error::client_certificate_problem(error) {
             TargetError::ClientCertificate(address, problem)
         } else if error.kind() == ErrorKind::InvalidData {
@@ -180,7 +180,10 @@ impl Client {
     async fn connect(&mut self, deadline: Instant) -> Result<Connection, TargetError> {
         let Ok(result) = timeout_at(deadline, self.resolve_and_connect()).await else {
             let reason = format!("no connection within {} s", self.timeout.as_secs_f64());
-            return Err(TargetError::Unreachable(self.target.place(), reason));
+            return Err(TargetError::Unreachable(
+                self.target.describe_address(),
+                reason,
+            ));
         };
         result
     }
@@ -188,7 +191,7 @@ impl Client {
     async fn resolve_and_connect(&mut self) -> Result<Connection, TargetError> {
         self.route.addresses = self.addresses().await?;
 
-        let address = self.target.place();
+        let address = self.target.describe_address();
         let result = self.connector.connect(&self.route).await;
         result.map_err(|error| match error {
             ConnectError::Tcp(_, error) if error.kind() == ErrorKind::ConnectionRefused => {
@@ -209,9 +212,9 @@ impl Client {
             return Ok(LOOPBACK.map(|ip| SocketAddr::new(ip, port)).to_vec());
         }
 
-        let addresses = lookup_host((host, port))
-            .await
-            .map_err(|error| TargetError::Unreachable(self.target.place(), error.to_string()))?;
+        let addresses = lookup_host((host, port)).await.map_err(|error| {
+            TargetError::Unreachable(self.target.describe_address(), error.to_string())
+        })?;
         let (allowed, others): (Vec<_>, Vec<_>) =
             addresses.partition(|address| !self.only_local || is_local(address.ip()));
         match others.first() {

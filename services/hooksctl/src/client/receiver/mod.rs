@@ -4,6 +4,6 @@ mod address;
 mod client;
 mod trust;
 
-pub use address::Target;
-pub use client::{Client, TargetError, TargetResponse};
+pub use address::TargetUrl;
+pub use client::{TargetClient, TargetError, TargetResponse};
 pub use trust::Trust;

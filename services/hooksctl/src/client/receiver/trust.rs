@@ -6,7 +6,7 @@ use crate::platform::tls;
 use anyhow::{Context, Result};
 use hooks_core::net::lenient::LenientVerifier;
 use hooks_core::net::tls_error::other_format;
-use hooks_http1::Pem;
+use hooks_http1::PemSettings;
 use rustls::ClientConfig;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -41,9 +41,9 @@ fn trusting_file(path: &Path) -> Result<TlsConnector, CommandError> {
         .map_err(|error| invalid_file(path, &format!("cannot be read: {error}")))?;
 
     let ca = String::from_utf8_lossy(&bytes);
-    let pem = Pem {
+    let pem = PemSettings {
         ca: Some(&ca),
-        ..Pem::default()
+        ..PemSettings::default()
     };
     pem.connector().map_err(|error| match other_format(&bytes) {
         Some(reason) => invalid_file(path, reason),

@@ -9,7 +9,7 @@ use crate::error::CommandError;
 use anyhow::Result;
 use bytes::Bytes;
 use hooks_filter::Filter;
-use hooks_subscribe_api::forward::{TARGET_HEADER, WANTED_HEADER, Wanted};
+use hooks_subscribe_api::forward::{TARGET_HEADER, WANTED_HEADER, WantedReports};
 use hooks_subscribe_api::{Comment, NOTICE_EVENT, Notice, NoticeReason};
 use std::fmt::Display;
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub enum StreamPart {
 
 /// How a connection ended.
 #[derive(Debug, thiserror::Error)]
-pub enum LinkEnd {
+pub enum ConnectionEnd {
     #[error("the relay closed the connection")]
     Closed,
     #[error("the connection broke: {0}")]
@@ -57,16 +57,16 @@ pub enum LinkEnd {
 
 /// An open connection to the stream of one source.
 #[derive(Debug)]
-pub struct Link {
+pub struct StreamConnection {
     source: String,
     response: reqwest::Response,
     parser: Parser,
     silence: Duration,
     /// What the service wants a forwarder to report, if anything.
-    pub wanted_reports: Option<Wanted>,
+    pub wanted_reports: Option<WantedReports>,
 }
 
-impl Link {
+impl StreamConnection {
     /// Connects. The stream starts after the event `since`, which is a sequence or `latest`. A
     /// forwarder passes the origin of its target's URL in `forward_target`.
     pub async fn open(
@@ -114,7 +114,7 @@ impl Link {
     }
 
     /// The next message or comment.
-    pub async fn next(&mut self) -> Result<StreamPart, LinkEnd> {
+    pub async fn next(&mut self) -> Result<StreamPart, ConnectionEnd> {
         loop {
             while let Some(frame) = self.parser.next_frame() {
                 if let Some(part) = parse_frame(&self.source, frame) {
@@ -129,7 +129,7 @@ impl Link {
 
     /// The next bytes. Time during which the computer sleeps counts as silence, so a dead
     /// connection is noticed right after waking.
-    pub async fn read(&mut self) -> Result<Bytes, LinkEnd> {
+    pub async fn read(&mut self) -> Result<Bytes, ConnectionEnd> {
         let started = SleepAwareInstant::now();
         let mut chunk = std::pin::pin!(self.response.chunk());
         let check_interval = (self.silence / 5).min(Duration::from_secs(1));
@@ -137,20 +137,20 @@ impl Link {
         loop {
             match tokio::time::timeout(check_interval, &mut chunk).await {
                 Ok(Ok(Some(bytes))) => return Ok(bytes),
-                Ok(Ok(None)) => return Err(LinkEnd::Closed),
+                Ok(Ok(None)) => return Err(ConnectionEnd::Closed),
                 Ok(Err(error)) => {
                     let cause = crate::client::cause(&error);
                     // A relay that shuts down doesn't end the response properly, so treat this as a
                     // normal close.
                     if cause.contains("unexpected EOF") {
-                        return Err(LinkEnd::Closed);
+                        return Err(ConnectionEnd::Closed);
                     }
-                    return Err(LinkEnd::Broken(cause));
+                    return Err(ConnectionEnd::Broken(cause));
                 }
                 Err(_) => {
                     let silent = started.elapsed();
                     if silent >= self.silence {
-                        return Err(LinkEnd::Silent(silent));
+                        return Err(ConnectionEnd::Silent(silent));
                     }
                 }
             }

@@ -8,9 +8,9 @@ mod reader;
 
 pub use hooks_subscribe_api::{Comment, MissedEvents};
 pub use instant::SleepAwareInstant;
-pub use link::{Link, LinkEnd, StreamPart};
+pub use link::{ConnectionEnd, StreamConnection, StreamPart};
 pub use message::{Message, MessageBody};
 // Only `dev` parses a stream by itself.
 #[cfg(unix)]
 pub use parser::{Frame, Parser};
-pub use reader::{Connected, Queue, ReaderOptions, StreamItem, reconnect_delay};
+pub use reader::{Connected, ReaderOptions, StreamItem, StreamQueue, reconnect_delay};

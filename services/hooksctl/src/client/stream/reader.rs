@@ -3,7 +3,7 @@
 //! While `forward` retries an event, the reader reads ahead, up to a limit. This keeps the
 //! connection alive, and it keeps a later reconnect from skipping the waiting events as stale.
 
-use super::link::{Link, StreamPart};
+use super::link::{StreamConnection, StreamPart};
 use super::message::Message;
 use crate::client::Endpoint;
 use crate::error::{Exit, ExitExt as _};
@@ -11,7 +11,7 @@ use anyhow::Result;
 use futures_util::StreamExt as _;
 use hooks_filter::Filter;
 use hooks_push_api::settings::StartPosition;
-use hooks_subscribe_api::forward::Wanted;
+use hooks_subscribe_api::forward::WantedReports;
 use hooks_subscribe_api::{Comment, ListQuery, MissedEvents, Order};
 use rand::Rng;
 use std::collections::VecDeque;
@@ -66,7 +66,7 @@ pub struct Connected {
     pub newest: i64,
     /// True if an earlier connection was lost.
     pub is_reconnect: bool,
-    pub wanted_reports: Option<Wanted>,
+    pub wanted_reports: Option<WantedReports>,
 }
 
 /// An item on its way from the reader to the queue's owner.
@@ -86,7 +86,7 @@ enum Launch {
 
 /// The items that the background reader has received.
 #[derive(Debug)]
-pub struct Queue {
+pub struct StreamQueue {
     options: ReaderOptions,
     /// Replayed events that were still waiting at the last [`Self::restart`].
     replays: VecDeque<StreamItem>,
@@ -94,7 +94,7 @@ pub struct Queue {
     task: tokio::task::JoinHandle<()>,
 }
 
-impl Queue {
+impl StreamQueue {
     /// Starts to read in the background.
     pub fn start(options: ReaderOptions, start: StartPosition) -> Self {
         let (items, task) = spawn(options.clone(), start, Launch::First);
@@ -138,7 +138,7 @@ impl Queue {
     }
 }
 
-impl Drop for Queue {
+impl Drop for StreamQueue {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -151,7 +151,7 @@ fn spawn(
 ) -> (mpsc::Receiver<QueueEntry>, tokio::task::JoinHandle<()>) {
     let (sender, items) = mpsc::channel(MAX_READ_AHEAD_ITEMS);
     let capacity = Arc::new(Semaphore::new(MAX_READ_AHEAD_BYTES));
-    let reader = Reader {
+    let reader = StreamReader {
         options,
         position,
         has_connected: launch == Launch::Restart,
@@ -168,7 +168,7 @@ fn spawn(
 }
 
 /// The background task. Its methods return `None` once the queue was dropped.
-struct Reader {
+struct StreamReader {
     options: ReaderOptions,
     position: StartPosition,
     has_connected: bool,
@@ -179,7 +179,7 @@ struct Reader {
     capacity: Arc<Semaphore>,
 }
 
-impl Reader {
+impl StreamReader {
     async fn run(mut self) -> Option<()> {
         loop {
             let reason = match self.connect().await {
@@ -202,7 +202,7 @@ impl Reader {
     ///
     /// Requests the newest sequence first. It shows how far the reader is behind, and it turns
     /// `latest` into a number, so that no event is missed between two connections.
-    async fn connect(&mut self) -> Result<(Link, Connected)> {
+    async fn connect(&mut self) -> Result<(StreamConnection, Connected)> {
         let ReaderOptions {
             endpoint,
             source,
@@ -222,7 +222,7 @@ impl Reader {
         } else {
             cursor
         };
-        let connection = Link::open(
+        let connection = StreamConnection::open(
             endpoint,
             source,
             since,
@@ -241,7 +241,11 @@ impl Reader {
     }
 
     /// Passes everything on until the connection ends. Returns the reason for its end.
-    async fn follow(&mut self, mut connection: Link, connected: Connected) -> Option<String> {
+    async fn follow(
+        &mut self,
+        mut connection: StreamConnection,
+        connected: Connected,
+    ) -> Option<String> {
         self.has_connected = true;
         self.is_lost = false;
         self.send(StreamItem::Connected(connected)).await?;

@@ -9,7 +9,7 @@ use crate::database::{self, migrations, store};
 use crate::whole_config::WholeConfig;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use hooks_core::config::{self, Config, Retention, Service};
-use hooks_core::db::{Connection, ConnectionOptions, Target};
+use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget};
 use hooks_core::query;
 use hooks_core::secrets::key_check::{self, NeededSecrets};
 use hooks_core::secrets::sealed::Keyring;
@@ -168,8 +168,8 @@ async fn connect(config: &WholeConfig) -> Result<Connection> {
     const ADVICE: &str =
         "set DATABASE_URL to your database, such as postgres://user:password@host:5432/hooks";
 
-    let target =
-        Target::parse(&config.database_url).map_err(|error| anyhow!("{error}; {ADVICE}"))?;
+    let target = DatabaseTarget::parse(&config.database_url)
+        .map_err(|error| anyhow!("{error}; {ADVICE}"))?;
     let options = ConnectionOptions::without_limits("hooksctl migrate");
     database::connect_to(&target, options)
         .await

@@ -11,14 +11,14 @@ use crate::output::{hooksctl, note};
 use anyhow::Result;
 use hooks_core::db::{Connection, ConnectionOptions, FromRow};
 use hooks_core::query;
-use hooks_core::secrets::sealed::{Keyring, Location, OpenError};
-use hooks_core::sources::{Binding, SecretField};
+use hooks_core::secrets::sealed::{Keyring, OpenError, SecretLocation};
+use hooks_core::sources::{SecretBinding, SecretField};
 use hooks_push_api::encrypted_settings;
 use serde::Serialize;
 
 /// The result for `--json`.
 #[derive(Serialize)]
-struct Summary {
+struct ResultJson {
     reencrypted: u64,
 }
 
@@ -35,7 +35,7 @@ pub(crate) async fn run(global: &Global) -> Result<()> {
     let count = subscriptions + sources;
 
     if global.json {
-        return json_line(&Summary { reencrypted: count });
+        return json_line(&ResultJson { reencrypted: count });
     }
     note(&format!(
         "{count} encrypted again; all secrets use the first key now"
@@ -61,7 +61,7 @@ async fn reseal_subscriptions(connection: &Connection, keyring: &Keyring) -> Res
             continue;
         }
 
-        let location = |column| Location { row: id, column };
+        let location = |column| SecretLocation { row: id, column };
         let secret = reseal(keyring, old_secret, location("secret"))?;
         let previous_secret = reseal(keyring, old_previous_secret, location("previous_secret"))?;
         let settings = reseal(keyring, old_settings, location(encrypted_settings::COLUMN))?;
@@ -95,7 +95,7 @@ fn any_is_outdated(keyring: &Keyring, secrets: &[Option<&[u8]>]) -> bool {
 fn reseal(
     keyring: &Keyring,
     sealed: Option<&[u8]>,
-    location: Location<'_>,
+    location: SecretLocation<'_>,
 ) -> Result<Option<Vec<u8>>, CommandError> {
     let Some(sealed) = sealed else {
         return Ok(None);
@@ -129,7 +129,7 @@ async fn reseal_sources(connection: &Connection, keyring: &Keyring) -> Result<u6
 
     let mut count = 0;
     for secrets in &sources {
-        let ingest_rows = reseal_of_ingest(connection, keyring, secrets).await?;
+        let ingest_rows = reseal_ingest_secrets(connection, keyring, secrets).await?;
         let managed_rows = reseal_managed(connection, keyring, secrets).await?;
         // Both functions update the same row, so count the source only once.
         count += ingest_rows.max(managed_rows);
@@ -139,7 +139,7 @@ async fn reseal_sources(connection: &Connection, keyring: &Keyring) -> Result<u6
 
 /// Reseals the secrets that ingest has stored: the secret captured from a provider's handshake, and
 /// the secrets for renewing signatures. Returns how many rows changed.
-async fn reseal_of_ingest(
+async fn reseal_ingest_secrets(
     connection: &Connection,
     keyring: &Keyring,
     old: &SourceSecrets,
@@ -151,8 +151,12 @@ async fn reseal_of_ingest(
         return Ok(0);
     }
 
-    let captured = reseal(keyring, old_captured, Location::captured(source))?;
-    let for_renewal = reseal(keyring, old_for_renewal, Location::for_renewal(source))?;
+    let captured = reseal(keyring, old_captured, SecretLocation::captured(source))?;
+    let for_renewal = reseal(
+        keyring,
+        old_for_renewal,
+        SecretLocation::for_renewal(source),
+    )?;
 
     let query = query!(store::RESEAL_SOURCE {
         source,
@@ -178,7 +182,7 @@ async fn reseal_managed(
     };
 
     let source = &old.source;
-    let binding = Binding::new(source, verifier).with_recover(old.recover.as_ref());
+    let binding = SecretBinding::new(source, verifier).with_recover(old.recover.as_ref());
     let reseal = |field, sealed: &[u8]| reseal_field(keyring, &binding, source, field, sealed);
 
     let mut signing = Vec::new();
@@ -233,7 +237,7 @@ fn expect_updated(updated_rows: u64, kind: &str, name: &str) -> Result<(), Comma
 /// Encrypts one secret of a managed source with the first key, unless it already uses that key.
 fn reseal_field(
     keyring: &Keyring,
-    binding: &Binding,
+    binding: &SecretBinding,
     source: &str,
     field: SecretField,
     sealed: &[u8],

@@ -1,9 +1,9 @@
 //! `hooksctl deliveries cancel`: cancels a backlog, or deliveries that were given up.
 
-use super::named::{Action, Failures, find_one};
+use super::named::{DeliveryAction, Failures, find_one};
 use crate::args::Global;
 use crate::args::state::one_of;
-use crate::args::when::{Bounds, Period};
+use crate::args::when::{Period, PeriodBounds};
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
@@ -76,10 +76,10 @@ async fn cancel_named(
     names: &[String],
     subscription: Option<&str>,
 ) -> Result<()> {
-    let mut failures = Failures::new(Action::Cancel, names);
+    let mut failures = Failures::new(DeliveryAction::Cancel, names);
     let mut deliveries = Vec::new();
     for name in names {
-        match find_one(inspector, name, subscription, Action::Cancel).await {
+        match find_one(inspector, name, subscription, DeliveryAction::Cancel).await {
             Ok(delivery) => deliveries.push((name, delivery)),
             Err(error) => failures.add(name, error)?,
         }
@@ -106,7 +106,7 @@ async fn cancel_named(
 /// Counts the matching deliveries of the subscription `name`, asks, and cancels them.
 async fn cancel_all(global: &Global, inspector: &Inspector, name: &str, args: &Args) -> Result<()> {
     let subscription = inspector.subscription_id(name).await?;
-    let Bounds { from, until } = args.period.bounds()?;
+    let PeriodBounds { from, until } = args.period.bounds()?;
     args.period.print();
 
     let request = BulkCancel {

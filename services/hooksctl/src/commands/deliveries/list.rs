@@ -2,8 +2,8 @@
 
 use crate::args::Global;
 use crate::args::state::one_of;
-use crate::args::when::Bounds;
-use crate::args::window::Window;
+use crate::args::when::PeriodBounds;
+use crate::args::window::ListOptions;
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::delivery::{brief, event_name, is_stopped, last_problem, state};
@@ -21,11 +21,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const SILENT_WAIT: Duration = Duration::from_secs(3);
 
 const COLUMNS: [Column; 5] = [
-    Column::left("Event").keeping(12),
+    Column::left("Event").never_cut_below(12),
     Column::left("Subscription"),
-    Column::left("Result").keeping(27),
+    Column::left("Result").never_cut_below(27),
     Column::right("Attempts"),
-    Column::left("When").keeping(13),
+    Column::left("When").never_cut_below(13),
 ];
 
 /// List deliveries, newest first
@@ -58,7 +58,7 @@ pub struct Args {
     #[arg(long, conflicts_with = "until")]
     wait: bool,
     #[command(flatten)]
-    window: Window,
+    window: ListOptions,
 }
 
 pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
@@ -71,7 +71,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         wait,
         window,
     } = args;
-    let Bounds { from, until } = window.period.bounds()?;
+    let PeriodBounds { from, until } = window.period.bounds()?;
     let is_narrowed = subscription.is_some() || source.is_some() || window.period.is_given();
 
     let subscription_id = match &subscription {

@@ -12,24 +12,24 @@ use hooks_inspector_api::push::Delivery;
 
 /// What to do with a delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Action {
+pub enum DeliveryAction {
     Retry,
     Cancel,
 }
 
-impl Action {
+impl DeliveryAction {
     /// The name of the command.
     fn name(self) -> &'static str {
         match self {
-            Action::Retry => "retry",
-            Action::Cancel => "cancel",
+            DeliveryAction::Retry => "retry",
+            DeliveryAction::Cancel => "cancel",
         }
     }
 
     fn past_tense(self) -> &'static str {
         match self {
-            Action::Retry => "retried",
-            Action::Cancel => "cancelled",
+            DeliveryAction::Retry => "retried",
+            DeliveryAction::Cancel => "cancelled",
         }
     }
 }
@@ -37,13 +37,13 @@ impl Action {
 /// Collects the errors of a command that names several deliveries, so that one failure doesn't stop
 /// the action for the remaining names.
 pub struct Failures {
-    action: Action,
+    action: DeliveryAction,
     name_count: usize,
     errors: Vec<anyhow::Error>,
 }
 
 impl Failures {
-    pub fn new(action: Action, names: &[String]) -> Self {
+    pub fn new(action: DeliveryAction, names: &[String]) -> Self {
         Self {
             action,
             name_count: names.len(),
@@ -94,7 +94,7 @@ pub(crate) async fn find_one(
     inspector: &Inspector,
     name: &str,
     subscription: Option<&str>,
-    action: Action,
+    action: DeliveryAction,
 ) -> Result<Delivery> {
     match find(inspector, name, subscription).await? {
         DeliveryLookup::Deliveries(deliveries) => choose(deliveries, action),
@@ -108,7 +108,7 @@ pub(crate) async fn find_one(
 ///
 /// If the event has only one delivery, its state is not checked here, because the retry or the
 /// cancellation itself gives a more specific error.
-fn choose(mut deliveries: Vec<Delivery>, action: Action) -> Result<Delivery> {
+fn choose(mut deliveries: Vec<Delivery>, action: DeliveryAction) -> Result<Delivery> {
     let event = deliveries.first().map(event_name).unwrap_or_default();
     let resend_warning = deliveries.iter().find_map(Delivery::resend_warning);
     if deliveries.len() > 1 {
@@ -144,7 +144,7 @@ fn choose(mut deliveries: Vec<Delivery>, action: Action) -> Result<Delivery> {
 }
 
 /// Returns the command that applies the action to exactly this delivery of the event.
-fn command_for(action: Action, event: &str, delivery: &Delivery) -> Hint {
+fn command_for(action: DeliveryAction, event: &str, delivery: &Delivery) -> Hint {
     let name = quoted(&printable(&delivery.subscription_name));
     hooksctl!("deliveries {} {event} --subscription {name}", action.name()).needs(Role::Operator)
 }

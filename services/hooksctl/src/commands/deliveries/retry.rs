@@ -1,9 +1,9 @@
 //! `hooksctl deliveries retry`: sends deliveries now, and restarts their retry schedules.
 
-use super::named::{Action, Failures, find_one};
+use super::named::{DeliveryAction, Failures, find_one};
 use crate::args::Global;
 use crate::args::state::one_of;
-use crate::args::when::{Bounds, Period};
+use crate::args::when::{Period, PeriodBounds};
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::interrupt::unless_interrupted;
@@ -14,7 +14,7 @@ use crate::output::{
     Screen, age, counted, grouped, hooksctl, line, note, printable, quoted, role,
     stdout_is_terminal, with_commands,
 };
-use crate::results::Results;
+use crate::results::FirstAttemptResults;
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::DeliveryState;
@@ -82,7 +82,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         return retry(global, &inspector, &args, &request).await;
     }
 
-    let mut failures = Failures::new(Action::Retry, &args.deliveries);
+    let mut failures = Failures::new(DeliveryAction::Retry, &args.deliveries);
     let mut ids = Vec::new();
     for name in &args.deliveries {
         match find_retryable(&inspector, name, args.subscription.as_deref()).await {
@@ -107,7 +107,7 @@ async fn find_retryable(
     name: &str,
     subscription: Option<&str>,
 ) -> Result<Delivery> {
-    let delivery = find_one(inspector, name, subscription, Action::Retry).await?;
+    let delivery = find_one(inspector, name, subscription, DeliveryAction::Retry).await?;
 
     let message = match delivery.state {
         DeliveryState::Pending if is_stopped(delivery.subscription_state) => {
@@ -170,10 +170,11 @@ async fn retry(
         return Err(CommandError::rejected(format!("nothing was retried. {reason}")).into());
     }
 
-    let mut results = Results::default();
+    let mut results = FirstAttemptResults::default();
     results.add_queued(retried.count);
     let screen = Screen::with_progress(global.json, retried.count.unsigned_abs());
-    let followed = unless_interrupted(results.follow(inspector, &screen, &retried.batches)).await;
+    let followed =
+        unless_interrupted(results.wait_for_attempts(inspector, &screen, &retried.batches)).await;
     screen.clear();
 
     if global.json {
@@ -240,7 +241,7 @@ async fn request(inspector: &Inspector, args: &Args) -> Result<BulkRetry> {
         Some(name) => Some(inspector.subscription_id(name).await?),
         None => None,
     };
-    let Bounds { from, until } = args.period.bounds()?;
+    let PeriodBounds { from, until } = args.period.bounds()?;
     let Args {
         status, state, all, ..
     } = *args;

@@ -11,9 +11,10 @@ use crate::discovery::DevFolder;
 use crate::output::{duration, hooksctl, printable, rfc3339};
 use crate::whole_config::WholeConfig;
 use anyhow::Result;
-use hooks_core::config::Listen;
+use hooks_core::config::ListenSetting;
 use hooks_core::db::{
-    Connection, ConnectionOptions, SchemaState, Target, check_schema, connect_to_report,
+    Connection, ConnectionOptions, DatabaseTarget, SchemaState, check_schema,
+    connect_allowing_read_only,
 };
 use hooks_core::query;
 use hooks_ingest_api::store_problems::store_problems;
@@ -57,7 +58,7 @@ pub(crate) async fn examine(
 }
 
 /// Returns the configured database, or reports why there is none.
-fn find_database(report: &mut DoctorReport) -> Result<Option<Target>> {
+fn find_database(report: &mut DoctorReport) -> Result<Option<DatabaseTarget>> {
     if url().is_none() {
         if DevFolder::find().is_none() {
             report.add(CheckResult::skipped(
@@ -78,10 +79,10 @@ fn find_database(report: &mut DoctorReport) -> Result<Option<Target>> {
 }
 
 /// Connects and checks the server, or reports why it cannot be reached.
-async fn connect(target: &Target, report: &mut DoctorReport) -> Result<Option<Connection>> {
+async fn connect(target: &DatabaseTarget, report: &mut DoctorReport) -> Result<Option<Connection>> {
     let started = Instant::now();
     let options = ConnectionOptions::service("hooksctl doctor");
-    let connection = match connect_to_report(target, &options).await {
+    let connection = match connect_allowing_read_only(target, &options).await {
         Ok(connection) => connection,
         Err(error) => {
             let detail = format!("{}: {error}", target.describe());
@@ -101,7 +102,7 @@ async fn examine_relay(
     config: Option<&WholeConfig>,
     report: &mut DoctorReport,
 ) -> Result<DatabaseCoverage> {
-    if !report.has_list() {
+    if !report.has_inspector_problems() {
         open_incidents(connection, report).await?;
     }
 
@@ -285,11 +286,11 @@ async fn lagging_sequences(connection: &Connection, report: &mut DoctorReport) -
 async fn listen(
     config: Option<&WholeConfig>,
     args: &Args,
-    target: &Target,
+    target: &DatabaseTarget,
     report: &mut DoctorReport,
 ) -> Result<()> {
     let target = match config.map(|config| &config.listen) {
-        Some(Listen::Off) => {
+        Some(ListenSetting::Off) => {
             return report.add(CheckResult::skipped(
                 "listen",
                 "listen_database_url is off: the services poll",
@@ -297,11 +298,11 @@ async fn listen(
         }
         // Connect only if the user has named the file. A hooks.yaml from a cloned repository could
         // put any environment variable into this URL, and so send a secret to another server.
-        Some(Listen::Url(_)) if args.config.is_none() => {
+        Some(ListenSetting::Url(_)) if args.config.is_none() => {
             let advice = "to connect to listen_database_url, add --config hooks.yaml";
             return report.add(CheckResult::skipped("listen", advice));
         }
-        Some(Listen::Url(url)) => match Target::parse(url) {
+        Some(ListenSetting::Url(url)) => match DatabaseTarget::parse(url) {
             Ok(target) => target,
             Err(error) => {
                 return report.add(CheckResult::bad(
@@ -310,7 +311,7 @@ async fn listen(
                 ));
             }
         },
-        Some(Listen::Same) | None => target.clone(),
+        Some(ListenSetting::Same) | None => target.clone(),
     };
 
     let payload = format!("!doctor-{}", uuid::Uuid::new_v4().simple());

@@ -83,7 +83,7 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
     // Read the inspector's list of problems first, so that the other checks don't repeat them.
     let list = ProblemList::read(global, inspector_health.as_ref()).await;
     if let Ok(list) = &list {
-        report.set_listed(&list.problems);
+        report.set_inspector_problems(&list.problems);
     }
 
     let coverage = database::examine(config.as_ref(), &args, &mut report).await?;
@@ -149,7 +149,7 @@ fn read_config(args: &Args, report: &mut DoctorReport) -> Result<Option<WholeCon
         return Ok(None);
     }
 
-    match config::load::<WholeConfig>(&path, Service::Reader) {
+    match config::load::<WholeConfig>(&path, Service::HooksctlWithoutSecrets) {
         Ok(config) => {
             let sources = counted(config.file_sources().len() as i64, "source");
             report.add(

@@ -33,7 +33,7 @@ pub struct DoctorReport {
     /// The details that [`Self::add_once`] has seen.
     reported: Vec<String>,
     /// The inspector's list of problems, if it could be read.
-    listed: Option<Vec<Problem>>,
+    inspector_problems: Option<Vec<Problem>>,
     bad: usize,
     unreachable: usize,
     warnings: usize,
@@ -47,7 +47,7 @@ impl DoctorReport {
             paint: Paint::stdout(),
             section: Vec::new(),
             reported: Vec::new(),
-            listed: None,
+            inspector_problems: None,
             bad: 0,
             unreachable: 0,
             warnings: 0,
@@ -64,18 +64,18 @@ impl DoctorReport {
     ///
     /// `doctor` also checks three problems itself, because they matter most while the inspector is
     /// down: ingest can't store events, a service isn't running, or the database was restored.
-    pub fn set_listed(&mut self, problems: &[Problem]) {
-        self.listed = Some(problems.to_vec());
+    pub fn set_inspector_problems(&mut self, problems: &[Problem]) {
+        self.inspector_problems = Some(problems.to_vec());
     }
 
-    pub fn has_list(&self) -> bool {
-        self.listed.is_some()
+    pub fn has_inspector_problems(&self) -> bool {
+        self.inspector_problems.is_some()
     }
 
     /// Whether the inspector lists a problem of this kind for the subject `name`.
-    pub fn lists(&self, kind: ProblemKind, name: &str) -> bool {
-        let mut listed = self.listed.iter().flatten();
-        listed.any(|problem| problem.kind == kind && problem.subject.name == name)
+    pub fn inspector_lists(&self, kind: ProblemKind, name: &str) -> bool {
+        let mut inspector_problems = self.inspector_problems.iter().flatten();
+        inspector_problems.any(|problem| problem.kind == kind && problem.subject.name == name)
     }
 
     pub fn add_all(&mut self, results: Vec<CheckResult>) -> Result<()> {
@@ -229,7 +229,7 @@ impl DoctorReport {
             return counts.join(", ");
         }
 
-        let all_clear = all_clear(self.listed.as_deref().unwrap_or_default());
+        let all_clear = all_clear(self.inspector_problems.as_deref().unwrap_or_default());
         if self.skipped == 0 {
             return all_clear.to_owned();
         }

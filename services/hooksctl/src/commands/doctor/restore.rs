@@ -24,7 +24,7 @@ pub(crate) async fn examine(connection: &Connection, report: &mut DoctorReport) 
         let detail = "the database's id cannot be read, so a restored dump would go unnoticed";
         return report.add(CheckResult::warning("restore", detail).command(hooksctl!("migrate")));
     };
-    if !is_restored || report.lists(ProblemKind::DatabaseRestored, "Database") {
+    if !is_restored || report.inspector_lists(ProblemKind::DatabaseRestored, "Database") {
         return Ok(());
     }
 

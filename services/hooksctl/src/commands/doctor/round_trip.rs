@@ -1,6 +1,8 @@
 //! Checks whether PostgreSQL's notifications arrive, which they don't through a transaction pooler.
 
-use hooks_core::db::{ConnectionOptions, StoreError, Target, connect, connect_and_listen, notify};
+use hooks_core::db::{
+    ConnectionOptions, DatabaseTarget, StoreError, connect, connect_and_listen, notify,
+};
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
@@ -10,7 +12,7 @@ use tokio::time::timeout;
 /// sessions, because a pooler may run one session's LISTEN and NOTIFY on the same server
 /// connection, and then the notification arrives anyway. The error says which step failed.
 pub(crate) async fn notify_round_trip(
-    target: &Target,
+    target: &DatabaseTarget,
     application_name: &'static str,
     payload: &str,
     limit: Duration,

@@ -27,7 +27,7 @@ const MAX_SILENCE_SECONDS: f64 = 30.0;
 /// How long a service may take to respond to a health check.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a service may take to apply a change. Services poll for changes every second.
-const CATCH_UP_TIME: Duration = Duration::from_secs(3);
+const APPLY_CHANGE_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The statuses with which a proxy says that it can't reach the service behind it.
 const GATEWAY_ERRORS: [StatusCode; 3] = [
@@ -130,7 +130,7 @@ async fn get(endpoint: &Endpoint, path: &[&str]) -> reqwest::Result<reqwest::Res
 
 /// Reports that ingest cannot store events, unless that has already been reported.
 pub fn report_store_problem(problem: StoreProblem, report: &mut DoctorReport) -> Result<()> {
-    if report.lists(ProblemKind::CannotStore, "ingest") {
+    if report.inspector_lists(ProblemKind::CannotStore, "ingest") {
         return Ok(());
     }
 
@@ -209,7 +209,7 @@ fn judge_error(endpoint: &Endpoint, error: &reqwest::Error) -> CheckResult {
 
 /// A process of a service, as it has reported itself to the database.
 #[derive(FromRow)]
-struct Instance {
+struct ServiceInstance {
     service: String,
     version: String,
     max_connections: Option<i64>,
@@ -224,17 +224,17 @@ struct Instance {
 /// Checks the processes that report to the database: whether each service is running, and whether
 /// their versions, connection limits and sources are consistent.
 pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
-    let instances: Vec<Instance> = connection
+    let instances: Vec<ServiceInstance> = connection
         .list(query!(store::INSTANCES))
         .await
         .map_err(failed)?;
-    let alive: Vec<&Instance> = instances
+    let alive: Vec<&ServiceInstance> = instances
         .iter()
         .filter(|instance| instance.silent < MAX_SILENCE_SECONDS)
         .collect();
 
     for service in SERVICES {
-        if !report.lists(ProblemKind::ServiceDown, service) {
+        if !report.inspector_lists(ProblemKind::ServiceDown, service) {
             report.add(check_service(service, &instances, &alive))?;
         }
     }
@@ -266,7 +266,7 @@ pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport
 
 /// Reports the running services that have not applied the newest change to the managed sources.
 async fn services_behind(connection: &Connection) -> Result<Option<CheckResult>> {
-    let deadline = Instant::now() + CATCH_UP_TIME;
+    let deadline = Instant::now() + APPLY_CHANGE_TIMEOUT;
     loop {
         let rows = connection
             .rows(query!(store::SERVICES_BEHIND {
@@ -297,7 +297,7 @@ async fn services_behind(connection: &Connection) -> Result<Option<CheckResult>>
 }
 
 /// Warns of an unfinished upgrade, because older processes ignore newer settings.
-fn mixed_versions(alive: &[&Instance]) -> Option<CheckResult> {
+fn mixed_versions(alive: &[&ServiceInstance]) -> Option<CheckResult> {
     let first = alive.first()?;
     let other = alive
         .iter()
@@ -311,7 +311,7 @@ fn mixed_versions(alive: &[&Instance]) -> Option<CheckResult> {
 }
 
 /// Warns if the running services may open more connections in total than PostgreSQL allows.
-fn connections(alive: &[&Instance], allowed: i64) -> CheckResult {
+fn connections(alive: &[&ServiceInstance], allowed: i64) -> CheckResult {
     let total: i64 = alive
         .iter()
         .filter_map(|instance| instance.max_connections)
@@ -332,7 +332,7 @@ fn connections(alive: &[&Instance], allowed: i64) -> CheckResult {
 }
 
 /// Reports each role whose processes may open more connections than it allows.
-fn role_limits(alive: &[&Instance]) -> Vec<CheckResult> {
+fn role_limits(alive: &[&ServiceInstance]) -> Vec<CheckResult> {
     let mut totals = BTreeMap::new();
     for instance in alive {
         if let Some(role) = &instance.role
@@ -366,7 +366,11 @@ fn alive_check(service: &str) -> &'static str {
     }
 }
 
-fn check_service(service: &'static str, all: &[Instance], alive: &[&Instance]) -> CheckResult {
+fn check_service(
+    service: &'static str,
+    all: &[ServiceInstance],
+    alive: &[&ServiceInstance],
+) -> CheckResult {
     let name = alive_check(service);
 
     let running = alive.iter().filter(|instance| instance.service == service);
@@ -402,7 +406,7 @@ fn check_service(service: &'static str, all: &[Instance], alive: &[&Instance]) -
 }
 
 /// Lists the running services for the summary: `ingest, subscribe, push-worker, inspector (1.0.0)`.
-fn brief(alive: &[&Instance]) -> String {
+fn brief(alive: &[&ServiceInstance]) -> String {
     let names = ["ingest", "subscribe", "push-worker", "inspector"];
     let running = names
         .into_iter()
@@ -420,8 +424,8 @@ fn brief(alive: &[&Instance]) -> String {
 mod tests {
     use super::*;
 
-    fn instance(service: &str, silent: f64) -> Instance {
-        Instance {
+    fn instance(service: &str, silent: f64) -> ServiceInstance {
+        ServiceInstance {
             service: service.into(),
             version: "1".into(),
             max_connections: None,

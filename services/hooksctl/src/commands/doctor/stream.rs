@@ -4,7 +4,7 @@
 use super::check_result::CheckResult;
 use super::report::DoctorReport;
 use crate::client::Endpoint;
-use crate::client::stream::{Comment, Link, LinkEnd, StreamPart};
+use crate::client::stream::{Comment, ConnectionEnd, StreamConnection, StreamPart};
 use crate::error::{Exit, ExitExt as _, first_line};
 use crate::output::{duration, note};
 use anyhow::Result;
@@ -57,7 +57,7 @@ pub(crate) async fn examine(
 async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Result<CheckResult> {
     let started = Instant::now();
     let no_filter = None;
-    let mut link = Link::open(endpoint, source, "latest", no_filter, None).await?;
+    let mut link = StreamConnection::open(endpoint, source, "latest", no_filter, None).await?;
     let head = duration(started.elapsed().as_secs_f64());
     let brief = format!("{source} responds in {head}");
 
@@ -75,7 +75,7 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
     let opened = Instant::now();
     let first_sequence = match timeout(limit, next_live(&mut link)).await {
         Ok(Ok(first_sequence)) => first_sequence,
-        Err(_) | Ok(Err(LinkEnd::Silent(_))) => {
+        Err(_) | Ok(Err(ConnectionEnd::Silent(_))) => {
             return Ok(proxy_buffers(&format!(
                 "nothing came within {}, not even a keepalive",
                 duration(opened.elapsed().as_secs_f64())
@@ -102,7 +102,7 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
         while sequence < newest {
             sequence = next_live(&mut link).await?.unwrap_or(sequence);
         }
-        Ok::<_, LinkEnd>(())
+        Ok::<_, ConnectionEnd>(())
     };
 
     Ok(match timeout(GRACE, until_newest).await {
@@ -120,7 +120,7 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
 }
 
 /// Waits for the next new event and returns its sequence, or `None` for a keepalive.
-async fn next_live(link: &mut Link) -> Result<Option<i64>, LinkEnd> {
+async fn next_live(link: &mut StreamConnection) -> Result<Option<i64>, ConnectionEnd> {
     loop {
         match link.next().await? {
             StreamPart::Message(message) if message.moves_cursor => {

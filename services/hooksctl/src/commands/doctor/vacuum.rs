@@ -84,14 +84,14 @@ async fn standby_queries(connection: &Connection, report: &mut DoctorReport) -> 
 
 /// A row of `old_slots.sql`.
 #[derive(FromRow)]
-struct Slot {
+struct ReplicationSlot {
     name: String,
     active: bool,
     holds_back_vacuum: bool,
 }
 
 async fn replication_slots(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
-    let slots: Vec<Slot> = connection
+    let slots: Vec<ReplicationSlot> = connection
         .list(query!(store::OLD_SLOTS))
         .await
         .map_err(failed)?;

@@ -3,7 +3,7 @@
 use super::plan::{COLUMNS, cells, events, rejected_requests, summarize_scan, whole_plan};
 use crate::args::event_name::EventName;
 use crate::args::search::read_containing;
-use crate::args::when::{Bounds, Period};
+use crate::args::when::{Period, PeriodBounds};
 use crate::args::{Global, Where};
 use crate::client::Inspector;
 use crate::error::CommandError;
@@ -147,7 +147,7 @@ fn query(args: &Args) -> Result<ErasureQuery> {
 
     let containing = read_containing(args.containing.as_deref())?;
     let q = args.matching.filter.as_ref().map(ToString::to_string);
-    let Bounds { from, until } = args.period.bounds()?;
+    let PeriodBounds { from, until } = args.period.bounds()?;
     Ok(ErasureQuery {
         events,
         q,

@@ -59,7 +59,7 @@ async fn from_inspector(
     source: Option<&str>,
     text: &str,
 ) -> Option<Vec<SearchHint>> {
-    if global.may_name_other_relays() {
+    if global.may_mix_relays() {
         return None;
     }
 

@@ -3,8 +3,8 @@
 //! `--containing` finds the same events in all three commands.
 
 use crate::args::Global;
-use crate::args::search::Selection;
-use crate::args::when::{Bounds, Period};
+use crate::args::search::EventSelection;
+use crate::args::when::{Period, PeriodBounds};
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::fields::time;
@@ -87,10 +87,10 @@ pub fn cells(event: &PlannedEvent) -> Vec<String> {
 /// summary. Returns `None` if that option is not given.
 pub(crate) async fn scan(
     global: &Global,
-    selection: &Selection,
+    selection: &EventSelection,
     period: Period,
 ) -> Result<Option<ErasurePlan>> {
-    let Bounds { from, until } = period.bounds()?;
+    let PeriodBounds { from, until } = period.bounds()?;
     if selection.containing.is_none() {
         return Ok(None);
     }

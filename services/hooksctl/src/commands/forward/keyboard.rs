@@ -14,7 +14,7 @@ const MAX_WAITING_LINES: usize = 8;
 
 /// A command that the user has typed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Input {
+pub enum TypedCommand {
     /// `r`: send the most recently failed event again.
     LastFailure,
     /// `r 3` or `r stripe/3`: send this event again.
@@ -25,7 +25,7 @@ pub enum Input {
     Unknown,
 }
 
-impl Input {
+impl TypedCommand {
     fn parse(line: &str) -> Self {
         let Some(argument) = line.strip_prefix(['r', 'R']) else {
             return Self::Unknown;
@@ -82,7 +82,7 @@ impl Keyboard {
     }
 
     /// Waits for a line that is not empty. Cancelling this loses no input.
-    pub async fn next_input(&mut self, screen: &Screen) -> Input {
+    pub async fn next_input(&mut self, screen: &Screen) -> TypedCommand {
         let waiting_since = Instant::now();
 
         while let Some(lines) = &mut self.lines
@@ -94,7 +94,7 @@ impl Keyboard {
                 screen.erase_input();
             }
             if !line.text.is_empty() {
-                return Input::parse(&line.text);
+                return TypedCommand::parse(&line.text);
             }
         }
         std::future::pending().await

@@ -19,7 +19,7 @@ use anyhow::Result;
 use cursor::{CursorFile, listener_name, parse_name};
 use hooks_push_api::settings::StartPosition;
 use keyboard::Keyboard;
-use reporter::Reporter;
+use reporter::ResultReporter;
 
 /// Forward events to your receiver
 ///
@@ -98,7 +98,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let mut reporter = None;
     if !args.no_report {
         let secrets = args.sending.signing_secrets(&args.source).await;
-        reporter = Some(Reporter::start(
+        reporter = Some(ResultReporter::start(
             &endpoint,
             &args.source,
             &forwarder,
@@ -107,19 +107,19 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     }
 
     let screen = Screen::with_prompt(global.json);
-    let mut run = run::Run {
+    let mut run = run::ForwardRun {
         reporter,
         endpoint,
         keyboard: Keyboard::start(&screen),
-        report: AttemptPrinter::new(screen, &args.source, options),
+        printer: AttemptPrinter::new(screen, &args.source, options),
         forwarder,
         cursor,
         source: args.source,
         filter,
-        is_first: args.after.is_none() && stored_cursor.is_none(),
+        is_first_run: args.after.is_none() && stored_cursor.is_none(),
         rule: args.sending.rule(),
         exit_on_error: args.exit_on_error,
-        progress: run::Progress::default(),
+        progress: run::ForwardProgress::default(),
         unreachable_since: None,
         needs_restart: false,
     };

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use hooks_core::Secret;
 use hooks_filter::BodyFormat;
 use hooks_subscribe_api::forward::{
-    ForwardError, ForwardResult, MAX_REPORT_BYTES, MAX_RESPONSE_BYTES, MAX_RESULTS, Report, Wanted,
-    origin,
+    ForwardError, ForwardReport, ForwardResult, MAX_REPORT_BYTES, MAX_RESPONSE_BYTES, MAX_RESULTS,
+    WantedReports, origin,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,19 +28,19 @@ const MAX_WAITING_BYTES: usize = 32 << 20;
 /// The pause after each report, which lets results accumulate for the next report.
 const PAUSE: Duration = Duration::from_millis(250);
 /// How long a report may take.
-const REPORT_TIME: Duration = Duration::from_secs(5);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the command waits for the last report before it exits.
-const LAST_REPORT_TIME: Duration = Duration::from_millis(500);
+const LAST_REPORT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The maximum size of a result as JSON, without its response. Escaping can make the response six
 /// times as long.
 const RESULT_BYTES: usize = 200;
 
-pub struct Reporter {
+pub struct ResultReporter {
     /// The target's scheme, host and port.
     pub target: String,
     /// Which reports subscribe has asked for when the stream connected. With `None`, nothing is
     /// reported.
-    pub wanted: Option<Wanted>,
+    pub wanted: Option<WantedReports>,
     is_signed: bool,
     /// Has a permit for each free byte of [`MAX_WAITING_BYTES`].
     memory: Arc<Semaphore>,
@@ -73,7 +73,7 @@ impl WaitingResult {
     }
 }
 
-impl Reporter {
+impl ResultReporter {
     /// Starts the background task. `own_secrets` are masked in responses: no request contains
     /// them, but a handler may know them and print them, as with a signing secret.
     pub fn start(
@@ -110,7 +110,8 @@ impl Reporter {
         };
 
         let mut response = None;
-        if let (Wanted::Responses, AttemptResult::Rejected(rejection)) = (wanted, &attempt.outcome)
+        if let (WantedReports::Responses, AttemptResult::Rejected(rejection)) =
+            (wanted, &attempt.outcome)
             && let Ok(bytes) = u32::try_from(body.len() + rejection.excerpt.len())
             && let Ok(memory) = self.memory.clone().try_acquire_many_owned(bytes)
         {
@@ -140,7 +141,7 @@ impl Reporter {
     /// Gives the waiting results a moment to be sent.
     pub async fn finish(self) {
         drop(self.results);
-        let _ = timeout(LAST_REPORT_TIME, self.task).await;
+        let _ = timeout(LAST_REPORT_TIMEOUT, self.task).await;
     }
 }
 
@@ -168,12 +169,12 @@ async fn send_all(
     mut waiting: mpsc::Receiver<WaitingResult>,
 ) {
     while let Some(first) = waiting.recv().await {
-        let report = Report {
+        let report = ForwardReport {
             target: target.clone(),
             results: batch(first, &mut waiting, &own_secrets).await,
         };
         // Ignore a failure, because the user has already seen these results in the terminal.
-        let _ = timeout(REPORT_TIME, endpoint.report(&source, &report)).await;
+        let _ = timeout(REPORT_TIMEOUT, endpoint.report(&source, &report)).await;
 
         if !waiting.is_closed() {
             sleep(PAUSE).await;

@@ -6,12 +6,12 @@ mod again;
 use super::cursor::{CursorFile, CursorWriter};
 use super::erasures::ErasureCheck;
 use super::keyboard::Keyboard;
-use super::reporter::Reporter;
-use super::unaccepted::Unaccepted;
+use super::reporter::ResultReporter;
+use super::unaccepted::UnacceptedEvents;
 use crate::client::Endpoint;
 use crate::client::stream::{
-    Comment, Connected, Message, MissedEvents, Queue, ReaderOptions, SleepAwareInstant, StreamItem,
-    reconnect_delay,
+    Comment, Connected, Message, MissedEvents, ReaderOptions, SleepAwareInstant, StreamItem,
+    StreamQueue, reconnect_delay,
 };
 use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
 use crate::forwarding::suggestion::FreshSignature;
@@ -36,7 +36,7 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How far a run has got, and what has happened to its events.
 #[derive(Debug, Default)]
-pub struct Progress {
+pub struct ForwardProgress {
     /// The last event that is finished. `None` until the first connection.
     cursor: Option<i64>,
     /// Saves `cursor`, once there is one.
@@ -46,7 +46,7 @@ pub struct Progress {
     delivered: u64,
     given_up: u64,
     cancelled: u64,
-    unaccepted: Unaccepted,
+    unaccepted: UnacceptedEvents,
     /// What the status line says about an event that holds up the others. Empty if none does.
     activity: String,
     /// Sequences that the stream has left out, and that the user has not been told about yet. They
@@ -60,7 +60,7 @@ pub struct Progress {
     retried_after_outage: Option<i64>,
 }
 
-impl Progress {
+impl ForwardProgress {
     /// Summarizes the finished events, such as `3 delivered, 1 given up`.
     fn counts(&self) -> String {
         let mut text = format!("{} delivered", self.delivered);
@@ -75,22 +75,22 @@ impl Progress {
 }
 
 /// One run of `forward`.
-pub struct Run {
+pub struct ForwardRun {
     pub endpoint: Endpoint,
     pub forwarder: Forwarder,
     pub cursor: CursorFile,
-    pub report: AttemptPrinter,
+    pub printer: AttemptPrinter,
     pub keyboard: Keyboard,
     /// None with `--no-report`.
-    pub reporter: Option<Reporter>,
+    pub reporter: Option<ResultReporter>,
     pub source: String,
     /// Selects the events to forward. `None` selects all.
     pub filter: Option<Filter>,
     /// True if there is neither a stored cursor nor `--after`.
-    pub is_first: bool,
+    pub is_first_run: bool,
     pub rule: RetryRule,
     pub exit_on_error: bool,
-    pub progress: Progress,
+    pub progress: ForwardProgress,
     /// Since when the target cannot be reached.
     pub unreachable_since: Option<SleepAwareInstant>,
     /// Set after a long outage of the target. The stream must then restart, so that the server
@@ -110,7 +110,7 @@ enum EventOutcome {
     Postponed,
 }
 
-impl Run {
+impl ForwardRun {
     /// Delivers the events of the stream. Returns only if an error ends the command.
     pub async fn follow(&mut self, start: StartPosition) -> Result<()> {
         self.draw_status();
@@ -124,7 +124,7 @@ impl Run {
                 .as_ref()
                 .map(|reporter| reporter.target.clone()),
         };
-        let mut queue = Queue::start(options, start);
+        let mut queue = StreamQueue::start(options, start);
 
         while let Some(item) = self.next_item(&mut queue).await? {
             match item {
@@ -145,7 +145,7 @@ impl Run {
                     return Err(CommandError::unreachable(why).into());
                 }
                 StreamItem::Lost(why) => self
-                    .report
+                    .printer
                     .message(Mark::Warning, &format!("{why}; reconnecting")),
                 StreamItem::Stopped(error) => return Err(error),
             }
@@ -166,8 +166,8 @@ impl Run {
         }
 
         self.report_gaps().await;
-        self.report.screen.clear();
-        self.progress.unaccepted.suggest_all(&self.report);
+        self.printer.screen.clear();
+        self.progress.unaccepted.suggest_all(&self.printer);
 
         let Some(cursor) = self.progress.cursor else {
             return;
@@ -178,7 +178,7 @@ impl Run {
             }
             _ => format!("The next run continues after {}/{cursor}.", self.source),
         };
-        self.report
+        self.printer
             .screen
             .note(&format!("{}. {next}", self.progress.counts()));
     }
@@ -209,14 +209,14 @@ impl Run {
             );
 
             // On a terminal, the status line shows that the command is waiting.
-            let state = if backlog <= 0 && self.report.is_on_terminal() {
+            let state = if backlog <= 0 && self.printer.is_on_terminal() {
                 None
             } else {
                 Some(behind.as_str())
             };
-            self.report.begin(&route, state, earlier.as_deref());
+            self.printer.begin(&route, state, earlier.as_deref());
         } else if connected.is_reconnect {
-            self.report
+            self.printer
                 .message(Mark::Good, &format!("connected again, {behind}"));
         }
 
@@ -225,7 +225,7 @@ impl Run {
 
     /// On the first run, says how to get the events that were stored before it.
     async fn earlier_events_hint(&self, newest: i64) -> Option<String> {
-        if !self.is_first || newest <= 0 {
+        if !self.is_first_run || newest <= 0 {
             return None;
         }
 
@@ -264,10 +264,10 @@ impl Run {
                     self.source,
                     Ranges::from(*first..=*last)
                 );
-                self.report.message(Mark::Warning, &text);
+                self.printer.message(Mark::Warning, &text);
                 self.store_cursor(self.progress.cursor.unwrap_or(0).max(*last));
             }
-            Comment::AheadOfLog => self.report.message(
+            Comment::AheadOfLog => self.printer.message(
                 Mark::Warning,
                 "the cursor is ahead of the newest event: nothing comes until the log gets \
                  there. Was the database restored or set up anew? Start lower with --after",
@@ -300,8 +300,8 @@ impl Run {
                 self.source
             );
             let signature = self.fresh_signature(&events).await;
-            self.report.message(Mark::Warning, &text);
-            self.report.suggest(&events, signature);
+            self.printer.message(Mark::Warning, &text);
+            self.printer.suggest(&events, signature);
         }
     }
 
@@ -350,7 +350,7 @@ impl Run {
             Some(number) => format!("{}/{number}", self.source),
             None => "an event".to_owned(),
         };
-        self.report.message(
+        self.printer.message(
             Mark::Bad,
             &format!("{event} cannot be read and is left out: {}", printable(why)),
         );
@@ -365,7 +365,7 @@ impl Run {
     }
 
     /// Delivers one event, counts its outcome, and moves the cursor.
-    async fn deliver(&mut self, message: &Message, queue: &Queue) -> Result<()> {
+    async fn deliver(&mut self, message: &Message, queue: &StreamQueue) -> Result<()> {
         let result = match self.body(message).await {
             Ok(body) => self.attempts(message, &body, queue).await,
             Err(error) => Err(error),
@@ -404,7 +404,7 @@ impl Run {
             EventOutcome::Cancelled => self.progress.cancelled += 1,
             EventOutcome::Erased => {
                 let text = format!("{}/{sequence} was erased and is left out", self.source);
-                self.report.message(Mark::Warning, &text);
+                self.printer.message(Mark::Warning, &text);
             }
             EventOutcome::Skipped | EventOutcome::Postponed => return,
         }
@@ -436,7 +436,7 @@ impl Run {
 
             if !has_warned {
                 has_warned = true;
-                self.report
+                self.printer
                     .message(Mark::Warning, &format!("{error}; trying again"));
             }
             tokio::time::sleep(reconnect_delay()).await;
@@ -448,7 +448,7 @@ impl Run {
         &mut self,
         message: &Message,
         body: &Bytes,
-        queue: &Queue,
+        queue: &StreamQueue,
     ) -> Result<EventOutcome> {
         let is_replay = !message.moves_cursor;
         let rule = if is_replay {
@@ -552,7 +552,7 @@ impl Run {
         attempt: &Attempt,
         next: NextStep,
     ) -> Result<()> {
-        self.report.attempt(message, attempt, next)?;
+        self.printer.attempt(message, attempt, next)?;
         if let Some(reporter) = &self.reporter {
             reporter.add(message, body, attempt);
         }
@@ -578,13 +578,13 @@ impl Run {
     async fn wait_for_target(
         &mut self,
         message: &Message,
-        queue: &Queue,
+        queue: &StreamQueue,
         probe_failed: bool,
     ) -> Result<Option<EventOutcome>> {
         self.show_status(&format!(
             "{} waiting for {}",
             queue.waiting() + 1,
-            self.forwarder.target().place()
+            self.forwarder.target().describe_address()
         ));
 
         loop {
@@ -638,7 +638,7 @@ impl Run {
         if !self.progress.cursor_error_shown {
             self.progress.cursor_error_shown = true;
             let text = format!("{error}; the next run will send again what this one delivers");
-            self.report.message(Mark::Bad, &text);
+            self.printer.message(Mark::Bad, &text);
         }
     }
 
@@ -649,7 +649,7 @@ impl Run {
 
     fn draw_status(&self) {
         if self.progress.cursor.is_none() {
-            self.report.screen.status("connecting".to_owned());
+            self.printer.screen.status("connecting".to_owned());
             return;
         }
 
@@ -661,7 +661,7 @@ impl Run {
         {
             text += &format!(" · r + Enter sends {}/{sequence} again", self.source);
         }
-        self.report.screen.status(text);
+        self.printer.screen.status(text);
     }
 }
 

@@ -2,11 +2,11 @@
 
 use super::cursor::CursorFile;
 use super::keyboard::Keyboard;
-use super::run::{LONG_OUTAGE, Progress, Run};
-use crate::client::receiver::{Client, Target, Trust};
+use super::run::{ForwardProgress, ForwardRun, LONG_OUTAGE};
+use crate::client::receiver::{TargetClient, TargetUrl, Trust};
 use crate::client::stream::SleepAwareInstant;
 use crate::client::{Endpoint, ServiceKind};
-use crate::forwarding::{AttemptPrinter, Forwarder, RetryRule, unchanged};
+use crate::forwarding::{AttemptPrinter, Forwarder, RetryRule, unchanged_plan};
 use crate::output::Screen;
 use hooks_core::Secret;
 use hooks_push_api::settings::StartPosition;
@@ -21,27 +21,28 @@ use support::{SECRET, TOKEN, store_demo, stream_relay_from};
 mod support;
 
 /// Builds a forwarder whose target has been unreachable for a long time.
-fn run(relay: &Relay, port: u16) -> Run {
+fn run(relay: &Relay, port: u16) -> ForwardRun {
     let url = relay.url(Program::Subscribe).parse().expect("a URL");
     let endpoint =
         Endpoint::new(ServiceKind::Subscribe, url, Some(Secret::from(TOKEN))).expect("an endpoint");
-    let target = Target::parse(&format!("127.0.0.1:{port}")).expect("a target");
-    let plan = unchanged(&target);
-    let client = Client::new(target, Duration::from_secs(30), &Trust::System).expect("a client");
+    let target = TargetUrl::parse(&format!("127.0.0.1:{port}")).expect("a target");
+    let plan = unchanged_plan(&target);
+    let client =
+        TargetClient::new(target, Duration::from_secs(30), &Trust::System).expect("a client");
 
-    Run {
+    ForwardRun {
         reporter: None,
         keyboard: Keyboard::default(),
         forwarder: Forwarder::new(client, plan, None),
         endpoint,
         cursor: CursorFile::at(relay.config.dir().join("cursor")),
-        report: AttemptPrinter::new(Screen::plain(false), "demo", Default::default()),
+        printer: AttemptPrinter::new(Screen::plain(false), "demo", Default::default()),
         filter: None,
         source: "demo".to_owned(),
-        is_first: false,
+        is_first_run: false,
         rule: RetryRule::default(),
         exit_on_error: false,
-        progress: Progress::default(),
+        progress: ForwardProgress::default(),
         unreachable_since: Some(SleepAwareInstant::before_now(LONG_OUTAGE * 2)),
         needs_restart: false,
     }

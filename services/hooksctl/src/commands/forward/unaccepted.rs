@@ -22,18 +22,18 @@ pub struct UnacceptedEvent {
 
 impl UnacceptedEvent {
     /// Prints the command that sends this event again.
-    pub fn suggest(&self, report: &AttemptPrinter) {
-        report.suggest(&Ranges::from(self.sequence..=self.sequence), self.signature);
+    pub fn suggest(&self, printer: &AttemptPrinter) {
+        printer.suggest(&Ranges::from(self.sequence..=self.sequence), self.signature);
     }
 }
 
 /// The events that were given up, in the order of their last failure.
 #[derive(Debug, Default)]
-pub struct Unaccepted {
+pub struct UnacceptedEvents {
     events: VecDeque<UnacceptedEvent>,
 }
 
-impl Unaccepted {
+impl UnacceptedEvents {
     /// Records an event as the most recent failure. If the list is full, removes and returns the
     /// oldest event.
     pub fn push(&mut self, event: UnacceptedEvent) -> Option<UnacceptedEvent> {
@@ -59,14 +59,14 @@ impl Unaccepted {
     }
 
     /// Prints one `replay` command for all events, unless a command was already printed for each.
-    pub fn suggest_all(&self, report: &AttemptPrinter) {
+    pub fn suggest_all(&self, printer: &AttemptPrinter) {
         if !self.events.iter().any(|event| event.is_command_deferred) {
             return;
         }
 
         let numbers: Ranges = self.events.iter().map(|event| event.sequence).collect();
         let signature = self.events.iter().find_map(|event| event.signature);
-        report.suggest(&numbers, signature);
+        printer.suggest(&numbers, signature);
     }
 }
 
@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn full_list_hands_back_the_event_that_failed_longest_ago() {
-        let mut unaccepted = Unaccepted::default();
+        let mut unaccepted = UnacceptedEvents::default();
         let mut push = |sequence| {
             let dropped = unaccepted.push(UnacceptedEvent {
                 sequence,

@@ -18,7 +18,7 @@ pub struct EventReader<'a> {
 
 /// The result of one search after a cursor.
 #[derive(Debug, Default)]
-pub struct Batch {
+pub struct SearchResult {
     /// The first matching event. It can be `None` although a later event matches, because one
     /// request checks only a limited number of events.
     pub event: Option<EventSummary>,
@@ -31,7 +31,7 @@ pub struct Batch {
 
 impl EventReader<'_> {
     /// Looks for the first match after a sequence.
-    pub async fn read(&self, after: i64) -> Result<Batch> {
+    pub async fn read(&self, after: i64) -> Result<SearchResult> {
         // Read the newest sequence first and use it as the upper bound, so that the cursor never
         // passes an event that the search has not checked.
         let newest = self.endpoint.newest(self.source).await?;
@@ -39,14 +39,14 @@ impl EventReader<'_> {
         match after.cmp(&newest) {
             Ordering::Less => self.between(after, newest).await,
             Ordering::Greater => self.beyond(after, newest).await,
-            Ordering::Equal => Ok(Batch {
+            Ordering::Equal => Ok(SearchResult {
                 cursor: newest,
-                ..Batch::default()
+                ..SearchResult::default()
             }),
         }
     }
 
-    async fn between(&self, after: i64, newest: i64) -> Result<Batch> {
+    async fn between(&self, after: i64, newest: i64) -> Result<SearchResult> {
         let query = ListQuery {
             q: self.search.clone(),
             after: Some(after),
@@ -64,7 +64,7 @@ impl EventReader<'_> {
 
         // Check this after listing, so that a deletion during the search is reported too.
         let truncated = self.has_expired(after).await?;
-        Ok(Batch {
+        Ok(SearchResult {
             event: events.into_iter().next(),
             cursor,
             has_more: cursor < newest,
@@ -76,18 +76,18 @@ impl EventReader<'_> {
     ///
     /// Either the newest events were erased, or the cursor belongs to events that the relay no
     /// longer has.
-    async fn beyond(&self, after: i64, newest: i64) -> Result<Batch> {
+    async fn beyond(&self, after: i64, newest: i64) -> Result<SearchResult> {
         if self.endpoint.is_erased(self.source, after).await? {
-            return Ok(Batch {
+            return Ok(SearchResult {
                 cursor: after,
-                ..Batch::default()
+                ..SearchResult::default()
             });
         }
 
-        Ok(Batch {
+        Ok(SearchResult {
             cursor: newest,
             truncated: true,
-            ..Batch::default()
+            ..SearchResult::default()
         })
     }
 

@@ -11,12 +11,12 @@ mod summary;
 mod tools;
 
 use crate::args::{Global, SendOptions};
-use crate::client::receiver::Target;
+use crate::client::receiver::TargetUrl;
 use crate::error::CommandError;
 use anyhow::Result;
 use rmcp::ServiceExt as _;
 use rmcp::service::ServerInitializeError;
-use server::Server;
+use server::McpServer;
 use std::path::PathBuf;
 use tokio::sync::Semaphore;
 
@@ -62,7 +62,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         return Err(CommandError::usage("mcp sends each event once: remove --max-attempts").into());
     }
     if let Some(to) = &args.to {
-        Target::parse(to)?;
+        TargetUrl::parse(to)?;
     }
 
     if let Some(dir) = &args.dir {
@@ -79,7 +79,10 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         args,
         waits: Semaphore::new(MAX_WAITS),
     };
-    match Server::new(context).serve(rmcp::transport::stdio()).await {
+    match McpServer::new(context)
+        .serve(rmcp::transport::stdio())
+        .await
+    {
         Ok(service) => {
             service.waiting().await?;
             Ok(())

@@ -22,13 +22,13 @@ const MAX_ERROR_BYTES: usize = 2000;
 
 /// Responds to the requests of one MCP client.
 #[derive(Debug)]
-pub struct Server {
+pub struct McpServer {
     context: Context,
     tools: Vec<RegisteredTool>,
     requests: Semaphore,
 }
 
-impl Server {
+impl McpServer {
     pub(super) fn new(context: Context) -> Self {
         Self {
             context,
@@ -55,7 +55,7 @@ impl Server {
     }
 }
 
-impl ServerHandler for Server {
+impl ServerHandler for McpServer {
     fn get_info(&self) -> ServerConfig {
         let capabilities = ServerCapabilities::builder().enable_tools().build();
         ServerConfig::new(capabilities)

@@ -11,7 +11,7 @@ const MAX_TEXT_BYTES: usize = 512;
 
 /// An event without its headers and body.
 #[derive(Debug, Serialize)]
-pub struct Summary {
+pub struct McpEventSummary {
     /// The name to give to `get_event`, such as `stripe/42`.
     event: String,
     event_id: String,
@@ -26,7 +26,7 @@ struct Untrusted {
     event_type: Option<String>,
 }
 
-impl Summary {
+impl McpEventSummary {
     pub fn from_list_entry(source: &str, event: &EventSummary) -> Self {
         Self {
             event: format!("{source}/{}", event.sequence),

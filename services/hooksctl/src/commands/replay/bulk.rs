@@ -9,7 +9,7 @@ use crate::interrupt::GracefulStop;
 use crate::output::delivery::{is_stopped, resume};
 use crate::output::{Screen, note, printable, with_commands};
 use crate::ranges::Ranges;
-use crate::results::{Results, Wait};
+use crate::results::{FirstAttemptResults, SubscriptionWait};
 use anyhow::Result;
 use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BulkReplay, EventRange, ReplayBatch, ReplayTotals, ReplayedEvents,
@@ -26,13 +26,13 @@ const MAX_RANGES: usize = 2 * BATCH_EVENTS;
 
 /// Requests the batches of a replay one after another, and tracks which events remain.
 #[derive(Clone)]
-struct Batches {
+struct BatchRequests {
     request: BulkReplay,
     /// The event numbers that the inspector has not yet confirmed as processed.
     remaining: Ranges,
 }
 
-impl Batches {
+impl BatchRequests {
     async fn next(&mut self, inspector: &Inspector) -> Result<ReplayBatch> {
         let ranges = self.remaining.iter().map(|range| EventRange {
             first: *range.start(),
@@ -48,15 +48,15 @@ impl Batches {
 }
 
 /// A planned replay. It does not include events that arrive after the plan was made.
-pub struct Replay<'a> {
+pub struct SubscriptionReplay<'a> {
     inspector: &'a Inspector,
     args: &'a Args,
-    batches: Batches,
+    batches: BatchRequests,
     totals: ReplayTotals,
-    results: Results,
+    results: FirstAttemptResults,
 }
 
-impl<'a> Replay<'a> {
+impl<'a> SubscriptionReplay<'a> {
     /// Plans the replay with a dry run. `numbers` are the candidate events, which the inspector
     /// narrows down by the period, the search and the state.
     pub async fn plan(
@@ -66,7 +66,7 @@ impl<'a> Replay<'a> {
         numbers: Ranges,
         subscriptions: &ReplayTargets,
     ) -> Result<(Self, ReplayPlan)> {
-        let mut batches = Batches {
+        let mut batches = BatchRequests {
             request: request(args, scope, subscriptions),
             remaining: numbers,
         };
@@ -103,7 +103,7 @@ impl<'a> Replay<'a> {
             args,
             batches,
             totals: ReplayTotals::default(),
-            results: Results::default(),
+            results: FirstAttemptResults::default(),
         };
         Ok((replay, plan))
     }
@@ -138,7 +138,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Reports that there is nothing to replay, because the events will be delivered anyway.
-    pub fn report_unneeded(&self, global: &Global, plan: &ReplayPlan) -> Result<()> {
+    pub fn report_nothing_to_replay(&self, global: &Global, plan: &ReplayPlan) -> Result<()> {
         if !global.json {
             note("Nothing to replay.");
         }
@@ -168,13 +168,15 @@ impl<'a> Replay<'a> {
 
     async fn queue_all(&mut self, screen: &Screen) -> Result<()> {
         let mut stop = GracefulStop::watch()?;
-        let mut wait = Wait::begin();
+        let mut wait = SubscriptionWait::begin();
         loop {
             let request = self.batches.next(self.inspector);
             let batch = stop.finish(request, || screen.note(FINISHING)).await?;
             let replayed = self.record(&batch);
 
-            let attempts = self.results.follow(self.inspector, screen, &replayed);
+            let attempts = self
+                .results
+                .wait_for_attempts(self.inspector, screen, &replayed);
             let mostly_fails = stop.abortable(attempts).await?;
             if self.batches.remaining.is_empty() {
                 return Ok(());
@@ -185,7 +187,7 @@ impl<'a> Replay<'a> {
             }
 
             match &batch.waiting_for {
-                None => wait = Wait::begin(),
+                None => wait = SubscriptionWait::begin(),
                 Some(busy) if is_stopped(busy.state) => {
                     let resume = resume(&self.inspector.subscription(&busy.id).await?);
                     let text = with_commands(&printable(&busy.to_string()), &[("first", &resume)]);

@@ -8,7 +8,7 @@ use crate::client::Endpoint;
 use crate::client::stream::Message;
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::forwarding::suggestion::FreshSignature;
-use crate::forwarding::{AttemptPrinter, SendOutcome, Sender};
+use crate::forwarding::{AttemptPrinter, RetryingSender, SendOutcome};
 use crate::interrupt::unless_interrupted;
 use crate::output::Screen;
 use crate::ranges::Ranges;
@@ -52,9 +52,9 @@ pub(crate) async fn run(
         .replay_options(global, source, forwarder.target(), filter)
         .await;
     let report = AttemptPrinter::new(screen, source, options);
-    let mut replay = Replay {
+    let mut replay = UrlReplay {
         endpoint,
-        sender: Sender {
+        sender: RetryingSender {
             forwarder,
             report,
             rule: args.sending.rule(),
@@ -102,9 +102,9 @@ async fn plan(
 }
 
 /// A replay to a URL that is in progress.
-struct Replay {
+struct UrlReplay {
     endpoint: Endpoint,
-    sender: Sender,
+    sender: RetryingSender,
     exit_on_error: bool,
     delivered: u64,
     cancelled: u64,
@@ -115,7 +115,7 @@ struct Replay {
     signature: Option<FreshSignature>,
 }
 
-impl Replay {
+impl UrlReplay {
     async fn send_all(
         &mut self,
         source: &str,

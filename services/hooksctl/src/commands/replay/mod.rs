@@ -8,7 +8,7 @@ mod plan;
 mod relayed;
 
 use crate::args::state;
-use crate::args::when::{Bounds, Period};
+use crate::args::when::{Period, PeriodBounds};
 use crate::args::{Global, SendOptions, Where};
 use crate::error::CommandError;
 use crate::output::{Hint, printable, quoted};
@@ -51,7 +51,7 @@ pub struct Args {
         required_unless_present = "file",
         default_value_if("file", clap::builder::ArgPredicate::IsPresent, "-")
     )]
-    selection: Selection,
+    selection: SourceAndEvents,
     /// Send an export instead; - for standard input
     ///
     /// Needs --to, but no relay. Sends the events in the file's order, and does not ask.
@@ -169,12 +169,12 @@ impl Args {
 
 /// The EVENTS argument: a source (`demo`), optionally with event numbers (`demo/5..9`).
 #[derive(Debug, Clone)]
-struct Selection {
+struct SourceAndEvents {
     source: String,
     events: Option<Ranges>,
 }
 
-impl FromStr for Selection {
+impl FromStr for SourceAndEvents {
     type Err = CommandError;
 
     fn from_str(text: &str) -> Result<Self, CommandError> {
@@ -221,7 +221,7 @@ impl ReplayScope {
                 "--state differs between subscriptions: replay to one at a time",
             ));
         }
-        let Bounds { from, until } = args.period.bounds()?;
+        let PeriodBounds { from, until } = args.period.bounds()?;
 
         let selectors = [
             events.is_some(),

@@ -1,6 +1,6 @@
 //! Asks the relay to send events again, to subscriptions or listeners.
 
-use super::bulk::Replay;
+use super::bulk::SubscriptionReplay;
 use super::plan::{self, ReplayPlan};
 use super::{Args, ReplayScope, listeners};
 use crate::args::Global;
@@ -27,7 +27,8 @@ pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Res
     }
 
     let subscriptions = replay_targets(&inspector, &args.subscription).await?;
-    let (replay, plan) = Replay::plan(&inspector, args, &scope, numbers, &subscriptions).await?;
+    let (replay, plan) =
+        SubscriptionReplay::plan(&inspector, args, &scope, numbers, &subscriptions).await?;
     let recipients = recipients(&inspector, &args.selection.source, &subscriptions).await?;
     if !plan.events.is_empty() {
         warn_about_recipients(&inspector, &args.selection.source, &recipients).await;
@@ -45,7 +46,7 @@ pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Res
     }
 
     if plan.events.is_empty() && plan.totals.left_alone().is_some() {
-        replay.report_unneeded(global, &plan)?;
+        replay.report_nothing_to_replay(global, &plan)?;
         suggest_retries();
         return check_recipients(&recipients);
     }

@@ -1,7 +1,7 @@
 //! Sends test events straight to a handler, without a relay.
 
 use super::Args;
-use super::sample::{Overrides, Template};
+use super::sample::{SampleOverrides, SampleTemplate};
 use crate::args::Global;
 use crate::client::signing::test_event_advice;
 use crate::client::stream::{Message, MessageBody, SleepAwareInstant};
@@ -26,8 +26,8 @@ pub(crate) async fn run(global: &Global, args: &Args, to: &str) -> Result<()> {
     sender.forwarder.sends_samples = true;
 
     let data = args.read_body(Some(preset.name))?;
-    let template = Template::for_preset(Some(preset.name));
-    let overrides = Overrides {
+    let template = SampleTemplate::for_preset(Some(preset.name));
+    let overrides = SampleOverrides {
         id: args.id.as_deref(),
         event_type: args.event_type.as_deref(),
         body: data.as_deref(),
@@ -84,8 +84,8 @@ fn signing(args: &Args, preset: &str) -> Result<Signing> {
 fn test_event(
     preset: &str,
     sequence: i64,
-    template: &Template,
-    overrides: Overrides<'_>,
+    template: &SampleTemplate,
+    overrides: SampleOverrides<'_>,
 ) -> (Message, Bytes) {
     let now = OffsetDateTime::now_utc();
     let sample = template.sample(overrides, now);

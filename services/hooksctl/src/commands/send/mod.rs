@@ -4,8 +4,8 @@ mod direct;
 mod sample;
 
 use crate::args::{Global, SendOptions, read_data, value};
-use crate::client::definition::{self, Definition, Origin};
-use crate::client::receiver::{Client, Target, TargetResponse, Trust};
+use crate::client::definition::{self, Definition, DefinitionOrigin};
+use crate::client::receiver::{TargetClient, TargetResponse, TargetUrl, Trust};
 use crate::client::{Endpoint, no_response, signing};
 use crate::discovery::DevFolder;
 use crate::error::CommandError;
@@ -20,7 +20,7 @@ use hooks_core::event::SAMPLE_HEADER;
 use hooks_http1::Request;
 use hooks_inspector_api::Role;
 use hooks_verify::Reason;
-use sample::{Overrides, Template};
+use sample::{SampleOverrides, SampleTemplate};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -114,12 +114,12 @@ impl Args {
             ));
         }
         if preset.is_some_and(sample::exists) {
-            self.warn_of_missing_type(&Template::for_preset(preset));
+            self.warn_of_missing_type(&SampleTemplate::for_preset(preset));
         }
         Ok(None)
     }
 
-    fn warn_of_missing_type(&self, template: &Template) {
+    fn warn_of_missing_type(&self, template: &SampleTemplate) {
         let types = template.types();
         if let Some(wanted) = self.event_type.as_deref()
             && !types.contains(&wanted)
@@ -168,16 +168,16 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let definition = find(global, &args).await?;
     let signing = signing::compile(&definition)?;
     let secret_is_from_file =
-        matches!(definition.origin, Origin::File(_)) && args.secret_file.is_none();
+        matches!(definition.origin, DefinitionOrigin::File(_)) && args.secret_file.is_none();
     let data = args.read_body(signing.preset())?;
 
     let mut url = endpoint.url(&["ingest", &args.source]);
     url.set_query(signing.query());
-    let target = Target::parse(url.as_str())?;
-    let mut client = Client::new(target, RESPONSE_TIMEOUT, &Trust::System)?;
+    let target = TargetUrl::parse(url.as_str())?;
+    let mut client = TargetClient::new(target, RESPONSE_TIMEOUT, &Trust::System)?;
 
-    let template = Template::for_preset(signing.preset());
-    let overrides = Overrides {
+    let template = SampleTemplate::for_preset(signing.preset());
+    let overrides = SampleOverrides {
         id: args.id.as_deref(),
         event_type: args.event_type.as_deref(),
         body: data.as_deref(),
@@ -227,7 +227,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     Ok(())
 }
 
-fn post_request(target: &Target, headers: &BTreeMap<String, String>, body: Vec<u8>) -> Request {
+fn post_request(target: &TargetUrl, headers: &BTreeMap<String, String>, body: Vec<u8>) -> Request {
     let mut request = Request {
         method: "POST".to_owned(),
         target: target.path(),
@@ -336,7 +336,7 @@ fn report(
 fn page(global: &Global, ingest: &Endpoint, source: &str, sequence: i64) -> Option<url::Url> {
     let is_dev =
         DevFolder::find().is_some_and(|folder| folder.runs(ingest.service.name(), &ingest.base));
-    let is_saved = global.saved.is_some() && global.ingest.is_none();
+    let is_saved = global.saved_profile.is_some() && global.ingest.is_none();
     let knows_inspector = is_dev || is_saved || global.inspector.is_some();
     if !knows_inspector {
         return None;

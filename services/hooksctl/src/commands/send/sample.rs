@@ -1,6 +1,6 @@
 //! Sample events, from the files in `services/hooksctl/samples`.
 //!
-//! To add a provider, write `samples/PRESET.json` with the fields of [`Template`] and list it in
+//! To add a provider, write `samples/PRESET.json` with the fields of [`SampleTemplate`] and list it in
 //! [`FILES`]. Texts in the file can contain these placeholders:
 //!
 //! | placeholder | value |
@@ -58,7 +58,7 @@ const SCHEMES: [&str; 5] = [
 /// The contents of a sample's file.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Template {
+pub struct SampleTemplate {
     #[serde(rename = "type")]
     event_type: String,
     /// The format of this provider's event ids, with placeholders.
@@ -85,7 +85,7 @@ enum Encoding {
 
 /// What the user has chosen in place of the sample's own values.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Overrides<'a> {
+pub struct SampleOverrides<'a> {
     pub id: Option<&'a str>,
     pub event_type: Option<&'a str>,
     pub body: Option<&'a [u8]>,
@@ -93,7 +93,7 @@ pub struct Overrides<'a> {
 
 /// An event that is ready to be signed.
 #[derive(Debug)]
-pub struct Sample {
+pub struct SampleEvent {
     pub id: String,
     pub event_type: String,
     pub headers: BTreeMap<String, String>,
@@ -134,7 +134,7 @@ fn file_named(name: &str) -> Option<&'static str> {
     Some(text)
 }
 
-impl Template {
+impl SampleTemplate {
     /// Returns the template of a preset's provider, or else the generic one.
     pub fn for_preset(preset: Option<&str>) -> Self {
         let text = preset.and_then(file).unwrap_or(GENERIC);
@@ -145,7 +145,7 @@ impl Template {
 
     /// Creates an event. Placeholders such as `{{uuid}}` are derived from the provider id, so a new
     /// provider id changes all other ids in the event.
-    pub fn sample(&self, overrides: Overrides<'_>, now: OffsetDateTime) -> Sample {
+    pub fn sample(&self, overrides: SampleOverrides<'_>, now: OffsetDateTime) -> SampleEvent {
         let id = match overrides.id {
             Some(id) => id.to_owned(),
             None => self.fresh_id(now),
@@ -176,7 +176,7 @@ impl Template {
             headers.insert(name.clone(), values.fill(value));
         }
 
-        Sample {
+        SampleEvent {
             id,
             event_type,
             headers,

@@ -9,7 +9,7 @@ use anyhow::Result;
 use hooks_core::ExposeSecret as _;
 use hooks_core::db::{Connection, ConnectionOptions};
 use hooks_core::query;
-use hooks_core::secrets::sealed::Location;
+use hooks_core::secrets::sealed::SecretLocation;
 use hooks_inspector_api::store::audit::Actor;
 use hooks_inspector_api::store::captured;
 use serde_json::json;
@@ -56,7 +56,7 @@ pub(crate) async fn show(global: &Global, SourceArg { source }: &SourceArg) -> R
     }
 
     let secret = keyring
-        .open(row.get("sealed"), Location::captured(source))
+        .open(row.get("sealed"), SecretLocation::captured(source))
         .map_err(|error| {
             CommandError::failed(format!(
                 "the secret of {source} cannot be opened: {error}; ingest's keys must be in \

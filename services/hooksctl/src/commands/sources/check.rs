@@ -1,7 +1,7 @@
 //! `hooksctl sources check`: shows what each source checks and what it does not protect.
 
 use crate::args::Global;
-use crate::client::definition::{Definition, Origin};
+use crate::client::definition::{Definition, DefinitionOrigin};
 use crate::client::signing;
 use crate::database::sources::{default_config, needs_secret, verification, with_secrets};
 use crate::discovery::ingest_url;
@@ -12,7 +12,7 @@ use crate::output::{
 use crate::whole_config::WholeConfig;
 use anyhow::Result;
 use hooks_core::config::{self, Config, DedupeWindow, Retention, Service, Source};
-use hooks_core::sources::Entry;
+use hooks_core::sources::SourceEntry;
 use hooks_core::timing::duration::ExactDuration;
 use hooks_verify::{
     Ack, DuplicatePolicy, Reason, SchemeSummary, Setup, Verifier, VerifierSettings, credentials,
@@ -127,7 +127,7 @@ async fn check_one_managed(global: &Global, path: &Path, name: &str) -> Result<(
         &definition.source,
         &definition.settings(),
     )?;
-    if definition.origin == Origin::Inspector {
+    if definition.origin == DefinitionOrigin::Inspector {
         note(&format!(
             "The secret was not checked. To compare one with the source's, run `{}`.",
             hooksctl!("send {name} --secret-file FILE")
@@ -149,7 +149,7 @@ async fn check_all_managed(global: &Global, config: &Config) -> Result<()> {
 
     for (name, entry) in snapshot.iter().flat_map(|snapshot| snapshot.entries()) {
         match entry {
-            Entry::Defined(source) if source.managed.is_some() => {
+            SourceEntry::Defined(source) if source.managed.is_some() => {
                 match show_managed(global, config, source, &verification(source, config)) {
                     Err(error) if !crate::error::is_silent(&error) => {
                         note(&format!("warning: {error}"))
@@ -157,11 +157,11 @@ async fn check_all_managed(global: &Global, config: &Config) -> Result<()> {
                     result => result?,
                 }
             }
-            Entry::Invalid { reason, .. } => note(&format!(
+            SourceEntry::Invalid { reason, .. } => note(&format!(
                 "warning: `{name}` is invalid: {}",
                 printable(reason)
             )),
-            Entry::Defined(_) | Entry::Deleted(_) => {}
+            SourceEntry::Defined(_) | SourceEntry::Deleted(_) => {}
         }
     }
     Ok(())
@@ -175,7 +175,7 @@ fn show_managed(
 ) -> Result<()> {
     let name = &source.name;
     let compiled = Verifier::compile(settings)
-        .map_err(|errors| signing::invalid_source(&Origin::Database, name, &errors))?;
+        .map_err(|errors| signing::invalid_source(&DefinitionOrigin::Database, name, &errors))?;
 
     for warning in &compiled.warnings {
         note(&format!("warning: {name}: {warning}"));

@@ -12,7 +12,7 @@ use crate::args::Global;
 use crate::database;
 use crate::database::sources::{SourceSummary, summaries};
 use crate::output::fields::{List, facts, json_line, optional, time};
-use crate::output::problems::{Adviser, Health, WithProblems};
+use crate::output::problems::{Adviser, ProblemsBySubject, WithProblems};
 use crate::output::wording::describe_remaining_subscriptions;
 use crate::output::{Colour, Column, Paint, hooksctl, note, printable, role};
 use anyhow::{Result, ensure};
@@ -85,9 +85,9 @@ pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
 async fn list(global: &Global, args: &ListArgs) -> Result<()> {
     let mut list = List::new(global.json, &COLUMNS);
     let is_empty = if database::url().is_some() {
-        let config = config::load(&args.config, Service::Reader).ok();
+        let config = config::load(&args.config, Service::HooksctlWithoutSecrets).ok();
         let sources = summaries(&captured::connection().await?, config.as_ref()).await?;
-        let health = Health::group_and_warn(problems_of_all_sources(global).await);
+        let health = ProblemsBySubject::group_and_warn(problems_of_all_sources(global).await);
 
         let mut rows = Vec::new();
         for source in &sources {
@@ -104,7 +104,8 @@ async fn list(global: &Global, args: &ListArgs) -> Result<()> {
     } else {
         let inspector = global.inspector()?;
         let sources = inspector.sources().await?;
-        let health = Health::group_and_warn(inspector.problems(&ProblemQuery::default()).await);
+        let health =
+            ProblemsBySubject::group_and_warn(inspector.problems(&ProblemQuery::default()).await);
 
         let rows: Vec<_> = sources
             .iter()
@@ -151,7 +152,7 @@ async fn show(global: &Global, name: &str) -> Result<()> {
         source: Some(name.to_owned()),
         subscription: None,
     };
-    let health = Health::group_and_warn(inspector.problems(&query).await);
+    let health = ProblemsBySubject::group_and_warn(inspector.problems(&query).await);
     if global.json {
         return json_line(&health.of_source(name, &source));
     }

@@ -2,7 +2,7 @@
 
 use crate::args::value;
 use crate::error::CommandError;
-use hooks_core::config::{Recover, parse_yaml};
+use hooks_core::config::{RecoverSettings, parse_yaml};
 use hooks_inspector_api::sources::SourceSettings;
 use serde_json::{Map, Value, json};
 
@@ -102,7 +102,7 @@ impl SourceOptions {
             }
         };
 
-        let name = Recover::credential_name(&recover);
+        let name = RecoverSettings::credential_name(&recover);
         recover[name] = value::read("--recover-key", key)?.into();
         Ok(Some(recover))
     }

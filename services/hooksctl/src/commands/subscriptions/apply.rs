@@ -1,7 +1,7 @@
 //! `hooksctl subscriptions apply`: brings the subscriptions in line with `hooks.yaml`.
 
 use super::masks::UrlPaths;
-use super::plan::{Declaration, Step, plan};
+use super::plan::{Declaration, PlanStep, plan};
 use crate::args::Global;
 use crate::client::Inspector;
 use crate::client::definition::is_published;
@@ -16,7 +16,7 @@ use anyhow::{Context as _, Result};
 use hooks_core::FieldError;
 use hooks_core::config::{self, SYSTEM_SOURCE, Service};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_http1::Pem;
+use hooks_http1::PemSettings;
 use hooks_inspector_api::push::{SettingsChange, SubscriptionWithSecret};
 use hooks_outgoing::script::{self, Runner};
 use hooks_push_api::SigningScheme;
@@ -60,7 +60,7 @@ pub struct Args {
 }
 
 pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
-    let config = config::load::<WholeConfig>(&args.file, Service::Reader)
+    let config = config::load::<WholeConfig>(&args.file, Service::HooksctlWithoutSecrets)
         .map_err(|error| CommandError::failed(indented_prose(&error.to_string())))?;
     let mut subscriptions = read_subscriptions(&args.file, &config).await?;
     let lacks_section = matches!(config.push.subscriptions, None | Some(Value::Null));
@@ -83,9 +83,9 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         show(global, step)?;
     }
 
-    let changes: Vec<&Step> = plan
+    let changes: Vec<&PlanStep> = plan
         .iter()
-        .filter(|step| !matches!(step, Step::Undeclared { delete: false, .. }))
+        .filter(|step| !matches!(step, PlanStep::Undeclared { delete: false, .. }))
         .collect();
     if args.prune && changes.len() < plan.len() {
         note(&format!(
@@ -125,16 +125,16 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
 
 /// Whether the entry has a secret that the plan ignores, because it does not create the
 /// subscription.
-fn has_unused_secret(entry: &Declaration, plan: &[Step]) -> bool {
+fn has_unused_secret(entry: &Declaration, plan: &[PlanStep]) -> bool {
     if entry.desired.secret.is_none() {
         return false;
     }
 
     let is_created = plan.iter().any(|step| match step {
-        Step::Create { subscription } | Step::Replace { subscription, .. } => {
+        PlanStep::Create { subscription } | PlanStep::Replace { subscription, .. } => {
             subscription.name() == entry.name()
         }
-        Step::Update { .. } | Step::Undeclared { .. } => false,
+        PlanStep::Update { .. } | PlanStep::Undeclared { .. } => false,
     });
     !is_created
 }
@@ -228,7 +228,7 @@ async fn content_errors(runner: &Runner, new: &NewSubscription) -> Vec<FieldErro
     if let Some(tls) = &new.settings.tls
         && !tls.key.as_ref().is_some_and(|key| key.is_mask())
     {
-        let pem = Pem {
+        let pem = PemSettings {
             ca: tls.ca.as_deref(),
             cert: tls.cert.as_deref(),
             key: tls.key.as_ref().map(|key| key.expose()),
@@ -257,14 +257,14 @@ fn print_step(colour: Colour, sign: &str, text: &str) -> Result<()> {
 }
 
 /// Prints one step of the plan.
-fn show(global: &Global, step: &Step) -> Result<()> {
+fn show(global: &Global, step: &PlanStep) -> Result<()> {
     if global.json {
         return json_line(step);
     }
 
     match step {
-        Step::Create { subscription } => print_step(Colour::Good, "+", &describe(subscription)),
-        Step::Update {
+        PlanStep::Create { subscription } => print_step(Colour::Good, "+", &describe(subscription)),
+        PlanStep::Update {
             name,
             patch,
             old,
@@ -281,14 +281,14 @@ fn show(global: &Global, step: &Step) -> Result<()> {
             warn_about(name, warnings);
             Ok(())
         }
-        Step::Replace { id, subscription } => {
+        PlanStep::Replace { id, subscription } => {
             let text = format!(
                 "{} (replaces {id}, which has another source)",
                 describe(subscription)
             );
             print_step(Colour::Bad, "!", &text)
         }
-        Step::Undeclared {
+        PlanStep::Undeclared {
             name,
             id,
             delete: true,
@@ -296,7 +296,7 @@ fn show(global: &Global, step: &Step) -> Result<()> {
             let text = format!("{} ({id}) is not in the file: delete it", printable(name));
             print_step(Colour::Bad, "-", &text)
         }
-        Step::Undeclared {
+        PlanStep::Undeclared {
             name,
             id,
             delete: false,
@@ -348,14 +348,14 @@ fn describe_changes(old: &Map<String, Value>, patch: &Map<String, Value>) -> Str
     printable(&changes.join(", "))
 }
 
-async fn apply(global: &Global, inspector: &Inspector, step: &Step) -> Result<()> {
+async fn apply(global: &Global, inspector: &Inspector, step: &PlanStep) -> Result<()> {
     match step {
-        Step::Create { subscription } => {
+        PlanStep::Create { subscription } => {
             let new = &subscription.desired;
             create(global, inspector, new, &new.settings.name).await?;
             Ok(())
         }
-        Step::Update {
+        PlanStep::Update {
             id,
             name,
             request,
@@ -370,10 +370,10 @@ async fn apply(global: &Global, inspector: &Inspector, step: &Step) -> Result<()
             done(&format!("changed {}", printable(name)));
             Ok(())
         }
-        Step::Replace { id, subscription } => {
+        PlanStep::Replace { id, subscription } => {
             replace(global, inspector, id, &subscription.desired).await
         }
-        Step::Undeclared { id, .. } => delete(inspector, id).await,
+        PlanStep::Undeclared { id, .. } => delete(inspector, id).await,
     }
 }
 

@@ -4,7 +4,7 @@ use super::first_test;
 use super::masks::unmasked_url;
 use super::settings::SubscriptionOptions;
 use super::show;
-use super::unset::{self, Setting};
+use super::unset::{self, UnsetKey};
 use crate::args::{Global, NewSecret, value};
 use crate::client::Inspector;
 use crate::error::CommandError;
@@ -267,7 +267,7 @@ pub struct UpdateArgs {
     /// Other settings have a value for each choice. With `headers` or `tls`, only those that other
     /// options give remain.
     #[arg(long, value_name = "KEY", hide_possible_values = true)]
-    unset: Vec<Setting>,
+    unset: Vec<UnsetKey>,
     /// Do not ask
     #[arg(long, short = 'y', hide_short_help = true)]
     yes: bool,

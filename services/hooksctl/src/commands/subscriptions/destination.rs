@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 /// How to reach the receiver. The values are parsed here, because clap's errors would repeat them.
 #[derive(Default, clap::Args, derive_more::Debug)]
 #[debug("Destination")]
-pub struct Destination {
+pub struct DestinationOptions {
     /// Add a header: 'Name: VALUE'
     ///
     /// VALUE is @FILE, env:NAME, or a text, which others on this machine can see. Repeat the option
@@ -48,7 +48,7 @@ pub struct Destination {
     transform: Option<PathBuf>,
 }
 
-impl Destination {
+impl DestinationOptions {
     /// Turns these options into a change, reading any files and variables that they name.
     pub fn read(&self) -> Result<SettingsChange, CommandError> {
         let key = read_file("--key", self.key.as_deref())?;

@@ -64,7 +64,7 @@ impl Declaration {
 /// without secrets.
 #[derive(Serialize)]
 #[serde(tag = "action", rename_all = "snake_case")]
-pub enum Step {
+pub enum PlanStep {
     Create {
         subscription: Box<Declaration>,
     },
@@ -100,7 +100,7 @@ pub(crate) async fn plan(
     inspector: &Inspector,
     declared: &[Declaration],
     prune: bool,
-) -> Result<Vec<Step>> {
+) -> Result<Vec<PlanStep>> {
     let existing = inspector.subscriptions(None).await?;
     let mut steps = Vec::new();
 
@@ -119,7 +119,7 @@ pub(crate) async fn plan(
         let name = subscription.settings.name;
         let is_in_file = declared.iter().any(|entry| entry.name() == name);
         if !is_in_file {
-            steps.push(Step::Undeclared {
+            steps.push(PlanStep::Undeclared {
                 id: subscription.id,
                 name,
                 delete: prune && subscription.declared,
@@ -135,7 +135,7 @@ async fn step(
     inspector: &Inspector,
     entry: &Declaration,
     current: Option<&Subscription>,
-) -> Result<Option<Step>> {
+) -> Result<Option<PlanStep>> {
     if let Some(current) = current
         && current.source == entry.desired.source
     {
@@ -155,11 +155,11 @@ async fn step(
              use another name, or delete it with `{}`",
             hooksctl!("subscriptions rm {}", current.id)
         ),
-        Some(current) => Step::Replace {
+        Some(current) => PlanStep::Replace {
             id: current.id.clone(),
             subscription,
         },
-        None => Step::Create { subscription },
+        None => PlanStep::Create { subscription },
     }))
 }
 
@@ -170,7 +170,7 @@ async fn update(
     inspector: &Inspector,
     entry: &Declaration,
     current: &Subscription,
-) -> Result<Option<Step>> {
+) -> Result<Option<PlanStep>> {
     let desired = restore_masked(entry.desired.settings.clone(), &current.settings)?;
     let request = if current.encrypted_names.is_empty() {
         SettingsChange::between(&current.settings, &desired)
@@ -197,7 +197,7 @@ async fn update(
     if patch.is_empty() {
         return Ok(None);
     }
-    Ok(Some(Step::Update {
+    Ok(Some(PlanStep::Update {
         id: current.id.clone(),
         name: current.settings.name.clone(),
         patch,

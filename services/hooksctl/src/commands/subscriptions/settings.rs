@@ -1,6 +1,6 @@
 //! The command-line options for a subscription's settings, which `add` and `update` share.
 
-use super::destination::Destination;
+use super::destination::DestinationOptions;
 use crate::error::CommandError;
 use hooks_core::FieldError;
 use hooks_filter::{Filter, FilterErrors};
@@ -20,7 +20,7 @@ pub struct SubscriptionOptions {
     #[arg(long, value_parser = filter, value_name = "FILTER")]
     r#where: Option<Value>,
     #[command(flatten)]
-    destination: Destination,
+    destination: DestinationOptions,
     /// Chat service that gets the alerts of hooks.system [default: auto]
     ///
     /// slack, discord, teams or google_chat. Use slack for Mattermost and Rocket.Chat. `auto`

@@ -4,7 +4,7 @@ use crate::args::Global;
 use crate::client::Inspector;
 use crate::output::delivery::{backlog_count, describe_blocked_key, filter_text};
 use crate::output::fields::{List, facts, json_line, time};
-use crate::output::problems::{self, Adviser, Health, WithProblems};
+use crate::output::problems::{self, Adviser, ProblemsBySubject, WithProblems};
 use crate::output::{
     Colour, Column, Mark, Paint, counted, duration, hooksctl, is_unicode, line, note, printable,
     prose, quoted, step, with_commands,
@@ -33,10 +33,10 @@ const MAX_BLOCKED_KEYS: usize = 5;
 const FILTER_COLUMN: usize = 2;
 const OPTIONS_COLUMN: usize = 7;
 const COLUMNS: [Column; 8] = [
-    Column::left("Name").keeping(14),
+    Column::left("Name").never_cut_below(14),
     Column::left("Source"),
     Column::left("Filter"),
-    Column::left("Status").keeping(16),
+    Column::left("Status").never_cut_below(16),
     Column::right(StateWord::Backlog.label()),
     Column::right(StateWord::GivenUp.label()),
     Column::urls("URL"),
@@ -80,7 +80,7 @@ pub(crate) async fn list(global: &Global, args: ListArgs) -> Result<()> {
         source: args.source,
         subscription: None,
     };
-    let health = Health::group_and_warn(inspector.problems(&query).await);
+    let health = ProblemsBySubject::group_and_warn(inspector.problems(&query).await);
     let rows: Vec<_> = subscriptions
         .iter()
         .map(|subscription| health.of_subscription(subscription))
@@ -259,7 +259,7 @@ pub(crate) async fn show(global: &Global, args: ShowArgs) -> Result<()> {
 
 /// What `subscriptions show --json` prints.
 #[derive(Serialize)]
-struct Shown<'a> {
+struct SubscriptionJson<'a> {
     #[serde(flatten)]
     subscription: &'a WithProblems<'a, Subscription>,
     #[serde(skip_serializing_if = "<[Finding]>::is_empty")]
@@ -285,10 +285,10 @@ async fn print_with(
         source: None,
         subscription: Some(subscription.id.clone()),
     };
-    let health = Health::group_and_warn(inspector.problems(&query).await);
+    let health = ProblemsBySubject::group_and_warn(inspector.problems(&query).await);
     let checked = health.of_subscription(subscription);
     if global.json {
-        return json_line(&Shown {
+        return json_line(&SubscriptionJson {
             subscription: &checked,
             findings,
         });

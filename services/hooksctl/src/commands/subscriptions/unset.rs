@@ -9,7 +9,7 @@ use hooks_push_api::encrypted::{EncryptedSettings, Headers, Tls};
 /// because their own option can restore the default.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "snake_case")]
-pub enum Setting {
+pub enum UnsetKey {
     Where,
     Rate,
     Timeout,
@@ -29,26 +29,26 @@ pub enum Setting {
 ///
 /// # Errors
 /// If another option sets the same setting.
-pub fn apply(key: Setting, change: &mut SettingsChange) -> Result<(), CommandError> {
+pub fn apply(key: UnsetKey, change: &mut SettingsChange) -> Result<(), CommandError> {
     let was_set = match key {
-        Setting::Where => change.r#where.replace(None).is_some(),
-        Setting::Rate => change.rate.replace(None).is_some(),
-        Setting::Timeout => change.timeout.replace(None).is_some(),
-        Setting::OrderingKey => change.ordering_key.replace(None).is_some(),
-        Setting::Debounce => change.debounce.replace(None).is_some(),
-        Setting::Retry => change.retry.replace(None).is_some(),
-        Setting::SuccessStatuses => change.success_statuses.replace(Vec::new()).is_some(),
-        Setting::PreservePath => change.preserve_path.replace(false).is_some(),
-        Setting::BasicAuth => change.basic_auth.replace(None).is_some(),
-        Setting::Oauth2 => change.oauth2.replace(None).is_some(),
-        Setting::Transform => change.transform.replace(None).is_some(),
+        UnsetKey::Where => change.r#where.replace(None).is_some(),
+        UnsetKey::Rate => change.rate.replace(None).is_some(),
+        UnsetKey::Timeout => change.timeout.replace(None).is_some(),
+        UnsetKey::OrderingKey => change.ordering_key.replace(None).is_some(),
+        UnsetKey::Debounce => change.debounce.replace(None).is_some(),
+        UnsetKey::Retry => change.retry.replace(None).is_some(),
+        UnsetKey::SuccessStatuses => change.success_statuses.replace(Vec::new()).is_some(),
+        UnsetKey::PreservePath => change.preserve_path.replace(false).is_some(),
+        UnsetKey::BasicAuth => change.basic_auth.replace(None).is_some(),
+        UnsetKey::Oauth2 => change.oauth2.replace(None).is_some(),
+        UnsetKey::Transform => change.transform.replace(None).is_some(),
         // These two can be combined with options that set them. `--unset headers --header …`
         // replaces all stored headers with the given ones.
-        Setting::Headers => {
+        UnsetKey::Headers => {
             change.headers.get_or_insert(None);
             false
         }
-        Setting::Tls => {
+        UnsetKey::Tls => {
             change.tls.get_or_insert(None);
             false
         }
@@ -67,8 +67,8 @@ pub fn apply(key: Setting, change: &mut SettingsChange) -> Result<(), CommandErr
 ///
 /// They would otherwise be lost, because the API replaces `headers` and `tls` as a whole. Their
 /// secrets are `***` here, which tells the inspector to keep the stored values.
-pub fn keep_others(unset: &[Setting], change: &mut SettingsChange, stored: EncryptedSettings) {
-    if !unset.contains(&Setting::Headers)
+pub fn keep_others(unset: &[UnsetKey], change: &mut SettingsChange, stored: EncryptedSettings) {
+    if !unset.contains(&UnsetKey::Headers)
         && let Some(Some(given)) = &mut change.headers
         && let Some(stored) = stored.headers
     {
@@ -80,7 +80,7 @@ pub fn keep_others(unset: &[Setting], change: &mut SettingsChange, stored: Encry
         given.extend(others);
     }
 
-    if !unset.contains(&Setting::Tls)
+    if !unset.contains(&UnsetKey::Tls)
         && let Some(Some(given)) = &mut change.tls
         && let Some(stored) = stored.tls
     {

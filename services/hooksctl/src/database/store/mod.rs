@@ -54,7 +54,7 @@ hooks_core::statements! {
     pub SESSION_USER = "select session_user::text as name";
 
     /// Stores a token from the folder of `dev`, or updates the scopes of the stored one.
-    pub KEEP_TOKEN =
+    pub UPSERT_DEV_TOKEN =
         "insert into hooks_relay.tokens (id, name, kind, scopes, secret_hash)
          values ($id, $name, $kind, $scopes, $secret_hash)
          on conflict (secret_hash) do update set scopes = excluded.scopes, revoked_at = null";

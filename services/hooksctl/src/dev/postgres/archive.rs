@@ -35,7 +35,7 @@ pub fn unpack(archive: &[u8], build: &Build, folder: &Path) -> Result<()> {
 }
 
 #[derive(serde::Deserialize)]
-struct Link {
+struct PackageLink {
     source: String,
     target: String,
 }
@@ -45,7 +45,7 @@ fn create_links(package: &Path) -> Result<()> {
     let list = package.join("native/pg-symlinks.json");
     let text = std::fs::read(&list).context("the archive has no native/pg-symlinks.json")?;
 
-    for Link { source, target } in serde_json::from_slice::<Vec<Link>>(&text)? {
+    for PackageLink { source, target } in serde_json::from_slice::<Vec<PackageLink>>(&text)? {
         for path in [&source, &target] {
             let inside = Path::new(path)
                 .components()

@@ -16,7 +16,7 @@ use crate::process::{is_alive, program_name, signal};
 use anyhow::{Context, Result, bail};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
-use hooks_core::db::{Connection, ConnectionOptions, Target, connect};
+use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, connect};
 use rustix::process::Signal;
 use sha2::{Digest, Sha256};
 use std::fs::OpenOptions;
@@ -295,7 +295,7 @@ impl Cluster {
 
         bail!(CommandError::failed(format!(
             "PostgreSQL does not start: {}",
-            self.home.complaint()
+            self.home.explain_failure()
         )))
     }
 
@@ -384,14 +384,14 @@ impl Cluster {
         bail!(CommandError::failed(format!(
             "PostgreSQL does not respond after {} s: {}",
             START_TIMEOUT.as_secs(),
-            self.home.complaint()
+            self.home.explain_failure()
         )))
     }
 
     /// Opens a superuser's session, or returns `None` if the server does not accept connections
     /// yet. A wrong password is an error, because waiting cannot fix it.
     async fn try_connect(&self) -> Result<Option<Connection>> {
-        let target = Target::parse(&self.url_for(SUPERUSER, "postgres")?)?;
+        let target = DatabaseTarget::parse(&self.url_for(SUPERUSER, "postgres")?)?;
         match connect(&target, &ConnectionOptions::without_limits("hooksctl dev")).await {
             Ok(connection) => Ok(Some(connection)),
             Err(error) if error.has_code(&SqlState::INVALID_PASSWORD) => {

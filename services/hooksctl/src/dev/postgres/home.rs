@@ -95,7 +95,7 @@ impl Home {
 
     /// Explains why the server does not run, usually with the last lines of its log. A full disk is
     /// checked first, because those lines may not mention it: the log is on the same disk.
-    pub fn complaint(&self) -> String {
+    pub fn explain_failure(&self) -> String {
         let text = self.log_text();
         if text.contains("No space left on device") || self.is_on_full_disk() {
             let data = self.data();
@@ -182,17 +182,16 @@ mod tests {
 
         std::fs::write(home.log(), refused.repeat(9)).expect("a log");
         assert!(
-            home.complaint().contains("Consistent recovery state"),
+            home.explain_failure().contains("Consistent recovery state"),
             "{}",
-            home.complaint()
+            home.explain_failure()
         );
 
         std::fs::write(home.log(), format!("{full}{}", refused.repeat(9))).expect("a log");
-        let text = home.complaint();
+        let text = home.explain_failure();
         let disk = mount_point(folder.path()).display().to_string();
         assert!(
-            text.contains(&format!("the disk at {disk} is full"))
-                && !text.contains("recovery"),
+            text.contains(&format!("the disk at {disk} is full")) && !text.contains("recovery"),
             "{text}"
         );
     }

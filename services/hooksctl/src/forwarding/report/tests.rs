@@ -1,8 +1,8 @@
 //! The screen of `forward`, character by character.
 
 use super::*;
-use crate::client::receiver::{Client, Target, Trust};
-use crate::forwarding::{Forwarder, unchanged};
+use crate::client::receiver::{TargetClient, TargetUrl, Trust};
+use crate::forwarding::{Forwarder, unchanged_plan};
 use crate::output::Paint;
 use bytes::Bytes;
 use hooks_testkit::TIMEOUT;
@@ -34,9 +34,9 @@ fn event(sequence: i64, event_type: &str) -> Message {
 async fn attempt(status: u16, body: &'static str, number: u32, millis: u64) -> Attempt {
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(status).body(body));
-    let target = Target::parse(&receiver.url("/")).expect("a target");
-    let plan = unchanged(&target);
-    let client = Client::new(target, TIMEOUT, &Trust::System).expect("a client");
+    let target = TargetUrl::parse(&receiver.url("/")).expect("a target");
+    let plan = unchanged_plan(&target);
+    let client = TargetClient::new(target, TIMEOUT, &Trust::System).expect("a client");
 
     let mut attempt = Forwarder::new(client, plan, None)
         .attempt(&event(1, "any"), &Bytes::new(), false, number)

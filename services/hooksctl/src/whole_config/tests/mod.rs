@@ -56,7 +56,7 @@ fn file_with_recover(recover: &str) -> String {
     )
 }
 
-fn read_recover(text: &str, service: Service) -> Option<Recover> {
+fn read_recover(text: &str, service: Service) -> Option<RecoverSettings> {
     let config = read(text, service).expect("good");
     config.file_sources()["a"].recover.clone()
 }
@@ -71,7 +71,7 @@ fn recovery_needs_its_own_settings_and_only_ingest_reads_the_token() {
     let read_by_ingest = recover(Service::Ingest).expect("recover");
     assert_eq!(
         read_by_ingest.provider,
-        Provider::GitHub {
+        RecoveryProvider::GitHub {
             hook: "repos/acme/shop/hooks/7".into(),
             app: None
         }

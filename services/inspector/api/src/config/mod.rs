@@ -5,7 +5,7 @@ mod oidc;
 
 pub use oidc::OidcSettings;
 
-use hooks_core::config::{Retention, Service, Table, absolute_url};
+use hooks_core::config::{ConfigTable, Retention, Service, absolute_url};
 use hooks_core::{FieldError, Secret};
 use hooks_push_api::retention::read_audit_retention;
 use std::time::Duration;
@@ -46,7 +46,7 @@ impl InspectorSettings {
     }
 
     /// Reads the section. Errors are collected in `table` instead of being returned.
-    pub fn read(table: Table<'_>, service: Service) -> Self {
+    pub fn read(table: ConfigTable<'_>, service: Service) -> Self {
         let mut oidc = None;
         if table.raw("oidc").is_some() {
             oidc = Some(OidcSettings::read(table.table("oidc"), service));

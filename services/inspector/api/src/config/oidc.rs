@@ -1,6 +1,6 @@
 //! `inspector.oidc`: single sign-on.
 
-use hooks_core::config::{Service, Table};
+use hooks_core::config::{ConfigTable, Service};
 use hooks_core::net::remote::is_loopback;
 use hooks_core::{FieldError, Secret};
 use std::time::Duration;
@@ -29,7 +29,7 @@ pub struct OidcSettings {
 }
 
 impl OidcSettings {
-    pub(super) fn read(table: Table<'_>, service: Service) -> Self {
+    pub(super) fn read(table: ConfigTable<'_>, service: Service) -> Self {
         for key in ["issuer", "client_id", "client_secret", "redirect_url"] {
             if table.raw(key).is_none() {
                 table.reject(

@@ -5,7 +5,7 @@
 
 use hooks_core::config::Source;
 use hooks_core::event::Event;
-use hooks_core::sources::Snapshot;
+use hooks_core::sources::SourcesSnapshot;
 use hooks_core::{Config, Secret};
 use hooks_verify::{Header, Locations, NotRenewable, Verifier, VerifierSettings, preset};
 use parking_lot::RwLock;
@@ -110,7 +110,7 @@ fn merge(known: &mut Locations, more: &Locations) {
 
 impl Schemes {
     /// Returns the schemes of a newer snapshot. Compiles only the sources that have changed.
-    pub fn updated(&self, sources: &Snapshot) -> Self {
+    pub fn updated(&self, sources: &SourcesSnapshot) -> Self {
         let mut next = Self {
             history: self.history.clone(),
             ..Self::default()
@@ -289,7 +289,7 @@ mod tests {
     use hooks_verify::mask::MASK;
     use std::path::Path;
 
-    fn snapshot(sources: &str) -> Snapshot {
+    fn snapshot(sources: &str) -> SourcesSnapshot {
         let text = format!("database_url: postgres://localhost/hooks\nsources: {{{sources}}}");
         let config = parse(
             "hooks.yaml",
@@ -298,7 +298,7 @@ mod tests {
             Service::Inspector,
             &|_| None,
         );
-        Snapshot::of_file(&config.expect("valid"))
+        SourcesSnapshot::of_file(&config.expect("valid"))
     }
 
     const NEW: &str =

@@ -3,12 +3,12 @@
 
 use super::error::OperatorError;
 use super::recipients::Recipient;
-use super::rights::{Action, authorize};
+use super::rights::{OperatorAction, authorize};
 use super::store::statements::{
     BUSY_SUBSCRIPTIONS, CHECK_BATCH, END_BACKOFF, LAGGING_RECIPIENTS, LOCK_BATCH, REPLAY_EVENT,
     REPLAY_RESULTS,
 };
-use super::transaction::lock_live;
+use super::transaction::lock_unless_deleted;
 use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
 use hooks_core::event::delivery::DeliveryId;
 use hooks_core::event::ids;
@@ -27,7 +27,7 @@ use uuid::Uuid;
 
 /// An event that may be replayed, with the results of one subscription's filter and ordering key.
 #[derive(Debug, Clone, Copy)]
-pub struct Candidate {
+pub struct ReplayCandidate {
     /// Number of the event within its source.
     pub sequence: i64,
     /// When the event was received.
@@ -50,7 +50,7 @@ struct EventStatus {
 
 /// A subscription's id and its cursor, the last sequence that it has reached.
 #[derive(FromRow)]
-struct Position {
+struct RecipientCursor {
     id: String,
     sequence: i64,
 }
@@ -70,7 +70,7 @@ pub async fn find_recipients(
         ReplayTargets::Only(ids) => {
             let mut recipients = Vec::new();
             for id in ids {
-                authorize(db, actor, id, Action::Deliveries(Some(source))).await?;
+                authorize(db, actor, id, OperatorAction::Deliveries(Some(source))).await?;
                 recipients.push(Recipient::find(db, id).await?);
             }
             Ok(recipients)
@@ -90,7 +90,7 @@ pub async fn replay_batch(
     actor: &Actor,
     request: &BulkReplay,
     recipient: &Recipient,
-    events: &[Candidate],
+    events: &[ReplayCandidate],
     reached: Option<i64>,
 ) -> Result<SubscriptionBatch, OperatorError> {
     if request.dry_run || events.is_empty() {
@@ -99,9 +99,9 @@ pub async fn replay_batch(
 
     let source = request.source.as_str();
     let action = if request.ignore_filter {
-        Action::IgnoreFilter
+        OperatorAction::IgnoreFilter
     } else {
-        Action::Deliveries(Some(source))
+        OperatorAction::Deliveries(Some(source))
     };
 
     let result = transaction(db, async {
@@ -148,9 +148,9 @@ async fn lock_recipient(
     db: &Connection,
     actor: &Actor,
     recipient: &Recipient,
-    action: Action<'_>,
+    action: OperatorAction<'_>,
 ) -> Result<(), OperatorError> {
-    lock_live(db, &recipient.id).await?;
+    lock_unless_deleted(db, &recipient.id).await?;
     authorize(db, actor, &recipient.id, action).await?;
 
     if Recipient::find(db, &recipient.id).await?.filter_id != recipient.filter_id {
@@ -165,7 +165,7 @@ async fn queue_events(
     db: &Connection,
     recipient: &Recipient,
     source: &str,
-    events: &[Candidate],
+    events: &[ReplayCandidate],
 ) -> Result<Vec<DeliveryId>, OperatorError> {
     let now = OffsetDateTime::now_utc();
     let new_ids: Vec<_> = events.iter().map(|_| ids::delivery_id(now)).collect();
@@ -218,7 +218,7 @@ async fn plan(
     db: &Connection,
     request: &BulkReplay,
     recipient: &Recipient,
-    events: &[Candidate],
+    events: &[ReplayCandidate],
     reached: Option<i64>,
 ) -> Result<SubscriptionBatch, OperatorError> {
     let mut result = SubscriptionBatch::empty(recipient.id.clone());
@@ -291,7 +291,7 @@ pub async fn lagging_positions(
         last_sequence
     });
 
-    let rows: Vec<Position> = db.list(query).await?;
+    let rows: Vec<RecipientCursor> = db.list(query).await?;
     Ok(rows.into_iter().map(|row| (row.id, row.sequence)).collect())
 }
 
@@ -324,7 +324,7 @@ pub async fn batch_results(
     actor: &Actor,
     replayed: &ReplayedEvents,
 ) -> Result<Option<BatchResults>, OperatorError> {
-    let action = Action::Deliveries(Some(&replayed.source));
+    let action = OperatorAction::Deliveries(Some(&replayed.source));
     authorize(db, actor, &replayed.subscription, action).await?;
 
     let query = query!(REPLAY_RESULTS {

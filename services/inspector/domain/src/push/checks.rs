@@ -3,8 +3,8 @@
 use super::error::OperatorError;
 use hooks_core::FieldError;
 use hooks_core::secrets::sealed::Keyring;
-use hooks_http1::Pem;
-use hooks_http1::destination::{Blocked, Policy, ResolveError, Resolver};
+use hooks_http1::PemSettings;
+use hooks_http1::destination::{BlockReason, Policy, ResolveError, Resolver};
 use hooks_inspector_api::store::audit::Actor;
 use hooks_outgoing::script::Runner;
 use hooks_push_api::config::TimeLimits;
@@ -97,7 +97,7 @@ async fn check_destination(context: &SettingsContext, url: &str) -> Result<(), F
         return Err(format!("must not be longer than {MAX_URL_BYTES} bytes").into());
     }
 
-    let blocked = |blocked: Blocked| FieldError::from(blocked.to_string());
+    let blocked = |blocked: BlockReason| FieldError::from(blocked.to_string());
     let url = context.policy.check_url(url).map_err(blocked)?;
     match context.policy.resolve(&url, &context.resolver).await {
         Err(ResolveError::Blocked(error)) => Err(blocked(error)),
@@ -118,7 +118,7 @@ pub(super) fn check_pem(settings: &SubscriptionSettings, errors: &mut Vec<FieldE
         return;
     }
 
-    let pem = Pem {
+    let pem = PemSettings {
         ca: ca.as_deref(),
         cert: cert.as_deref(),
         key: key.as_ref().map(SecretText::expose),

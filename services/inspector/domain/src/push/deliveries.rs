@@ -9,12 +9,12 @@
 
 use super::cause::FailureGroup;
 use super::error::OperatorError;
-use super::newest_of_keys::NewestOfKeys;
+use super::newest_of_keys::NewestEventPerKey;
 use super::recipients::Recipient;
-use super::rights::{Action, authorize};
+use super::rights::{OperatorAction, authorize};
 use super::store::deliveries::CancelScope;
 use super::store::statements::*;
-use super::transaction::{lock, lock_live};
+use super::transaction::{lock, lock_unless_deleted};
 use hooks_core::db::{Connection, FromRow, notify_or_log, transaction};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::timing::day::Day;
@@ -64,7 +64,7 @@ pub struct BulkFilter {
     /// Set if the actor is an operator rather than an administrator. Selects only events of these
     /// sources, delivered to subscriptions of the same source, and leaves out failed deliveries
     /// that the subscription's filter excludes.
-    pub within: Option<Vec<String>>,
+    pub operator_sources: Option<Vec<String>>,
 }
 
 impl BulkFilter {
@@ -173,7 +173,8 @@ pub async fn plan_retry(
         }
 
         // Apply the subscription's current filter to the unchecked events, as time allows.
-        let skips_excluded = group.state == DeliveryState::Failed && filter.within.is_some();
+        let skips_excluded =
+            group.state == DeliveryState::Failed && filter.operator_sources.is_some();
         let recipient = Recipient::find(db, &group.subscription_id).await?;
         for (source, sequence) in group.sources.iter().zip(group.sequences) {
             if began.elapsed() > CHECK_TIME {
@@ -243,7 +244,7 @@ async fn retry_groups(
             last_status: filter.status,
             ids: filter.ids,
             states: filter.state.map(StateFilter::states),
-            within_sources: filter.within,
+            within_sources: filter.operator_sources,
             retrying: filter.retrying(),
             cause: filter.cause_text(),
             error_key: filter.error_key(),
@@ -277,7 +278,7 @@ pub async fn retry_where(
     let groups = retry_groups(db, filter).await?;
     for groups in groups.chunk_by(|a, b| a.subscription_id == b.subscription_id) {
         let subscription_id = &groups[0].subscription_id;
-        let source = if filter.within.is_some() {
+        let source = if filter.operator_sources.is_some() {
             &groups[0].source
         } else {
             &filter.source
@@ -349,7 +350,7 @@ impl SubscriptionRetry<'_> {
         }
 
         if db
-            .run(query!(RELEASE {
+            .run(query!(END_HOLD {
                 subscription_id,
                 action_id: self.action_id
             }))
@@ -392,8 +393,8 @@ impl SubscriptionRetry<'_> {
             ..
         } = *self;
 
-        lock_live(db, subscription_id).await?;
-        let action = Action::Deliveries(self.filter.source.as_deref());
+        lock_unless_deleted(db, subscription_id).await?;
+        let action = OperatorAction::Deliveries(self.filter.source.as_deref());
         authorize(db, self.actor, subscription_id, action).await?;
         db.run(query!(HOLD {
             subscription_id,
@@ -489,7 +490,7 @@ struct FailedBatch {
     groups: BTreeMap<(Day, String), Vec<StoredDelivery>>,
     keys: NewKeyHashes,
     /// Finds the deliveries that newer events replace. Empty without `debounce`.
-    newest: NewestOfKeys,
+    newest: NewestEventPerKey,
     /// The id of the last delivery that was read, if there may be more.
     continue_after: Option<String>,
 }
@@ -524,7 +525,7 @@ impl FailedBatch {
         let mut batch = Self {
             groups: BTreeMap::new(),
             keys: NewKeyHashes::of(db, subscription).await?,
-            newest: NewestOfKeys::default(),
+            newest: NewestEventPerKey::default(),
             continue_after: last_of_full_batch.map(|row| row.get("id")),
         };
 
@@ -554,7 +555,7 @@ impl FailedBatch {
         delivery: StoredDelivery,
     ) -> Result<(), OperatorError> {
         let recipient = self.keys.recipient.as_ref();
-        if filter.within.is_some() && delivery.is_excluded(db, recipient).await? {
+        if filter.operator_sources.is_some() && delivery.is_excluded(db, recipient).await? {
             return Ok(());
         }
 
@@ -608,7 +609,7 @@ pub async fn cancel(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<(
     transaction(db, async {
         let delivery = find(db, id).await?;
         lock(db, &delivery.subscription_id).await?;
-        let action = Action::Deliveries(Some(&delivery.source));
+        let action = OperatorAction::Deliveries(Some(&delivery.source));
         authorize(db, actor, &delivery.subscription_id, action).await?;
 
         if db.row(query!(CANCEL_DELIVERY { id })).await?.is_none() {
@@ -669,7 +670,13 @@ async fn cancel_in_batches(
     loop {
         let count = transaction(db, async {
             lock(db, subscription_id).await?;
-            authorize(db, actor, subscription_id, Action::Deliveries(scope.source)).await?;
+            authorize(
+                db,
+                actor,
+                subscription_id,
+                OperatorAction::Deliveries(scope.source),
+            )
+            .await?;
 
             let count = cancel_batch(db, scope, state, batch_size).await?;
             if count > 0 {
@@ -678,7 +685,7 @@ async fn cancel_in_batches(
             }
             if count < batch_size {
                 db.run(query!(END_FAILING { subscription_id })).await?;
-                db.run(query!(RELEASE {
+                db.run(query!(END_HOLD {
                     subscription_id,
                     action_id
                 }))
@@ -769,7 +776,7 @@ pub async fn cancel_backlog(
 ) -> Result<i64, OperatorError> {
     transaction(db, async {
         lock(db, subscription).await?;
-        authorize(db, actor, subscription, Action::SkipBacklog).await?;
+        authorize(db, actor, subscription, OperatorAction::SkipBacklog).await?;
 
         let count = backlog(db, subscription).await?;
         let query = query!(SKIP_BACKLOG {

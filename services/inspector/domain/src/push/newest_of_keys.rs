@@ -16,7 +16,7 @@ use uuid::Uuid;
 const PAGE_SIZE: i64 = 20_000;
 
 #[derive(Default)]
-pub(super) struct NewestOfKeys {
+pub(super) struct NewestEventPerKey {
     failed: Vec<FailedDelivery>,
     /// The newest known sequence of each key.
     sequences: HashMap<Uuid, i64>,
@@ -37,7 +37,7 @@ struct KeyGroup {
     count: i64,
 }
 
-impl NewestOfKeys {
+impl NewestEventPerKey {
     /// Adds a failed delivery that a newer event may replace.
     pub fn add(&mut self, id: &DeliveryId, key_hash: Uuid, sequence: i64) {
         self.failed.push(FailedDelivery {

@@ -18,13 +18,13 @@ pub const MAX_REKEYED: i64 = 2_000;
 
 /// The keys of a subscription's open deliveries.
 #[derive(Default)]
-pub(super) struct OpenKeys {
+pub(super) struct OpenDeliveryKeys {
     rule: Option<KeyRule>,
     /// The key hashes by delivery id. `None` stands for an event without a key.
     hashes: BTreeMap<String, Option<Uuid>>,
 }
 
-impl OpenKeys {
+impl OpenDeliveryKeys {
     /// Computes the keys that are not known yet. Call it before locking the subscription, to do the
     /// slow work, and again under the lock, to cover what has changed. Does nothing without a
     /// `rule`.

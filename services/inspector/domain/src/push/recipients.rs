@@ -92,7 +92,7 @@ impl Recipient {
             return Ok(true);
         }
 
-        let _permit = body_memory::permit().await;
+        let _permit = body_memory::large_body_permit().await;
         let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await? else {
             return Ok(false);
         };
@@ -114,7 +114,7 @@ pub(super) async fn key_hash(
     source: &str,
     sequence: i64,
 ) -> Result<Option<Uuid>, OperatorError> {
-    let _permit = body_memory::permit().await;
+    let _permit = body_memory::large_body_permit().await;
     let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await? else {
         return Ok(None);
     };

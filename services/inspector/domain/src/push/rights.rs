@@ -22,7 +22,7 @@ const OTHER_SOURCE_NEEDS_ADMIN: &str =
 
 /// What an actor wants to do with a subscription.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Action<'a> {
+pub(super) enum OperatorAction<'a> {
     Test,
     PauseOrResume,
     /// Replay, retry or cancel the events of this source. `None` stands for every source.
@@ -43,15 +43,17 @@ struct Rights {
 
 impl Rights {
     /// Returns why only an administrator may take this action, or `None` if an operator may.
-    fn why_admin_only(&self, action: Action<'_>) -> Option<&'static str> {
+    fn why_admin_only(&self, action: OperatorAction<'_>) -> Option<&'static str> {
         match action {
-            Action::IgnoreFilter => Some(IGNORE_FILTER_NEEDS_ADMIN),
-            Action::SkipBacklog => Some(SKIP_BACKLOG_NEEDS_ADMIN),
-            Action::PauseOrResume if self.paused_by_admin => Some(RESUME_NEEDS_ADMIN),
-            Action::Deliveries(source) if source != Some(self.source.as_str()) => {
+            OperatorAction::IgnoreFilter => Some(IGNORE_FILTER_NEEDS_ADMIN),
+            OperatorAction::SkipBacklog => Some(SKIP_BACKLOG_NEEDS_ADMIN),
+            OperatorAction::PauseOrResume if self.paused_by_admin => Some(RESUME_NEEDS_ADMIN),
+            OperatorAction::Deliveries(source) if source != Some(self.source.as_str()) => {
                 Some(OTHER_SOURCE_NEEDS_ADMIN)
             }
-            Action::Test | Action::PauseOrResume | Action::Deliveries(_) => None,
+            OperatorAction::Test
+            | OperatorAction::PauseOrResume
+            | OperatorAction::Deliveries(_) => None,
         }
     }
 }
@@ -63,7 +65,7 @@ pub(super) async fn authorize(
     db: &Connection,
     actor: &Actor,
     subscription: &SubscriptionId,
-    action: Action<'_>,
+    action: OperatorAction<'_>,
 ) -> Result<Role, OperatorError> {
     if actor.request_id.is_none() {
         return Ok(Role::Admin);

@@ -8,13 +8,13 @@ use super::store::statements::{ROTATE_SECRET, SECRETS};
 use super::transaction::lock;
 use hooks_core::db::{Connection, notify_or_log, transaction};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::secrets::sealed::Location;
+use hooks_core::secrets::sealed::SecretLocation;
 use hooks_core::{ExposeSecret as _, FieldError, Secret, query};
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::Subscription;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_push_api::SigningScheme;
-use hooks_verify::carries_several;
+use hooks_verify::allows_several_signatures;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -57,7 +57,7 @@ pub async fn rotate_secret(
             let current_secret = context
                 .keyring
                 .open(row.get("secret"), secret_location(id))?;
-            let location = Location {
+            let location = SecretLocation {
                 row: id,
                 column: "previous_secret",
             };
@@ -85,8 +85,8 @@ pub async fn rotate_secret(
 
 /// The row and column of a subscription's signing secret. The ciphertext is bound to this location,
 /// and can't be decrypted for any other.
-pub(super) fn secret_location(id: &SubscriptionId) -> Location<'_> {
-    Location {
+pub(super) fn secret_location(id: &SubscriptionId) -> SecretLocation<'_> {
+    SecretLocation {
         row: id,
         column: "secret",
     }
@@ -95,7 +95,7 @@ pub(super) fn secret_location(id: &SubscriptionId) -> Location<'_> {
 /// Whether requests in this scheme carry signatures of both secrets during a rotation.
 fn signs_with_both(signing: &SigningScheme) -> bool {
     match signing.preset() {
-        Some(preset) => carries_several(&Value::from(preset)),
+        Some(preset) => allows_several_signatures(&Value::from(preset)),
         None => true,
     }
 }

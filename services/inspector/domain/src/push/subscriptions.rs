@@ -3,8 +3,8 @@
 use super::checks::{SettingsContext, check_pem, slow_errors};
 use super::encrypted;
 use super::error::OperatorError;
-use super::open_keys::OpenKeys;
-use super::rights::{Action, authorize};
+use super::open_keys::OpenDeliveryKeys;
+use super::rights::{OperatorAction, authorize};
 use super::secret_format::{fit_secret, mint_secret};
 use super::secrets::secret_location;
 use super::store::statements::*;
@@ -219,7 +219,7 @@ pub async fn show(db: &Connection, id: &SubscriptionId) -> Result<Subscription, 
 }
 
 /// The settings before and after an edit, with their secrets.
-struct Edit {
+struct SettingsEdit {
     source: String,
     before: SubscriptionSettings,
     after: SubscriptionSettings,
@@ -233,7 +233,7 @@ async fn edit(
     context: &SettingsContext,
     id: &SubscriptionId,
     changes: &Map<String, Value>,
-) -> Result<Edit, OperatorError> {
+) -> Result<SettingsEdit, OperatorError> {
     let invalid = |errors| OperatorError::Invalid { errors };
     let Subscription {
         source,
@@ -284,7 +284,7 @@ async fn edit(
     changed.sort_unstable();
     changed.dedup();
 
-    Ok(Edit {
+    Ok(SettingsEdit {
         source,
         before,
         after,
@@ -320,7 +320,7 @@ async fn check(
     context: &SettingsContext,
     id: &SubscriptionId,
     changes: &Map<String, Value>,
-) -> Result<Edit, OperatorError> {
+) -> Result<SettingsEdit, OperatorError> {
     let edit = edit(db, context, id, changes).await?;
     let errors = slow_errors(context, &edit.after, Some(&edit.before)).await?;
     edit.check(db, context, id, errors).await?;
@@ -336,7 +336,7 @@ fn secret_recipient(settings: &SubscriptionSettings) -> Option<String> {
     Some(origin(&settings.url))
 }
 
-impl Edit {
+impl SettingsEdit {
     /// Rejects an edit that would reveal the signing secret to an origin that doesn't already get
     /// it.
     fn disclosure_error(&self) -> Option<FieldError> {
@@ -408,7 +408,7 @@ pub async fn update(
 ) -> Result<UpdatedSubscription, OperatorError> {
     // Check before taking the lock, because resolving a name or running a script may take seconds.
     let planned = check(db, context, id, changes).await?;
-    let mut keys = OpenKeys::default();
+    let mut keys = OpenDeliveryKeys::default();
     keys.read(db, id, planned.rule_replacing_ordered()).await?;
 
     let edit = transaction(db, async {
@@ -542,7 +542,8 @@ async fn set_state(
 ) -> Result<(), OperatorError> {
     transaction(db, async {
         lock(db, id).await?;
-        let is_admin = authorize(db, actor, id, Action::PauseOrResume).await? == Role::Admin;
+        let is_admin =
+            authorize(db, actor, id, OperatorAction::PauseOrResume).await? == Role::Admin;
 
         let query = query!(SET_STATE {
             id,

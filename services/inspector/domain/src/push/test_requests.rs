@@ -2,9 +2,9 @@
 //! order of deliveries, and affects neither the receiver's health nor alerts.
 
 use super::error::OperatorError;
-use super::rights::{Action, authorize};
+use super::rights::{OperatorAction, authorize};
 use super::store::statements::{INSERT_TEST, SHOW_TEST};
-use super::transaction::lock_live;
+use super::transaction::lock_unless_deleted;
 use hooks_core::db::{Connection, notify_or_log, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
@@ -28,8 +28,8 @@ pub async fn request(
     let id = ids::test_id(OffsetDateTime::now_utc());
 
     transaction(db, async {
-        lock_live(db, subscription).await?;
-        authorize(db, actor, subscription, Action::Test).await?;
+        lock_unless_deleted(db, subscription).await?;
+        authorize(db, actor, subscription, OperatorAction::Test).await?;
 
         let query = query!(INSERT_TEST {
             id,

@@ -21,7 +21,7 @@ pub(super) async fn lock(
 }
 
 /// As [`lock`], but fails if the subscription is deleted.
-pub(super) async fn lock_live(
+pub(super) async fn lock_unless_deleted(
     db: &Connection,
     subscription: &SubscriptionId,
 ) -> Result<(), OperatorError> {

@@ -3,7 +3,7 @@
 use crate::accounts::device;
 use crate::http::error::Error;
 use crate::http::{Json, OkOrAccepted, OptionalJson, RequestContext};
-use crate::state::State;
+use crate::state::AppState;
 use hooks_core::ExposeSecret as _;
 use hooks_inspector_api::accounts::{
     PairingCodes, PairingState, PollPairingRequest, PollPairingResponse, StartPairingRequest,
@@ -34,7 +34,7 @@ pub(crate) async fn start(
 ///
 /// An explicit setting wins. `hooksctl dev` runs each service on its own port. Otherwise all
 /// services are expected behind `public_url`.
-fn subscribe_url(state: &State) -> Option<String> {
+fn subscribe_url(state: &AppState) -> Option<String> {
     let configured_url = state.config.inspector.subscribe_url.clone();
     configured_url
         .or_else(|| state.dev.as_ref()?.subscribe_url.clone())
@@ -42,7 +42,7 @@ fn subscribe_url(state: &State) -> Option<String> {
 }
 
 /// The address at which the command line reaches ingest, if it is known.
-fn ingest_url(state: &State) -> Option<String> {
+fn ingest_url(state: &AppState) -> Option<String> {
     let dev_url = state.dev.as_ref().and_then(|dev| dev.ingest_url.clone());
     dev_url.or_else(|| state.config.ingest_url.clone())
 }

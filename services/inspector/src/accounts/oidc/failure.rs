@@ -6,7 +6,7 @@ use hooks_push_api::oauth2;
 ///
 /// Unauthenticated clients can read the messages, so none contains a code or a token.
 #[derive(Debug, thiserror::Error)]
-pub enum Failure {
+pub enum ProviderFailure {
     #[error(
         "the sign-in provider cannot be used: {0}; retry, or ask an administrator to check \
          `inspector.oidc`"
@@ -16,12 +16,12 @@ pub enum Failure {
     #[error("the provider rejected the sign-in: {0}")]
     Denied(String),
     #[error("the provider rejected the sign-in: {0}")]
-    CodeRejected(Rejection),
+    CodeRejected(TokenEndpointRejection),
     #[error(
         "the provider rejected the inspector's credentials: {0}; an administrator must check \
          `inspector.oidc.client_id` and `client_secret`"
     )]
-    ClientRejected(Rejection),
+    ClientRejected(TokenEndpointRejection),
     #[error("the provider's ID token is invalid: {0}")]
     InvalidToken(String),
 }
@@ -29,13 +29,13 @@ pub enum Failure {
 /// An error response of the token endpoint, with secrets masked.
 #[derive(Debug, derive_more::Display)]
 #[display("{} (status {status})", code.as_deref().unwrap_or("no error code"))]
-pub struct Rejection {
+pub struct TokenEndpointRejection {
     pub status: u16,
     pub code: Option<String>,
     pub description: Option<String>,
 }
 
-impl Rejection {
+impl TokenEndpointRejection {
     /// Whether the provider clearly rejects the authorisation code. The standard error for that is
     /// `invalid_grant`, but the provider Glewlwyd sends `invalid_code`.
     pub fn is_about_code(&self) -> bool {
@@ -43,7 +43,7 @@ impl Rejection {
     }
 }
 
-impl Failure {
+impl ProviderFailure {
     /// The failure for the `error` parameter with which a browser has returned.
     ///
     /// Anybody can craft a link with an `error`, so the text is shown only if it looks like an
@@ -77,6 +77,6 @@ impl Failure {
 }
 
 /// The failure for a provider that is down or misconfigured.
-pub fn unusable(reason: impl ToString) -> Failure {
-    Failure::Unusable(reason.to_string())
+pub fn unusable(reason: impl ToString) -> ProviderFailure {
+    ProviderFailure::Unusable(reason.to_string())
 }

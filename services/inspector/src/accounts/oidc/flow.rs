@@ -1,9 +1,9 @@
 //! The steps of single sign-on. [`start`] sends the browser to the identity provider. When the
 //! browser returns, [`finish`] finds, creates or connects the user's account, and signs them in.
 
-use super::failure::Failure;
+use super::failure::ProviderFailure;
 use super::id_token::Identity;
-use super::provider::Seed;
+use super::provider::SignInSeed;
 use crate::accounts::session::{self, SignedIn};
 use crate::accounts::store::invites::InviteState;
 use crate::accounts::store::oidc::{PROVIDER_SUBJECT, PendingSignIn};
@@ -36,15 +36,15 @@ const ENDED: Error = Error::Forbidden(
     "this sign-in has expired, was already used, or began in another browser; sign in again",
 );
 
-impl From<Failure> for Error {
-    fn from(failure: Failure) -> Self {
+impl From<ProviderFailure> for Error {
+    fn from(failure: ProviderFailure) -> Self {
         match failure {
-            Failure::Unusable(_) | Failure::ClientRejected(_) => {
+            ProviderFailure::Unusable(_) | ProviderFailure::ClientRejected(_) => {
                 Error::ProviderUnavailable(failure.to_string())
             }
-            Failure::Denied(_) | Failure::CodeRejected(_) | Failure::InvalidToken(_) => {
-                Error::invalid(failure.to_string())
-            }
+            ProviderFailure::Denied(_)
+            | ProviderFailure::CodeRejected(_)
+            | ProviderFailure::InvalidToken(_) => Error::invalid(failure.to_string()),
         }
     }
 }
@@ -52,7 +52,7 @@ impl From<Failure> for Error {
 /// Why a step failed. The audit log gets more of a provider's failure than the page does.
 #[derive(derive_more::From)]
 enum StepError {
-    Provider(Failure),
+    Provider(ProviderFailure),
     Other(Error),
 }
 
@@ -64,7 +64,7 @@ pub fn settings(context: &RequestContext) -> Result<&OidcSettings, Error> {
 
 /// Why a browser goes to the provider.
 #[derive(Debug, Clone, Copy)]
-pub enum Purpose<'a> {
+pub enum SignInPurpose<'a> {
     SignIn {
         next: &'a str,
     },
@@ -105,7 +105,7 @@ pub struct ProviderRedirect {
 /// Starts a sign-in at the provider.
 pub(crate) async fn start(
     context: &RequestContext,
-    purpose: Purpose<'_>,
+    purpose: SignInPurpose<'_>,
 ) -> Result<ProviderRedirect, Error> {
     let settings = settings(context)?;
     if let Err(error) = limit_starts(context).await {
@@ -119,11 +119,11 @@ pub(crate) async fn start(
         let url = context
             .state
             .oidc
-            .authorization_url(settings, Seed(&secret))
+            .authorization_url(settings, SignInSeed(&secret))
             .await?;
 
         let db = context.connection().await?;
-        let cookie = save(context, &db, Seed(&secret), &request).await?;
+        let cookie = save(context, &db, SignInSeed(&secret), &request).await?;
         Ok(ProviderRedirect { url, cookie })
     })
     .await
@@ -137,7 +137,7 @@ pub(crate) async fn start(
 pub(crate) async fn finish(context: &RequestContext) -> Result<CallbackOutcome, Error> {
     let settings = settings(context)?;
     // Fail before the sign-in is used up if commits are waiting for a standby.
-    context.state.pool.expect_commits()?;
+    context.state.pool.check_commits_can_finish()?;
 
     let request = match take_request(context).await {
         Ok(request) => request,
@@ -149,7 +149,7 @@ pub(crate) async fn finish(context: &RequestContext) -> Result<CallbackOutcome, 
 
     audit_failures(context, async {
         if let Some(error) = context.query.get("error") {
-            return Err(Failure::denied(error).into());
+            return Err(ProviderFailure::denied(error).into());
         }
         let Some(code) = context.query.get("code") else {
             return Err(Error::Forbidden("the provider sent no code; sign in again").into());
@@ -216,7 +216,7 @@ async fn audit_failures<T>(
 /// Records a failure that anybody can repeat at will, as often as `limit` allows for their address.
 async fn record_limited(
     context: &RequestContext,
-    limit: rate_limit::Limit,
+    limit: rate_limit::RateLimit,
     error: &Error,
 ) -> Result<(), Error> {
     let address = rate_limit::address_key(context.incoming.origin.address);
@@ -244,13 +244,18 @@ async fn record_failure(
 }
 
 /// The browser's cookie, from which all secrets of its sign-in are derived.
-fn seed(context: &RequestContext) -> Result<Seed<'_>, Error> {
-    context.incoming.cookies.get(COOKIE).map(Seed).ok_or(ENDED)
+fn seed(context: &RequestContext) -> Result<SignInSeed<'_>, Error> {
+    context
+        .incoming
+        .cookies
+        .get(COOKIE)
+        .map(SignInSeed)
+        .ok_or(ENDED)
 }
 
 async fn new_request(
     context: &RequestContext,
-    purpose: Purpose<'_>,
+    purpose: SignInPurpose<'_>,
 ) -> Result<PendingSignIn, Error> {
     let db = context.connection().await?;
     let mut request = PendingSignIn {
@@ -259,21 +264,21 @@ async fn new_request(
     };
 
     match purpose {
-        Purpose::SignIn { next } => {
+        SignInPurpose::SignIn { next } => {
             if next.len() <= MAX_NEXT_BYTES {
                 request.next_path = next.to_owned();
             }
         }
-        Purpose::Connect { session_id } => {
+        SignInPurpose::Connect { session_id } => {
             request.session_id = Some(session_id);
             request.next_path = "/me".to_owned();
         }
-        Purpose::UseInvite { code } => {
+        SignInPurpose::UseInvite { code } => {
             let code_hash = hooks_inspector_api::invite::hash(code);
             let invite = signup::require_usable(store::invites::find(&db, &code_hash).await?)?;
             request.invite_id = Some(invite.id);
         }
-        Purpose::JoinAs { email } => {
+        SignInPurpose::JoinAs { email } => {
             signup::check_email(email)?;
             let hash = seed(context)?.hash();
             let earlier_request = store::oidc::take(&db, &hash).await?.ok_or(ENDED)?;
@@ -288,7 +293,7 @@ async fn new_request(
 async fn save(
     context: &RequestContext,
     db: &Connection,
-    seed: Seed<'_>,
+    seed: SignInSeed<'_>,
     request: &PendingSignIn,
 ) -> Result<String, Error> {
     store::oidc::create(db, &seed.hash(), request, LIFETIME).await?;
@@ -317,7 +322,7 @@ async fn admit(
         reject_other_owner(connected_user, invite.connects_user)?;
 
         let Some(user_id) = redeem_invite(context, db, &invite, &request, identity).await? else {
-            let cookie = save(context, db, Seed(&random_text()), &request).await?;
+            let cookie = save(context, db, SignInSeed(&random_text()), &request).await?;
             return Ok(CallbackOutcome::NeedsEmail { cookie });
         };
         user_id

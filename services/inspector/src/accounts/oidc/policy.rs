@@ -12,12 +12,12 @@ use tokio::sync::Mutex;
 const RESTORE_EVERY: Duration = Duration::from_secs(10);
 
 #[derive(Debug, PartialEq)]
-struct Policy {
+struct OidcPolicy {
     required_issuer: Option<String>,
     recheck_after: Option<Duration>,
 }
 
-impl Policy {
+impl OidcPolicy {
     fn current(config: &LiveConfig) -> Self {
         let config = config.read();
         let oidc = config.inspector.oidc.as_ref();
@@ -33,12 +33,12 @@ impl Policy {
 
 /// The policy that this process has last written to the database.
 #[derive(Debug, Default)]
-pub struct StoredPolicy(Mutex<Option<Policy>>);
+pub struct StoredPolicy(Mutex<Option<OidcPolicy>>);
 
 impl StoredPolicy {
     /// Stores the policy if it has changed, or if this process has not stored one yet.
     pub async fn update(&self, config: &LiveConfig, pool: &Pool) -> Result<(), StoreError> {
-        if *self.0.lock().await == Some(Policy::current(config)) {
+        if *self.0.lock().await == Some(OidcPolicy::current(config)) {
             return Ok(());
         }
         self.store(config, pool).await
@@ -60,7 +60,7 @@ impl StoredPolicy {
         let db = pool.get().await?;
         let mut stored = self.0.lock().await;
 
-        let policy = Policy::current(config);
+        let policy = OidcPolicy::current(config);
         store::oidc::set_policy(&db, policy.required_issuer.as_deref(), policy.recheck_after)
             .await?;
         *stored = Some(policy);

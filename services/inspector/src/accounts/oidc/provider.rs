@@ -1,8 +1,8 @@
 //! Talks to the provider: discovery, the exchange of a code, and the checks of the ID token.
 
-use super::failure::{Failure, unusable};
+use super::failure::{ProviderFailure, unusable};
 use super::id_token::{self, Identity, InvalidToken};
-use super::token_endpoint::{Exchange, Tokens};
+use super::token_endpoint::{CodeExchange, Tokens};
 use super::transport::ProviderClient;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -32,9 +32,9 @@ const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 /// The random value in the cookie of one sign-in. The `state`, the nonce and the PKCE verifier are
 /// all derived from it.
 #[derive(derive_more::Debug, Clone, Copy)]
-pub struct Seed<'a>(#[debug(skip)] pub &'a str);
+pub struct SignInSeed<'a>(#[debug(skip)] pub &'a str);
 
-impl Seed<'_> {
+impl SignInSeed<'_> {
     /// The key under which the sign-in is stored.
     pub fn hash(self) -> Vec<u8> {
         Sha256::digest(self.0).to_vec()
@@ -53,20 +53,20 @@ impl Seed<'_> {
 
 /// Remembers the provider's endpoints and keys.
 #[derive(Debug, Default)]
-pub struct Provider {
+pub struct OidcProvider {
     discovery: Mutex<Option<Arc<Discovery>>>,
     keys_refreshed_at: Mutex<Option<Instant>>,
     /// Whether the provider needs Basic credentials without form-encoding.
     skips_encoding: AtomicBool,
 }
 
-impl Provider {
+impl OidcProvider {
     /// Where the browser signs in.
     pub async fn authorization_url(
         &self,
         settings: &OidcSettings,
-        seed: Seed<'_>,
-    ) -> Result<Url, Failure> {
+        seed: SignInSeed<'_>,
+    ) -> Result<Url, ProviderFailure> {
         let metadata = self.cached_discovery(settings).await?.metadata.clone();
         let client_id = ClientId::new(settings.client_id.clone());
         let redirect_url = RedirectUrl::new(settings.redirect_url.clone()).map_err(unusable)?;
@@ -93,10 +93,10 @@ impl Provider {
     pub async fn identify(
         &self,
         settings: &OidcSettings,
-        seed: Seed<'_>,
+        seed: SignInSeed<'_>,
         code: &str,
         needs_email: bool,
-    ) -> Result<Identity, Failure> {
+    ) -> Result<Identity, ProviderFailure> {
         let provider = self.cached_discovery(settings).await?;
         let tokens = self.exchange(&provider, settings, seed, code).await?;
 
@@ -113,7 +113,7 @@ impl Provider {
             other => other,
         };
         let mut identity =
-            verification.map_err(|error| Failure::InvalidToken(error.to_string()))?;
+            verification.map_err(|error| ProviderFailure::InvalidToken(error.to_string()))?;
 
         if needs_email
             && identity.email.is_none()
@@ -129,12 +129,15 @@ impl Provider {
     /// Runs discovery now, and tests the client's credentials with an invented code.
     ///
     /// If the provider checks the code before the credentials, this misses a wrong client secret.
-    pub async fn check(&self, settings: &OidcSettings) -> Result<(), Failure> {
+    pub async fn check(&self, settings: &OidcSettings) -> Result<(), ProviderFailure> {
         let provider = self.discover(settings).await?;
 
         let code = Uuid::new_v4().to_string();
-        match self.exchange(&provider, settings, Seed(&code), &code).await {
-            Ok(_) | Err(Failure::CodeRejected(_)) => Ok(()),
+        match self
+            .exchange(&provider, settings, SignInSeed(&code), &code)
+            .await
+        {
+            Ok(_) | Err(ProviderFailure::CodeRejected(_)) => Ok(()),
             Err(failure) => Err(failure),
         }
     }
@@ -143,10 +146,10 @@ impl Provider {
         &self,
         provider: &Discovery,
         settings: &OidcSettings,
-        seed: Seed<'_>,
+        seed: SignInSeed<'_>,
         code: &str,
-    ) -> Result<Tokens, Failure> {
-        let exchange = Exchange {
+    ) -> Result<Tokens, ProviderFailure> {
+        let exchange = CodeExchange {
             http: &provider.http,
             url: &provider.token_url,
             settings,
@@ -168,7 +171,10 @@ impl Provider {
         true
     }
 
-    async fn cached_discovery(&self, settings: &OidcSettings) -> Result<Arc<Discovery>, Failure> {
+    async fn cached_discovery(
+        &self,
+        settings: &OidcSettings,
+    ) -> Result<Arc<Discovery>, ProviderFailure> {
         let cache = self.discovery.lock().clone();
         if let Some(discovery) = cache
             && discovery.metadata.issuer().as_str() == settings.issuer
@@ -181,7 +187,7 @@ impl Provider {
     }
 
     /// Fetches the provider's endpoints and keys, and caches them.
-    async fn discover(&self, settings: &OidcSettings) -> Result<Arc<Discovery>, Failure> {
+    async fn discover(&self, settings: &OidcSettings) -> Result<Arc<Discovery>, ProviderFailure> {
         let issuer = IssuerUrl::new(settings.issuer.clone()).map_err(unusable)?;
         let http = ProviderClient::new(issuer.url())?;
         let metadata = fetch_metadata(&http, &issuer).await?;
@@ -213,7 +219,7 @@ impl Provider {
 async fn fetch_metadata(
     http: &ProviderClient,
     issuer: &IssuerUrl,
-) -> Result<CoreProviderMetadata, Failure> {
+) -> Result<CoreProviderMetadata, ProviderFailure> {
     let url = issuer
         .join(".well-known/openid-configuration")
         .map_err(unusable)?;
@@ -239,7 +245,10 @@ async fn fetch_metadata(
 
 /// Fetches the public keys. A provider that signs with a shared secret may have none. The provider
 /// Glewlwyd, for example, then responds with 403.
-async fn fetch_keys(http: &ProviderClient, url: &Url) -> Result<CoreJsonWebKeySet, Failure> {
+async fn fetch_keys(
+    http: &ProviderClient,
+    url: &Url,
+) -> Result<CoreJsonWebKeySet, ProviderFailure> {
     let response = http.fetch(http.get(url)).await?;
     let status = response.status();
 
@@ -274,7 +283,7 @@ impl Discovery {
     fn verify(
         &self,
         settings: &OidcSettings,
-        seed: Seed<'_>,
+        seed: SignInSeed<'_>,
         tokens: &Tokens,
     ) -> Result<Identity, InvalidToken> {
         let nonce = Nonce::new(seed.derive("nonce"));

@@ -1,7 +1,7 @@
 //! Exchanges an authorisation code for tokens. Only the members of the response that are needed are
 //! read, so the others may have any type.
 
-use super::failure::{Failure, Rejection, unusable};
+use super::failure::{ProviderFailure, TokenEndpointRejection, unusable};
 use super::transport::ProviderClient;
 use hooks_core::ExposeSecret as _;
 use hooks_inspector_api::config::OidcSettings;
@@ -22,7 +22,7 @@ pub struct Tokens {
 /// The exchange of one code.
 #[derive(derive_more::Debug)]
 #[debug("Exchange")]
-pub struct Exchange<'a> {
+pub struct CodeExchange<'a> {
     pub http: &'a ProviderClient,
     pub url: &'a Url,
     pub settings: &'a OidcSettings,
@@ -32,12 +32,12 @@ pub struct Exchange<'a> {
     pub code_verifier: &'a str,
 }
 
-impl Exchange<'_> {
+impl CodeExchange<'_> {
     /// Requests the tokens. Providers disagree on whether Basic credentials are form-encoded, so if
     /// the provider rejects the credentials, this tries once more in the other form.
     ///
     /// `skips_encoding` remembers the form that the provider accepts.
-    pub async fn run(&self, skips_encoding: &AtomicBool) -> Result<Tokens, Failure> {
+    pub async fn run(&self, skips_encoding: &AtomicBool) -> Result<Tokens, ProviderFailure> {
         let encodes = !skips_encoding.load(Ordering::Relaxed);
         let first = match self.request(encodes).await? {
             Ok(tokens) => return Ok(tokens),
@@ -54,13 +54,13 @@ impl Exchange<'_> {
             // the first request has used up the code, but the next sign-in will work.
             result => {
                 skips_encoding.store(encodes, Ordering::Relaxed);
-                result.map_err(Failure::CodeRejected)
+                result.map_err(ProviderFailure::CodeRejected)
             }
         }
     }
 
     /// Whether to retry with the other form of Basic credentials: with or without form-encoding.
-    fn other_form_may_help(&self, rejection: &Rejection) -> bool {
+    fn other_form_may_help(&self, rejection: &TokenEndpointRejection) -> bool {
         !self.credentials_in_body
             && self.credentials().has_two_forms()
             && !rejection.is_about_code()
@@ -68,7 +68,10 @@ impl Exchange<'_> {
     }
 
     /// Sends one request. The outer error means that no usable response arrived.
-    async fn request(&self, encodes: bool) -> Result<Result<Tokens, Rejection>, Failure> {
+    async fn request(
+        &self,
+        encodes: bool,
+    ) -> Result<Result<Tokens, TokenEndpointRejection>, ProviderFailure> {
         let mut request = self.http.post_form(self.url, self.form());
         if !self.credentials_in_body {
             request = request.header("Authorization", self.credentials().basic(encodes));
@@ -116,12 +119,12 @@ impl Exchange<'_> {
         form.finish()
     }
 
-    fn rejection(&self, status: u16, response: &Value) -> Rejection {
+    fn rejection(&self, status: u16, response: &Value) -> TokenEndpointRejection {
         let mut secrets = self.credentials().secrets();
         secrets.add(self.code);
         secrets.add(self.code_verifier);
 
-        Rejection {
+        TokenEndpointRejection {
             status,
             code: oauth2::error_code(response, &secrets),
             description: oauth2::error_description(response, &secrets),
@@ -137,7 +140,7 @@ impl Exchange<'_> {
 }
 
 /// Whether the provider clearly rejects the id or the secret.
-fn is_about_client(rejection: &Rejection) -> bool {
+fn is_about_client(rejection: &TokenEndpointRejection) -> bool {
     match rejection.code.as_deref() {
         Some("invalid_client" | "unauthorized_client") => true,
         _ => rejection.status == 401 && !rejection.is_about_code(),
@@ -145,9 +148,9 @@ fn is_about_client(rejection: &Rejection) -> bool {
 }
 
 /// Decides whether a rejection is about the client, the endpoint or the code.
-fn classify(rejection: Rejection) -> Failure {
+fn classify(rejection: TokenEndpointRejection) -> ProviderFailure {
     if is_about_client(&rejection) {
-        Failure::ClientRejected(rejection)
+        ProviderFailure::ClientRejected(rejection)
     } else if rejection.code.is_none() && rejection.status > 400 {
         // This is not an OAuth error. It comes from a wrong path or a firewall, for example.
         unusable(format!(
@@ -155,13 +158,16 @@ fn classify(rejection: Rejection) -> Failure {
             rejection.status
         ))
     } else {
-        Failure::CodeRejected(rejection)
+        ProviderFailure::CodeRejected(rejection)
     }
 }
 
 /// Merges the rejections of both forms of Basic credentials. The result blames the client's
 /// credentials only if both responses do.
-fn combine(first: Rejection, second: Rejection) -> Rejection {
+fn combine(
+    first: TokenEndpointRejection,
+    second: TokenEndpointRejection,
+) -> TokenEndpointRejection {
     let description =
         oauth2::join_descriptions(first.description.as_deref(), second.description.as_deref());
     let decisive_rejection = if is_about_client(&first) {
@@ -170,7 +176,7 @@ fn combine(first: Rejection, second: Rejection) -> Rejection {
         first
     };
 
-    Rejection {
+    TokenEndpointRejection {
         description,
         ..decisive_rejection
     }

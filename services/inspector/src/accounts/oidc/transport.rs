@@ -1,6 +1,6 @@
 //! The HTTP client for all requests to the provider.
 
-use super::failure::{Failure, unusable};
+use super::failure::{ProviderFailure, unusable};
 use hooks_core::net::https;
 use hooks_core::net::remote::is_loopback;
 use openidconnect::HttpResponse;
@@ -20,7 +20,7 @@ pub struct ProviderClient {
 }
 
 impl ProviderClient {
-    pub fn new(issuer: &Url) -> Result<Self, Failure> {
+    pub fn new(issuer: &Url) -> Result<Self, ProviderFailure> {
         let mut builder = https::client_builder()
             .user_agent(concat!("hooks/", env!("CARGO_PKG_VERSION")))
             .redirect(reqwest::redirect::Policy::none())
@@ -37,7 +37,7 @@ impl ProviderClient {
 
     /// Fails unless the URL uses HTTPS. Plain HTTP is allowed only if both it and the issuer are on
     /// loopback.
-    pub fn check(&self, url: &Url) -> Result<(), Failure> {
+    pub fn check(&self, url: &Url) -> Result<(), ProviderFailure> {
         match url.scheme() {
             "https" => Ok(()),
             "http" if self.is_plain && is_loopback(url) => Ok(()),
@@ -57,7 +57,7 @@ impl ProviderClient {
     }
 
     /// Sends a request that asks for JSON.
-    pub async fn fetch(&self, request: RequestBuilder) -> Result<HttpResponse, Failure> {
+    pub async fn fetch(&self, request: RequestBuilder) -> Result<HttpResponse, ProviderFailure> {
         let request = request.header("Accept", "application/json").build();
         let request = request.map_err(request_failed)?;
         self.check(request.url())?;
@@ -84,6 +84,6 @@ impl ProviderClient {
     }
 }
 
-fn request_failed(error: reqwest::Error) -> Failure {
+fn request_failed(error: reqwest::Error) -> ProviderFailure {
     unusable(hooks_core::net::tls_error::root_cause(&error, error.url()))
 }

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 hooks_core::statements! {
     /// The state of the invite whose code has the hash `$code_hash`.
-    LOOK =
+    FIND =
         "select id, role, scopes, consumed_at is not null as consumed, connects_user,
              hooks_relay.invite_has_ended(invites) as expired
          from hooks_relay.invites where code_hash = $code_hash";
@@ -77,7 +77,7 @@ pub(crate) async fn find(
     db: &Connection,
     code_hash: &[u8],
 ) -> Result<Option<InviteState>, StoreError> {
-    Ok(db.find(query!(LOOK { code_hash })).await?)
+    Ok(db.find(query!(FIND { code_hash })).await?)
 }
 
 /// Locks the invite until the end of the transaction.

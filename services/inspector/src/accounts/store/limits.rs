@@ -51,7 +51,7 @@ pub(crate) async fn take(
 
 /// Whether the bucket has an attempt left. This only reads, so it is safe for requests that anyone
 /// can repeat at will.
-pub(crate) async fn has_one(
+pub(crate) async fn has_attempt_left(
     db: &Connection,
     key: &str,
     burst: u32,

@@ -85,7 +85,7 @@ pub struct TokenRecord<'a> {
 
 /// What a token may do now (`token_rights` in the schema).
 #[derive(Debug, Clone, FromRow)]
-pub struct Rights {
+pub struct TokenRights {
     pub is_admin: bool,
     /// Also true for administrators.
     pub is_operator: bool,
@@ -97,7 +97,7 @@ pub struct Rights {
 
 /// What a token may do now. None if it is revoked or expired, or if its owner is deactivated or
 /// must sign in at the provider.
-pub(crate) async fn rights(db: &Connection, id: Uuid) -> Result<Option<Rights>, StoreError> {
+pub(crate) async fn rights(db: &Connection, id: Uuid) -> Result<Option<TokenRights>, StoreError> {
     Ok(db.find(query!(RIGHTS { id })).await?)
 }
 

@@ -1,7 +1,7 @@
 //! Stores incidents and the schedule of evaluations. No lock outlasts its statement, so a frozen
 //! replica blocks nobody.
 
-use super::messages::Report;
+use super::messages::IncidentReport;
 use super::step::Incident;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
@@ -38,22 +38,22 @@ hooks_core::statements! {
 
 /// Numbers of problems by kind and severity. The keys are text instead of enums, because a replica
 /// with a newer version may know more kinds.
-pub type Counts = BTreeMap<String, BTreeMap<String, i64>>;
+pub type ProblemCounts = BTreeMap<String, BTreeMap<String, i64>>;
 
 #[derive(Debug, FromRow)]
-pub struct Status {
+pub struct EvaluationStatus {
     pub is_due: bool,
     pub evaluated_at: Option<OffsetDateTime>,
-    pub counts: Json<Counts>,
+    pub counts: Json<ProblemCounts>,
 }
 
-pub(crate) async fn status(db: &Connection) -> Result<Status, StoreError> {
+pub(crate) async fn status(db: &Connection) -> Result<EvaluationStatus, StoreError> {
     Ok(db.one(query!(EVALUATION_STATUS)).await?)
 }
 
 /// The right to run one evaluation.
 #[derive(Debug, FromRow)]
-pub struct Turn {
+pub struct EvaluationPermit {
     /// The version of the incidents. If another evaluation has changed it, this one is discarded.
     version: i64,
     /// When the evaluation began, by the database's clock.
@@ -61,9 +61,9 @@ pub struct Turn {
     pub reminded_at: Option<OffsetDateTime>,
 }
 
-pub(crate) async fn take_turn(db: &Connection) -> Result<Option<Turn>, StoreError> {
-    let mut turns: Vec<Turn> = db.list(query!(TAKE_EVALUATION)).await?;
-    Ok(turns.pop())
+pub(crate) async fn take_permit(db: &Connection) -> Result<Option<EvaluationPermit>, StoreError> {
+    let mut permits: Vec<EvaluationPermit> = db.list(query!(TAKE_EVALUATION)).await?;
+    Ok(permits.pop())
 }
 
 /// Reads the incidents, except those of kinds that only a newer replica knows.
@@ -75,15 +75,15 @@ pub(crate) async fn incidents(db: &Connection) -> Result<Vec<Incident>, StoreErr
 /// Stores an evaluation's result. Returns the type and the subject of each stored event.
 pub(crate) async fn record(
     db: &Connection,
-    turn: &Turn,
-    reports: &[Report],
-    counts: &Counts,
+    permit: &EvaluationPermit,
+    reports: &[IncidentReport],
+    counts: &ProblemCounts,
     public_url: Option<&str>,
 ) -> Result<Vec<String>, StoreError> {
     let rows = db
         .rows(query!(RECORD_EVALUATION {
-            version: turn.version,
-            started_at: turn.started_at,
+            version: permit.version,
+            started_at: permit.started_at,
             reports: Json(reports),
             counts: Json(counts),
             public_url
@@ -104,7 +104,10 @@ pub struct SignsOfLife {
     pub chats: Vec<SubscriptionId>,
 }
 
-pub(crate) async fn signs_of_life(db: &Connection, turn: &Turn) -> Result<SignsOfLife, StoreError> {
-    let started_at = turn.started_at;
+pub(crate) async fn signs_of_life(
+    db: &Connection,
+    permit: &EvaluationPermit,
+) -> Result<SignsOfLife, StoreError> {
+    let started_at = permit.started_at;
     Ok(db.one(query!(SIGNS_OF_LIFE { started_at })).await?)
 }

@@ -80,7 +80,7 @@ pub struct AuditFilter {
 
 impl AuditFilter {
     /// Whether an index leads straight to the matching rows.
-    fn is_narrow(&self) -> bool {
+    fn can_use_index(&self) -> bool {
         if self.subject.is_some() {
             return true;
         }
@@ -125,7 +125,7 @@ pub(crate) async fn page(db: &Connection, filter: &AuditFilter) -> Result<AuditP
         ids.end = ids.end.min(before);
     }
 
-    let scan_start = if filter.is_narrow() {
+    let scan_start = if filter.can_use_index() {
         ids.start
     } else {
         ids.start.max(ids.end.saturating_sub(SCAN_LIMIT))

@@ -94,7 +94,7 @@ pub(crate) async fn login(context: RequestContext) -> Result<Response, Error> {
         Err(_) => true,
     };
     if !has_accounts {
-        let content = first_visit(&context);
+        let content = first_account_instructions(&context);
         return Ok(anonymous_page(200, "Create the first account", content));
     }
 
@@ -105,7 +105,7 @@ pub(crate) async fn login(context: RequestContext) -> Result<Response, Error> {
 /// Explains how to create the first account.
 ///
 /// Only somebody with access to the server can create the first administrator, so there is no form.
-fn first_visit(context: &RequestContext) -> Markup {
+fn first_account_instructions(context: &RequestContext) -> Markup {
     let url = quoted(&context.incoming.base_url(&context.state));
     let init_command = format!("HOOKS_INSPECTOR={url} hooksctl admin init");
     let invite_command =
@@ -209,7 +209,7 @@ pub(crate) async fn enter(context: RequestContext) -> Result<Response, Error> {
     } else if context.caller.browser.is_some() {
         Response::see_other("/")
     } else {
-        ended_link(&context)
+        expired_link_page(&context)
     };
     Ok(without_referrer(response))
 }
@@ -233,12 +233,12 @@ pub(crate) async fn use_link(context: RequestContext) -> Result<Response, Error>
     let response =
         match login_link::sign_in(&context.state, &context.incoming, old_session, code).await? {
             Some(signed_in) => continue_to("/", signed_in),
-            None => ended_link(&context),
+            None => expired_link_page(&context),
         };
     Ok(without_referrer(response))
 }
 
-fn ended_link(context: &RequestContext) -> Response {
+fn expired_link_page(context: &RequestContext) -> Response {
     anonymous_page(
         410,
         "This link has ended",

@@ -3,7 +3,7 @@
 
 use super::account;
 use super::login::{continue_to, safe_next, without_referrer};
-use crate::accounts::oidc::flow::{self, CallbackOutcome, ProviderRedirect, Purpose};
+use crate::accounts::oidc::flow::{self, CallbackOutcome, ProviderRedirect, SignInPurpose};
 use crate::accounts::users;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
@@ -16,11 +16,11 @@ use maud::html;
 pub(crate) async fn start(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let purpose = match (form.get("code"), form.get("email")) {
-        (Some(code), _) => Purpose::UseInvite { code: code.trim() },
-        (None, Some(email)) => Purpose::JoinAs {
+        (Some(code), _) => SignInPurpose::UseInvite { code: code.trim() },
+        (None, Some(email)) => SignInPurpose::JoinAs {
             email: email.trim(),
         },
-        (None, None) => Purpose::SignIn {
+        (None, None) => SignInPurpose::SignIn {
             next: safe_next(form.get("next")),
         },
     };
@@ -44,7 +44,7 @@ pub(crate) async fn connect(context: RequestContext) -> Result<Response, Error> 
     let password = form.get("password").unwrap_or_default();
 
     match users::confirm_password(&context, password, AuditAction::UserConnect).await {
-        Ok(_) => to_provider(&context, Purpose::Connect { session_id }).await,
+        Ok(_) => to_provider(&context, SignInPurpose::Connect { session_id }).await,
         Err(error) if error.is_client_error() => {
             let page = account::view(&context, None, Some(&error)).await?;
             Ok(page.with_status(error.status()))
@@ -57,7 +57,10 @@ pub(crate) async fn connect(context: RequestContext) -> Result<Response, Error> 
 ///
 /// An HTTP redirect wouldn't work, because Chromium applies our content security policy
 /// (`form-action 'self'`) to redirects that follow a form submission.
-async fn to_provider(context: &RequestContext, purpose: Purpose<'_>) -> Result<Response, Error> {
+async fn to_provider(
+    context: &RequestContext,
+    purpose: SignInPurpose<'_>,
+) -> Result<Response, Error> {
     let ProviderRedirect { url, cookie } = flow::start(context, purpose).await?;
     let name = flow::settings(context)?.provider_name();
 

@@ -12,7 +12,7 @@ use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{csrf, detail, page_with};
 use crate::ui::wording::{Tone, status, time_ago, time_ago_or};
 use hooks_core::secrets::token::{
-    ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, OPERATOR_SCOPE, is_special,
+    ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, OPERATOR_SCOPE, is_reserved_scope,
 };
 use hooks_inspector_api::TokenKind;
 use hooks_inspector_api::accounts::{CreatedToken, NewToken, Token, credential_in_body_warning};
@@ -296,7 +296,7 @@ pub fn source_boxes(names: &[String], selection: &[&str]) -> Markup {
     let mut choices: Vec<&str> = names.iter().map(String::as_str).collect();
     for &scope in selection {
         let is_configured = names.iter().any(|name| name == scope);
-        if !is_configured && !is_special(scope) {
+        if !is_configured && !is_reserved_scope(scope) {
             choices.push(scope);
         }
     }

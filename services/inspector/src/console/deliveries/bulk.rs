@@ -87,7 +87,7 @@ fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
             .map(|status| status as i32),
         cause,
         ids: None,
-        within: None,
+        operator_sources: None,
         state: address.value(Param::Tab)?,
     })
 }

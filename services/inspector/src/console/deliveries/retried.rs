@@ -1,7 +1,7 @@
 //! Shows the outcome of a retry above the list. The retried deliveries are encoded in the list's
 //! URL, so the server stores nothing.
 
-use crate::console::parts::results::{OutcomeCard, QueuedEvents, Results, Tally};
+use crate::console::parts::results::{DeliveryTally, OutcomeCard, QueuedEvents, QueuedResults};
 use crate::http::error::Error;
 use crate::http::{RequestContext, paging};
 use crate::push::deliveries::RetrySummary;
@@ -22,7 +22,7 @@ const MAX_ADDRESS_BYTES: usize = 2_000;
 
 /// The content of the parameter [`RETRIED`].
 #[derive(Serialize, Deserialize)]
-struct Retried {
+struct RetryParam {
     /// How many deliveries the retry has queued.
     count: i64,
     /// How many deliveries were not queued, because newer events have replaced them.
@@ -31,7 +31,7 @@ struct Retried {
     first: Vec<(String, QueuedEvents)>,
 }
 
-impl Retried {
+impl RetryParam {
     fn parse(text: &str) -> Option<Self> {
         if text.len() > MAX_ADDRESS_BYTES {
             return None;
@@ -49,7 +49,7 @@ impl Retried {
 /// The address of a list with the outcome of a retry. It names as many deliveries as fit.
 pub(super) fn outcome_path(list: &ListAddress, summary: &RetrySummary) -> String {
     for length in (0..=BATCH_EVENTS).rev() {
-        let retried = Retried {
+        let retried = RetryParam {
             count: summary.count,
             replaced: summary.replaced,
             first: first_events(&summary.queued, length),
@@ -86,8 +86,8 @@ fn first_events(batches: &[ReplayedEvents], mut limit: usize) -> Vec<(String, Qu
 
 /// What has become of a retry so far.
 pub struct RetryOutcome {
-    retried: Retried,
-    results: Results,
+    retried: RetryParam,
+    results: QueuedResults,
 }
 
 impl RetryOutcome {
@@ -97,11 +97,11 @@ impl RetryOutcome {
         let Some(text) = context.query.get(RETRIED) else {
             return Ok(None);
         };
-        let Some(retried) = Retried::parse(text) else {
+        let Some(retried) = RetryParam::parse(text) else {
             return Err(Error::invalid_field(RETRIED, "must come from a retry"));
         };
 
-        let mut results = Results::default();
+        let mut results = QueuedResults::default();
         for (source, events) in &retried.first {
             results.read_more(context, source, events).await?;
         }
@@ -113,7 +113,7 @@ impl RetryOutcome {
     }
 
     /// Counts the deliveries in the URL by their result.
-    pub fn tally(&self) -> Tally {
+    pub fn tally(&self) -> DeliveryTally {
         self.results.tally(ResultCounts::default())
     }
 

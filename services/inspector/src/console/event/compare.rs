@@ -50,7 +50,7 @@ struct Comparison {
 
 /// The fields of a body.
 #[derive(Default)]
-struct Payload {
+struct PayloadFields {
     fields: Vec<NamedValue>,
     /// Whether fields were left out, because there were too many or their path was too long.
     is_partial: bool,
@@ -84,7 +84,7 @@ fn compare(old: Vec<NamedValue>, new: Vec<NamedValue>) -> Comparison {
 
 /// Compares two bodies. If a body was only partly read, a field that it seems to lack may just have
 /// been left out, so that field counts as neither added nor removed.
-fn compare_payloads(old: Payload, new: Payload) -> Comparison {
+fn compare_payloads(old: PayloadFields, new: PayloadFields) -> Comparison {
     let mut comparison = compare(
         number_repeated_names(old.fields.into_iter()),
         number_repeated_names(new.fields.into_iter()),
@@ -101,7 +101,7 @@ fn compare_payloads(old: Payload, new: Payload) -> Comparison {
 }
 
 /// Adds the scalars of a JSON value with their paths, such as `items[0].id`.
-fn flatten(path: &str, value: Node<'_>, out: &mut Payload) {
+fn flatten(path: &str, value: Node<'_>, out: &mut PayloadFields) {
     if out.fields.len() >= MAX_FIELDS || path.len() > MAX_PATH_BYTES {
         out.is_partial = true;
         return;
@@ -126,10 +126,10 @@ async fn payload(
     context: &RequestContext,
     event: &Event,
     body_bytes: i64,
-) -> Result<Payload, Error> {
+) -> Result<PayloadFields, Error> {
     let body = read_body(context, event).await?;
 
-    let mut payload = Payload::default();
+    let mut payload = PayloadFields::default();
     if let Some(json) = &body.json {
         flatten("", json.root(), &mut payload);
         return Ok(payload);
@@ -189,7 +189,7 @@ async fn previous(context: &RequestContext, event: &Event) -> Result<Option<Even
         ..EventFilter::default()
     };
 
-    let db = context.reader().await?;
+    let db = context.read_connection().await?;
     let page = list(&db, &context.caller.visible_sources(), &filter).await?;
 
     let row = page
@@ -363,11 +363,11 @@ mod tests {
     use super::*;
     use crate::ui::body::read_json;
 
-    fn fields(value: serde_json::Value) -> Payload {
+    fn fields(value: serde_json::Value) -> PayloadFields {
         let text = value.to_string();
         let json = read_json(text.as_bytes()).expect("JSON");
 
-        let mut fields = Payload::default();
+        let mut fields = PayloadFields::default();
         flatten("", json.root(), &mut fields);
         fields
     }

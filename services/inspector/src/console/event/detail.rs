@@ -1,8 +1,8 @@
 //! One event: who received it and who did not, what happened when, and its payload.
 
 use super::detail_data::{EventData, MAX_BODY_BYTES};
-use super::event_tab::Tab;
-use super::pane::{Pane, Surroundings};
+use super::event_tab::EventTab;
+use super::pane::{Pane, SurroundingList};
 use super::payload::Payload;
 use super::timeline::{Timeline, recording_offer};
 use super::{forwarder, payload, replay, result};
@@ -37,15 +37,15 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let event = &data.event;
     let title = Title::of(&context.state.schemes, event);
     let here = event_path(&event.source, event.sequence, "");
-    let tab = Tab::chosen(&context);
+    let tab = EventTab::chosen(&context);
 
     // The payload never changes, so a background refresh doesn't read it again.
     let mut payload = None;
-    if tab == Tab::Payload && !context.incoming.is_background() {
+    if tab == EventTab::Payload && !context.incoming.is_background() {
         payload = Some(Payload::read(&context, &data).await?);
     }
 
-    let around = Surroundings::read(&context, ListPosition::of_event(event)).await?;
+    let surrounding = SurroundingList::read(&context, ListPosition::of_event(event)).await?;
 
     let content = html! {
         section id="result" data-fresh=(data.refresh_seconds()) aria-label="Result" {
@@ -53,13 +53,13 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         }
         div.event-bar {
             (tabs(&context, &data, tab))
-            @if tab == Tab::Headers { (copy_icon("body", "Copy the headers")) }
+            @if tab == EventTab::Headers { (copy_icon("body", "Copy the headers")) }
             @if let Some(payload) = &payload { (payload.controls()) }
         }
         @match tab {
-            Tab::Payload => (payload_tab(&context, &data, payload.as_ref())),
-            Tab::Deliveries => (deliveries_tab(&context, &data)),
-            Tab::Headers => (headers_tab(&context, &data)),
+            EventTab::Payload => (payload_tab(&context, &data, payload.as_ref())),
+            EventTab::Deliveries => (deliveries_tab(&context, &data)),
+            EventTab::Headers => (headers_tab(&context, &data)),
         }
     };
 
@@ -72,20 +72,20 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         title: title.name,
         content,
     };
-    Ok(pane.page(&context, around))
+    Ok(pane.page(&context, surrounding))
 }
 
-fn tabs(context: &RequestContext, data: &EventData, current: Tab) -> Markup {
-    let link = |tab: Tab, key: &str, name: Markup| {
+fn tabs(context: &RequestContext, data: &EventData, current: EventTab) -> Markup {
+    let link = |tab: EventTab, key: &str, name: Markup| {
         let aria_current = (tab == current).then_some("page");
         html! { a href=(tab.path(context, data)) data-key=(key) aria-current=[aria_current] { (name) } }
     };
     let count = data.deliveries.len();
 
     html! { nav.tabs aria-label="Parts of the event" {
-        (link(Tab::Payload, "1", html! { "Payload" }))
-        (link(Tab::Deliveries, "2", html! { "Deliveries" @if count > 0 { " " span.count { (count) } } }))
-        (link(Tab::Headers, "3", html! { "Headers" }))
+        (link(EventTab::Payload, "1", html! { "Payload" }))
+        (link(EventTab::Deliveries, "2", html! { "Deliveries" @if count > 0 { " " span.count { (count) } } }))
+        (link(EventTab::Headers, "3", html! { "Headers" }))
     } }
 }
 
@@ -115,7 +115,7 @@ fn payload_tab(
             @if let Some(payload) = payload { (payload.panel()) }
             section.brief id="brief" data-fresh=(data.refresh_seconds()) {
                 h3 { "Timeline" }
-                (Timeline::of_event(data).brief(&Tab::Deliveries.path(context, data)))
+                (Timeline::of_event(data).brief(&EventTab::Deliveries.path(context, data)))
             }
         }
         @if let Some(payload) = payload { (payload.foot()) }

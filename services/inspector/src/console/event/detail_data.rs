@@ -8,7 +8,7 @@ use crate::http::error::Error;
 use crate::problems::Problems;
 use crate::push::api::deliveries::details;
 use crate::push::filter::stored_exclusions;
-use crate::push::status::{self, Status};
+use crate::push::status::{self, StatusDetails};
 use crate::push::{self, subscriptions};
 use crate::{audit, event_log, sources};
 use hooks_core::db::Connection;
@@ -41,7 +41,7 @@ pub struct EventData {
     pub is_body_masked: bool,
     pub deliveries: Vec<DeliveryDetail>,
     /// Subscriptions that have not reached the event yet, each with its status.
-    pub pending_subscriptions: Vec<(Subscription, Status)>,
+    pub pending_subscriptions: Vec<(Subscription, StatusDetails)>,
     /// Subscriptions that skipped the event, because it was in a backlog that was cancelled.
     pub skipping_subscriptions: Vec<Subscription>,
     /// Subscriptions that have no delivery and whose current filter excludes the event, each with
@@ -128,14 +128,14 @@ impl EventData {
     /// before it connected is not known.
     pub fn targeted_listeners(&self) -> impl Iterator<Item = &Listener> {
         let event = &self.event;
-        self.silent_listeners().filter(|listener| {
+        self.listeners_without_report().filter(|listener| {
             listener.cursor < event.sequence || listener.since.0 <= event.received_at
         })
     }
 
     /// The listeners for which only the cursor shows whether they got the event. This leaves out
     /// forwarders that have reached the event, because they report their own results.
-    pub fn silent_listeners(&self) -> impl Iterator<Item = &Listener> {
+    pub fn listeners_without_report(&self) -> impl Iterator<Item = &Listener> {
         self.listeners.iter().filter(|listener| {
             let is_behind = listener.cursor < self.event.sequence
                 && !self.forward_results.has_result_of(listener);
@@ -186,7 +186,7 @@ async fn operator_actions(
 async fn with_statuses(
     context: &RequestContext,
     subscriptions: Vec<Subscription>,
-) -> Result<Vec<(Subscription, Status)>, Error> {
+) -> Result<Vec<(Subscription, StatusDetails)>, Error> {
     let Some(first) = subscriptions.first() else {
         return Ok(Vec::new());
     };

@@ -1,9 +1,9 @@
 //! The page of an erased event: what remains of it, and who had received it.
 
-use super::pane::{Pane, Surroundings};
+use super::pane::{Pane, SurroundingList};
 use super::timeline::Timeline;
 use crate::console::deliveries::delivery;
-use crate::console::parts::outcome::{Card, buttons, card};
+use crate::console::parts::outcome::{ResultCard, buttons, card};
 use crate::event_log::store::erased::ErasedEvent;
 use crate::event_log::store::events::ListPosition;
 use crate::events::api::find_erased;
@@ -28,9 +28,9 @@ pub(crate) async fn show(
         details(context, &db, &ids).await?
     };
 
-    let around = Surroundings::read(context, ListPosition::of_event(&event)).await?;
+    let surrounding = SurroundingList::read(context, ListPosition::of_event(&event)).await?;
 
-    let notice = Card::new(
+    let notice = ResultCard::new(
         Tone::Idle,
         html! { "This event was erased " (time_ago(erased_at)) },
         html! { "Its body, headers, path and sender are gone, and it cannot be sent again." },
@@ -63,5 +63,5 @@ pub(crate) async fn show(
         facts: html! { li { (source) "/" (sequence) } li { (recent_time(event.received_at)) } },
         content,
     };
-    Ok(pane.page(context, around))
+    Ok(pane.page(context, surrounding))
 }

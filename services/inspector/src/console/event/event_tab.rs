@@ -7,13 +7,13 @@ use crate::ui::list_address::ListAddress;
 
 /// A tab of the event's page. The query parameter `tab` chooses it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Tab {
+pub enum EventTab {
     Payload,
     Deliveries,
     Headers,
 }
 
-impl Tab {
+impl EventTab {
     pub fn chosen(context: &RequestContext) -> Self {
         match context.query.get("tab") {
             Some("deliveries") => Self::Deliveries,

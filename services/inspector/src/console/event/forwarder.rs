@@ -4,8 +4,8 @@
 //! and affects no delivery or alert.
 
 use super::detail_data::EventData;
-use super::event_tab::Tab;
-use crate::console::parts::outcome::{Card, error_block};
+use super::event_tab::EventTab;
+use crate::console::parts::outcome::{ResultCard, error_block};
 use crate::events::listeners::may_replay;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};
@@ -26,7 +26,7 @@ use maud::{Markup, html};
 use uuid::Uuid;
 
 /// After this many seconds without a result, the page says why there may be none.
-const PATIENCE_SECONDS: f64 = 5.0;
+const EXPLAIN_AFTER_SECONDS: f64 = 5.0;
 
 /// Finds the caller's forwarder that was chosen in the form of [`button`].
 pub(super) async fn chosen(context: &RequestContext, form: &Pairs) -> Result<Listener, Error> {
@@ -120,7 +120,7 @@ fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
         } else {
             "Your laptop"
         };
-        html! { li { a href=(Tab::Deliveries.path(context, data)) {
+        html! { li { a href=(EventTab::Deliveries.path(context, data)) {
             (styled_icon("laptop", "good")) (name) " "
             span.quiet {
                 (result.status.map(status_text).unwrap_or_default())
@@ -137,7 +137,7 @@ fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
 }
 
 /// A card for each failure on the caller's laptop, and for a replay that has no result yet.
-fn cards(context: &RequestContext, data: &EventData) -> Vec<Card> {
+fn cards(context: &RequestContext, data: &EventData) -> Vec<ResultCard> {
     let mut cards = Vec::new();
     if let Some(request) = &data.forward_results.unanswered {
         cards.push(unanswered_card(data, request));
@@ -161,24 +161,24 @@ fn current_results(data: &EventData) -> Vec<&ReportedResult> {
     results
 }
 
-fn failure_card(context: &RequestContext, event: &Event, result: &ReportedResult) -> Card {
+fn failure_card(context: &RequestContext, event: &Event, result: &ReportedResult) -> ResultCard {
     let text = html! { (outcome(result)) " " (old_signature_advice(context, event, result)) };
     let card = match error_of(result) {
         Some(ForwardError::Cancelled) => {
-            Card::new(Tone::Idle, html! { "Not sent to your laptop" }, text)
+            ResultCard::new(Tone::Idle, html! { "Not sent to your laptop" }, text)
         }
-        _ => Card::new(Tone::Bad, html! { "Failed on your laptop" }, text),
+        _ => ResultCard::new(Tone::Bad, html! { "Failed on your laptop" }, text),
     };
-    Card {
+    ResultCard {
         response: error_block(result.response.as_deref()),
         ..card
     }
 }
 
-fn unanswered_card(data: &EventData, request: &ForwardRequest) -> Card {
+fn unanswered_card(data: &EventData, request: &ForwardRequest) -> ResultCard {
     let target = without_scheme(&request.target);
-    if request.age_seconds < PATIENCE_SECONDS {
-        return Card::new(
+    if request.age_seconds < EXPLAIN_AFTER_SECONDS {
+        return ResultCard::new(
             Tone::Busy,
             html! { "Sending to your laptop…" },
             html! { "Waiting for " (target) "." },
@@ -194,14 +194,14 @@ fn unanswered_card(data: &EventData, request: &ForwardRequest) -> Card {
             "Nothing was listening on " (target) ". Start your receiver, and " code { "forward" }
             " sends the event."
         };
-        return Card::new(Tone::Warning, html! { "Waiting for your receiver" }, text);
+        return ResultCard::new(Tone::Warning, html! { "Waiting for your receiver" }, text);
     }
 
     let text = html! {
         code { "forward" } " hasn’t reported a response of " (target) ". It may still be waiting for "
         "your receiver, or its " code { "--where" } " may exclude this event. Look at its terminal."
     };
-    Card::new(Tone::Warning, html! { "No result from your laptop" }, text)
+    ResultCard::new(Tone::Warning, html! { "No result from your laptop" }, text)
 }
 
 /// A listener's display name: the target URL of a forwarder, or else the name of its token.

@@ -1,7 +1,7 @@
 //! The page of a delivery whose event is no longer stored, or was replayed to a subscription of
 //! another source. Any other delivery redirects to the page of its event.
 
-use super::pane::{Pane, Surroundings};
+use super::pane::{Pane, SurroundingList};
 use super::timeline::Timeline;
 use crate::console::deliveries::delivery::{facts, is_shown_by_event, titles};
 use crate::console::parts::outcome;
@@ -29,7 +29,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         return Ok(Response::see_other(path));
     }
 
-    let around = Surroundings::read(&context, ListPosition::of_delivery(delivery)).await?;
+    let surrounding = SurroundingList::read(&context, ListPosition::of_delivery(delivery)).await?;
 
     let refresh_seconds = if delivery.state.is_final() { 15 } else { 2 };
     let card = outcome::card(&detail).with_buttons(outcome::buttons(&context, &detail, true));
@@ -56,5 +56,5 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
             }
         },
     };
-    Ok(pane.page(&context, around))
+    Ok(pane.page(&context, surrounding))
 }

@@ -15,13 +15,13 @@ use crate::ui::list_address::{ListAddress, Param};
 use maud::{Markup, html};
 
 /// The list beside an open event, and the event's neighbours in that list.
-pub struct Surroundings<'a> {
+pub struct SurroundingList<'a> {
     event: ListPosition,
     neighbours: Neighbours,
     workspace: Workspace<'a>,
 }
 
-impl<'a> Surroundings<'a> {
+impl<'a> SurroundingList<'a> {
     /// Reads the list and the neighbours, on database connections of its own.
     pub async fn read(context: &'a RequestContext, event: ListPosition) -> Result<Self, Error> {
         Ok(Self {
@@ -47,11 +47,11 @@ pub struct Pane {
 
 impl Pane {
     /// Renders the workspace with this pane.
-    pub fn page(self, context: &RequestContext, around: Surroundings<'_>) -> Response {
+    pub fn page(self, context: &RequestContext, surrounding: SurroundingList<'_>) -> Response {
         let list = ListAddress::of(&context.query)
             .without(&[Param::Recipient])
             .path();
-        let menu = html! { (around.neighbours.links(context)) (self.menu) };
+        let menu = html! { (surrounding.neighbours.links(context)) (self.menu) };
 
         let pane = html! { article.event id="event" aria-labelledby="event-title" {
             header {
@@ -59,7 +59,7 @@ impl Pane {
                     a.button.plain.square.back href=(list) aria-label="Back to the list" {
                         (icon("left"))
                     }
-                    span.line.wide { (source_tile(&context.state.schemes, &around.event.source)) }
+                    span.line.wide { (source_tile(&context.state.schemes, &surrounding.event.source)) }
                     h2.cut id="event-title" title=(self.title) { (self.title) }
                 }
                 div.actions {
@@ -81,11 +81,11 @@ impl Pane {
         } };
 
         let open = OpenEvent {
-            position: around.event,
+            position: surrounding.event,
             title: self.title,
             pane,
         };
-        around.workspace.page(Some(open))
+        surrounding.workspace.page(Some(open))
     }
 }
 
@@ -106,7 +106,7 @@ impl Neighbours {
 
         // Without a valid filter, the neighbours are those of the whole list.
         let filter = parse_filter(context, &address, 1).unwrap_or_default();
-        let db = context.reader().await?;
+        let db = context.read_connection().await?;
         let visible = context.caller.visible_sources();
         Ok(Self {
             newer: newer(&db, &visible, &filter, position).await?,

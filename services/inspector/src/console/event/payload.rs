@@ -6,7 +6,7 @@ use crate::console::parts::tree;
 use crate::events::search::search_for;
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::ui::body::{Body, View};
+use crate::ui::body::{BodyView, DisplayedBody};
 use crate::ui::fields::copy_icon;
 use crate::ui::icons::icon;
 use crate::ui::links::{event_path, with_query};
@@ -22,11 +22,11 @@ use maud::{Markup, html};
 pub struct Payload<'a> {
     context: &'a RequestContext,
     data: &'a EventData,
-    body: Body,
+    body: DisplayedBody,
     /// The views that suit the body, best first. Empty if the body is empty or too large to show.
-    views: Vec<View>,
+    views: Vec<BodyView>,
     /// The requested view, or else the best one.
-    view: Option<View>,
+    view: Option<BodyView>,
     shows_curl: bool,
 }
 
@@ -65,7 +65,7 @@ impl<'a> Payload<'a> {
     }
 
     /// The URL of a view. It keeps the parameters of the list beside the event.
-    fn view_path(&self, view: View) -> String {
+    fn view_path(&self, view: BodyView) -> String {
         let list = ListAddress::of(&self.context.query);
         with_query(&self.path(), list.query().with("view", Some(view.name())))
     }
@@ -75,15 +75,15 @@ impl<'a> Payload<'a> {
     }
 
     fn shows_json(&self) -> bool {
-        matches!(self.view, Some(View::Json | View::Decoded))
+        matches!(self.view, Some(BodyView::Json | BodyView::Decoded))
     }
 
     /// The current view as a tree, if it is JSON and not too large.
     fn tree(&self) -> Option<Markup> {
         let sent = self.body.json.as_ref()?.root();
         match self.view? {
-            View::Json => tree::show(sent),
-            View::Decoded => tree::show_decoded(self.body.decoded.as_ref()?.root(), sent),
+            BodyView::Json => tree::show(sent),
+            BodyView::Decoded => tree::show_decoded(self.body.decoded.as_ref()?.root(), sent),
             _ => None,
         }
     }
@@ -91,13 +91,16 @@ impl<'a> Payload<'a> {
     /// Whether the copy button copies the exact stored bytes instead of the text on the page. The
     /// clipboard can only hold text, and must not get a credential that the page masks.
     fn can_copy_bytes(&self) -> bool {
-        let is_readable = matches!(self.view, Some(View::Json | View::Form | View::Text));
+        let is_readable = matches!(
+            self.view,
+            Some(BodyView::Json | BodyView::Form | BodyView::Text)
+        );
         is_readable && self.body.is_stored_as_text() && !self.is_masked()
     }
 
     /// The controls beside the tabs, which all need JavaScript.
     pub fn controls(&self) -> Markup {
-        let has_text = self.view.is_some_and(|view| view != View::Image);
+        let has_text = self.view.is_some_and(|view| view != BodyView::Image);
 
         html! {
             @if has_text {
@@ -136,7 +139,7 @@ impl<'a> Payload<'a> {
                 @if self.is_masked() {
                     p.hint { "The credential in the body is masked. The download has it." }
                 }
-                @if self.view == Some(View::Decoded) {
+                @if self.view == Some(BodyView::Decoded) {
                     p.hint {
                         "This view is decoded, up to " (decoded::MAX_LAYERS) " layers deep, and doesn’t check the signatures of tokens. "
                         "Your handler gets the encoded values, and a filter can’t name the fields inside them."
@@ -144,16 +147,16 @@ impl<'a> Payload<'a> {
                 } @else if self.shows_json() && self.body.decoded.is_some() {
                     p.hint {
                         "Some values hold encoded JSON. "
-                        a.link href=(self.view_path(View::Decoded)) { "Show them decoded" } "."
+                        a.link href=(self.view_path(BodyView::Decoded)) { "Show them decoded" } "."
                     }
                 }
-                @if self.view == Some(View::Form) && self.body.format.is_multipart() {
+                @if self.view == Some(BodyView::Form) && self.body.format.is_multipart() {
                     p.hint { "Files are shown by their names. The download has their content." }
                 }
                 @if is_plain_json {
                     p.hint { "This payload has too many values to fold. Find still searches all that is shown." }
                 }
-                @if claims_json && self.view == Some(View::Text) && !self.views.contains(&View::Json) {
+                @if claims_json && self.view == Some(BodyView::Text) && !self.views.contains(&BodyView::Json) {
                     p.hint { "This payload is not one JSON value, or is nested too deeply to fold." }
                 }
                 @match (tree, self.view) {
@@ -204,10 +207,13 @@ impl<'a> Payload<'a> {
 }
 
 /// Reads the body of an event for a page. Its stored bytes must be masked already.
-pub(crate) async fn read_body(context: &RequestContext, event: &Event) -> Result<Body, Error> {
+pub(crate) async fn read_body(
+    context: &RequestContext,
+    event: &Event,
+) -> Result<DisplayedBody, Error> {
     let decompressed = decompress(context, event).await?;
     let locations = context.state.schemes.locations(&event.source);
-    Ok(Body::read(
+    Ok(DisplayedBody::read(
         &event.headers,
         &event.body,
         decompressed.as_ref(),
@@ -229,21 +235,21 @@ async fn decompress(context: &RequestContext, event: &Event) -> Result<Option<By
         return Ok(None);
     }
 
-    let _permit = body_memory::permit().await;
+    let _permit = body_memory::large_body_permit().await;
     let body = event.body.clone();
     let task = tokio::task::spawn_blocking(move || format.decompress(&body).ok());
     let content = task.await.map_err(|_| Error::Internal)?;
     Ok(content.filter(|content| content.len() as i64 <= MAX_BODY_BYTES && *content != event.body))
 }
 
-fn title(view: View) -> &'static str {
+fn title(view: BodyView) -> &'static str {
     match view {
-        View::Json => "JSON",
-        View::Decoded => "Decoded",
-        View::Form => "Form",
-        View::Image => "Image",
-        View::Text => "Text",
-        View::Hex => "Hex",
+        BodyView::Json => "JSON",
+        BodyView::Decoded => "Decoded",
+        BodyView::Form => "Form",
+        BodyView::Image => "Image",
+        BodyView::Text => "Text",
+        BodyView::Hex => "Hex",
     }
 }
 

@@ -1,13 +1,13 @@
 //! The result of an event: who has it, who does not and why, and a button that sends it again.
 
 use super::detail_data::EventData;
-use super::event_tab::Tab;
+use super::event_tab::EventTab;
 use super::forwarder;
 use crate::console::parts::guide::forward_command;
-use crate::console::parts::outcome::{Card, buttons, card, has_failed, resume_hint, success};
+use crate::console::parts::outcome::{ResultCard, buttons, card, has_failed, resume_hint, success};
 use crate::console::subscriptions::status::blocker;
 use crate::http::{RequestContext, encode};
-use crate::push::status::Status;
+use crate::push::status::StatusDetails;
 use crate::ui::confirm;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::csrf;
@@ -63,7 +63,7 @@ fn chips(
     delivered: &[&DeliveryDetail],
     has_recipients: bool,
 ) -> Markup {
-    let path = Tab::Deliveries.path(context, data);
+    let path = EventTab::Deliveries.path(context, data);
     let (named, others) = delivered.split_at(delivered.len().min(MAX_CHIPS));
     // Without recipients, each exclusion gets its own card, so no chip has to count them.
     let excluded = if has_recipients {
@@ -77,7 +77,7 @@ fn chips(
             (styled_icon("check", "good"))
             span.sr { "Delivered to " }
             span.cut { (detail.delivery.subscription_name) } " "
-            span.quiet { (effort(detail)) }
+            span.quiet { (success_note(detail)) }
         } } }
         @if !others.is_empty() {
             li { a href=(path) { (styled_icon("check", "good")) (others.len()) " more" } }
@@ -93,7 +93,7 @@ fn chips(
 
 /// The note in a success's chip: the request's duration, or the number of attempts if there were
 /// several.
-fn effort(detail: &DeliveryDetail) -> String {
+fn success_note(detail: &DeliveryDetail) -> String {
     let delivery = &detail.delivery;
     if delivery.delivered_before_cancel {
         return "replay cancelled".to_owned();
@@ -112,7 +112,7 @@ fn subscription_cards(
     context: &RequestContext,
     data: &EventData,
     undelivered: &[&DeliveryDetail],
-) -> Vec<Card> {
+) -> Vec<ResultCard> {
     let list = ListAddress::of(&context.query);
     let recipient = list.get(Param::Recipient).or(list.get(Param::Subscription));
     let rank = |id: &SubscriptionId, urgency: u8| (recipient != Some(id.as_str()), urgency);
@@ -126,17 +126,20 @@ fn subscription_cards(
         };
         cards.push((
             rank(&detail.delivery.subscription_id, urgency),
-            Lack::Delivery(detail),
+            MissingReason::Delivery(detail),
         ));
     }
     for (subscription, status) in &data.pending_subscriptions {
         cards.push((
             rank(&subscription.id, 2),
-            Lack::Backlog(subscription, status),
+            MissingReason::Backlog(subscription, status),
         ));
     }
     for subscription in &data.skipping_subscriptions {
-        cards.push((rank(&subscription.id, 3), Lack::Skipped(subscription)));
+        cards.push((
+            rank(&subscription.id, 3),
+            MissingReason::Skipped(subscription),
+        ));
     }
     cards.sort_by_key(|(rank, _)| *rank);
 
@@ -145,17 +148,19 @@ fn subscription_cards(
         .enumerate()
         .map(|(index, (_, lack))| match lack {
             // The retry in the first card is the main button of the page.
-            Lack::Delivery(detail) => delivery_card(context, data, detail, index == 0),
-            Lack::Backlog(subscription, status) => pending_card(context, subscription, status),
-            Lack::Skipped(subscription) => skipped_card(context, data, subscription),
+            MissingReason::Delivery(detail) => delivery_card(context, data, detail, index == 0),
+            MissingReason::Backlog(subscription, status) => {
+                pending_card(context, subscription, status)
+            }
+            MissingReason::Skipped(subscription) => skipped_card(context, data, subscription),
         });
     cards.collect()
 }
 
 /// Why a subscription lacks an event.
-enum Lack<'a> {
+enum MissingReason<'a> {
     Delivery(&'a DeliveryDetail),
-    Backlog(&'a Subscription, &'a Status),
+    Backlog(&'a Subscription, &'a StatusDetails),
     Skipped(&'a Subscription),
 }
 
@@ -165,7 +170,7 @@ fn delivery_card(
     data: &EventData,
     detail: &DeliveryDetail,
     is_first: bool,
-) -> Card {
+) -> ResultCard {
     let delivery = &detail.delivery;
     let is_automatic = delivery.cancelled_by_script || delivery.replaced_by.is_some();
 
@@ -177,13 +182,17 @@ fn delivery_card(
     card(detail).with_buttons(buttons)
 }
 
-fn pending_card(context: &RequestContext, subscription: &Subscription, status: &Status) -> Card {
+fn pending_card(
+    context: &RequestContext,
+    subscription: &Subscription,
+    status: &StatusDetails,
+) -> ResultCard {
     let is_active = subscription.state == SubscriptionState::Active;
     let hint = html! { @if context.caller.is_operator() && !is_active { (resume_hint(context)) } };
 
     let title = html! { "Waiting for " (subscription_link(subscription)) };
     let text = html! { (prose(&status.message)) (blocker(subscription, &status.activity)) };
-    Card::new(Tone::Busy, title, text).with_buttons(hint)
+    ResultCard::new(Tone::Busy, title, text).with_buttons(hint)
 }
 
 fn subscription_link(subscription: &Subscription) -> Markup {
@@ -193,12 +202,12 @@ fn subscription_link(subscription: &Subscription) -> Markup {
 }
 
 /// The cards of an event that no subscription gets: its listeners, and why nothing is pushed.
-fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<Card> {
+fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<ResultCard> {
     // If the caller has a forward result, cards for other listeners would only distract from it.
     // The timeline still shows those listeners.
     let mut cards = Vec::new();
     if !data.forward_results.has_own() {
-        let listeners = data.silent_listeners();
+        let listeners = data.listeners_without_report();
         cards.extend(listeners.map(|listener| listener_card(listener, &data.event)));
     }
 
@@ -206,7 +215,7 @@ fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<C
         let title = html! { "A listener was connected at that time" };
         let text =
             html! { "It has disconnected. The relay does not record which events it received." };
-        cards.push(Card::new(Tone::Idle, title, text));
+        cards.push(ResultCard::new(Tone::Idle, title, text));
     }
 
     // Don't suggest a subscription to a developer who only forwards events to their laptop.
@@ -218,10 +227,18 @@ fn cards_without_deliveries(context: &RequestContext, data: &EventData) -> Vec<C
     cards
 }
 
-fn skipped_card(context: &RequestContext, data: &EventData, subscription: &Subscription) -> Card {
+fn skipped_card(
+    context: &RequestContext,
+    data: &EventData,
+    subscription: &Subscription,
+) -> ResultCard {
     let title = html! { "Not sent to " (subscription_link(subscription)) };
     let text = html! { "It was cancelled with the backlog." };
-    Card::new(Tone::Idle, title, text).with_buttons(offer_replay(context, data, &subscription.id))
+    ResultCard::new(Tone::Idle, title, text).with_buttons(offer_replay(
+        context,
+        data,
+        &subscription.id,
+    ))
 }
 
 /// The button that sends a cancelled event after all, if the subscription would still accept it.
@@ -257,21 +274,21 @@ fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId)
 
 /// Says whether a connected listener has received the event. The relay doesn't know whether the
 /// listener's application accepted it.
-fn listener_card(listener: &Listener, event: &Event) -> Card {
+fn listener_card(listener: &Listener, event: &Event) -> ResultCard {
     let name = forwarder::listener_name(listener).unwrap_or("A listener");
 
     match listener.events_until(event.sequence) {
-        ..=0 if listener.since.0 > event.received_at => Card::new(
+        ..=0 if listener.since.0 > event.received_at => ResultCard::new(
             Tone::Idle,
             html! { (name) " has passed this event" },
             html! { "It connected later, and received the event unless it started at a newer one." },
         ),
         ..=0 => {
             let name = forwarder::listener_name(listener).unwrap_or("a listener");
-            Card::new(Tone::Idle, html! { "Sent to " (name) }, html! {})
+            ResultCard::new(Tone::Idle, html! { "Sent to " (name) }, html! {})
         }
-        1 => Card::new(Tone::Busy, html! { (name) " receives it next" }, html! {}),
-        behind => Card::new(
+        1 => ResultCard::new(Tone::Busy, html! { (name) " receives it next" }, html! {}),
+        behind => ResultCard::new(
             Tone::Busy,
             html! { (name) " is " (behind) " events behind" },
             html! {},
@@ -289,7 +306,7 @@ pub fn exclusions(data: &EventData) -> Markup {
     html! { @if has_recipients { div.excluded { @for card in exclusion_cards(data) { (card) } } } }
 }
 
-fn exclusion_cards(data: &EventData) -> Vec<Card> {
+fn exclusion_cards(data: &EventData) -> Vec<ResultCard> {
     let mut cards = Vec::new();
     for (subscription, exclusion) in data.exclusions.iter().take(MAX_FILTERED) {
         cards.push(exclusion_card(subscription, exclusion));
@@ -299,12 +316,12 @@ fn exclusion_cards(data: &EventData) -> Vec<Card> {
     if unnamed_count > 0 {
         let others = counted(unnamed_count as i64, "other subscription");
         let title = html! { "Does not match the current filters of " (others) };
-        cards.push(Card::new(Tone::Idle, title, html! {}));
+        cards.push(ResultCard::new(Tone::Idle, title, html! {}));
     }
     cards
 }
 
-fn exclusion_card(subscription: &Subscription, exclusion: &Exclusion) -> Card {
+fn exclusion_card(subscription: &Subscription, exclusion: &Exclusion) -> ResultCard {
     let title = html! { "Does not match the current filter of " (subscription_link(subscription)) };
     let text = html! {
         @if let Some(reason) = exclusion.unreadable {
@@ -313,10 +330,10 @@ fn exclusion_card(subscription: &Subscription, exclusion: &Exclusion) -> Card {
             "Excluded by " code { (exclusion) }
         }
     };
-    Card::new(Tone::Idle, title, text)
+    ResultCard::new(Tone::Idle, title, text)
 }
 
-fn no_receivers(context: &RequestContext, data: &EventData) -> Card {
+fn no_receivers(context: &RequestContext, data: &EventData) -> ResultCard {
     let source = &data.event.source;
     let has_filter = data
         .subscriptions
@@ -326,7 +343,7 @@ fn no_receivers(context: &RequestContext, data: &EventData) -> Card {
     if !data.subscriptions.is_empty() {
         let verb = if has_filter { "matched" } else { "existed" };
         let title = html! { "No subscription " (verb) " when it arrived" };
-        return Card::new(Tone::Idle, title, html! { "Replay it to send it now." });
+        return ResultCard::new(Tone::Idle, title, html! { "Replay it to send it now." });
     }
 
     let text = html! { @if data.listeners.is_empty() && data.forward_results.results.is_empty() && !data.had_listener {
@@ -336,7 +353,7 @@ fn no_receivers(context: &RequestContext, data: &EventData) -> Card {
     let button = html! { @if context.caller.is_admin() {
         a.button href=(new_subscription_path(source)) { "New subscription" }
     } };
-    Card::new(
+    ResultCard::new(
         Tone::Idle,
         html! { "No subscription for this source" },
         text,

@@ -1,11 +1,11 @@
 //! Groups the chosen subscription's failures by their *cause*, such as `500` or `timeout`.
 
-use super::count::{Count, Undelivered};
+use super::count::{Count, NewestUndelivered};
 use super::filter::chosen_cause;
-use super::view::View;
-use crate::console::parts::failures::{CauseCard, Place, findings_link};
+use super::view::ListView;
+use crate::console::parts::failures::{CardLocation, CauseCard, findings_link};
 use crate::console::parts::group_name::NamedGroup;
-use crate::events::undelivered::{Entries, Entry};
+use crate::events::undelivered::{UndeliveredEntries, UndeliveredEntry};
 use crate::http::error::Error;
 use crate::push::failure_groups::FailureGroups;
 use crate::push::store::deliveries::{FailureRow, failures};
@@ -30,9 +30,9 @@ pub(super) struct Causes {
 
 impl Causes {
     pub async fn read(
-        view: &View<'_>,
+        view: &ListView<'_>,
         db: &Connection,
-        undelivered: &Undelivered,
+        undelivered: &NewestUndelivered,
     ) -> Result<Self, Error> {
         let (Tab::Failed, Some(subscription)) = (view.tab, &view.chosen) else {
             return Ok(Self::default());
@@ -60,7 +60,7 @@ impl Causes {
         Ok(causes)
     }
 
-    fn row_of(&self, entry: &Entry) -> Option<&FailureRow> {
+    fn row_of(&self, entry: &UndeliveredEntry) -> Option<&FailureRow> {
         self.by_delivery.get(entry.delivery_id.as_ref()?)
     }
 
@@ -70,7 +70,7 @@ impl Causes {
     }
 
     /// The entries that have the chosen cause, or all if none is chosen.
-    pub fn narrow(&self, entries: &Entries) -> Entries {
+    pub fn narrow(&self, entries: &UndeliveredEntries) -> UndeliveredEntries {
         let mut entries = entries.clone();
         if let Some(chosen) = &self.chosen {
             let is_member = |row: &FailureRow| chosen.group.contains(row.cause, row.error_key);
@@ -83,7 +83,7 @@ impl Causes {
 
     /// Renders one line for each group, the most frequent first. A search gets no such lines,
     /// because it reads only enough events for one page, and so can't count the groups.
-    pub fn card(&self, view: &View<'_>, undelivered: &Undelivered) -> Markup {
+    pub fn card(&self, view: &ListView<'_>, undelivered: &NewestUndelivered) -> Markup {
         if view.tab == Tab::Failed && view.chosen.is_none() && !view.has_search() {
             return failing_subscriptions(view, undelivered);
         }
@@ -108,7 +108,7 @@ impl Causes {
             subscription,
             failures: &self.groups,
             list: &view.address,
-            place: Place::Workspace { chosen },
+            location: CardLocation::Workspace { chosen },
         };
         card.render()
     }
@@ -116,7 +116,7 @@ impl Causes {
 
 /// Links to the subscriptions with the most failures, because causes and findings are only shown
 /// once a subscription is chosen.
-fn failing_subscriptions(view: &View<'_>, undelivered: &Undelivered) -> Markup {
+fn failing_subscriptions(view: &ListView<'_>, undelivered: &NewestUndelivered) -> Markup {
     let mut counts = HashMap::new();
     for entry in &undelivered.failed.items {
         *counts.entry(&entry.subscription_id).or_insert(0) += 1;

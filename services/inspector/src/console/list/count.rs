@@ -1,7 +1,7 @@
 //! Counts that may be inexact, and the deliveries that the tabs Failures and Waiting count.
 
-use super::view::View;
-use crate::events::undelivered::{Entries, Part};
+use super::view::ListView;
+use crate::events::undelivered::{FailuresPart, UndeliveredEntries};
 use crate::http::error::Error;
 use crate::ui::wording::grouped;
 use hooks_core::db::Connection;
@@ -25,7 +25,7 @@ impl Count {
         }
     }
 
-    pub fn of(entries: &Entries) -> Self {
+    pub fn of(entries: &UndeliveredEntries) -> Self {
         Self::exactly(entries.items.len() as i64).or_more_if(entries.end.is_some())
     }
 
@@ -66,20 +66,20 @@ impl Render for Count {
 /// The newest deliveries of the tabs Failures and Waiting, before any search is applied. They are
 /// read for every tab, because the counts of those two tabs are always shown.
 #[derive(Debug)]
-pub(super) struct Undelivered {
-    pub failed: Entries,
+pub(super) struct NewestUndelivered {
+    pub failed: UndeliveredEntries,
     /// Where to continue reading if there are more failures than those in `failed`.
-    pub next_part: Option<Part>,
-    pub untried: Entries,
+    pub next_part: Option<FailuresPart>,
+    pub untried: UndeliveredEntries,
 }
 
-impl Undelivered {
-    pub async fn read(view: &View<'_>, db: &Connection) -> Result<Self, Error> {
+impl NewestUndelivered {
+    pub async fn read(view: &ListView<'_>, db: &Connection) -> Result<Self, Error> {
         let scope = view.scope(&view.filter);
         // Read the untried deliveries first, so that a delivery that fails between the two reads
         // appears in both tabs instead of in neither.
         let untried = scope.untried(db).await?;
-        let (failed, next_part) = scope.failed(db, &Part::default()).await?;
+        let (failed, next_part) = scope.failed(db, &FailuresPart::default()).await?;
         Ok(Self {
             failed,
             next_part,
@@ -88,7 +88,7 @@ impl Undelivered {
     }
 
     /// Counts `entries`, a subset of `failed`. The count is a lower bound if more failures exist.
-    pub fn count_failed(&self, entries: &Entries) -> Count {
+    pub fn count_failed(&self, entries: &UndeliveredEntries) -> Count {
         Count::of(entries).or_more_if(self.next_part.is_some())
     }
 }

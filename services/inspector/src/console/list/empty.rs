@@ -2,8 +2,8 @@
 
 use super::page::ListPage;
 use super::query_bar::subscribe_link;
-use super::tabs::Summary;
-use super::view::View;
+use super::tabs::ListSummary;
+use super::view::ListView;
 use crate::console::deliveries::retried::refresh_link;
 use crate::console::parts::guide::test_command;
 use crate::event_log::hint_samples::encoding_advice;
@@ -18,7 +18,7 @@ use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 
 /// Explains why the list is empty, and what to do next. `next` is the address of the next page.
-pub(super) fn message(view: &View<'_>, next: Option<&str>) -> Markup {
+pub(super) fn message(view: &ListView<'_>, next: Option<&str>) -> Markup {
     let address = &view.address;
     let mut provider_heads = view
         .heads
@@ -59,7 +59,11 @@ pub(super) fn message(view: &View<'_>, next: Option<&str>) -> Markup {
 
 /// Like [`message`], for the tab Failures. That tab is also empty while retried deliveries are
 /// still being sent, which must not look as if they had succeeded.
-pub(super) fn failures_message(view: &View<'_>, summary: &Summary, next: Option<&str>) -> Markup {
+pub(super) fn failures_message(
+    view: &ListView<'_>,
+    summary: &ListSummary,
+    next: Option<&str>,
+) -> Markup {
     let count = summary.without_result();
     if count.is_zero() || next.is_some() {
         return message(view, next);
@@ -87,7 +91,7 @@ pub(super) fn failures_message(view: &View<'_>, summary: &Summary, next: Option<
     } }
 }
 
-fn empty_tab(view: &View<'_>) -> Markup {
+fn empty_tab(view: &ListView<'_>) -> Markup {
     if view.subscriptions.is_empty() && view.chosen.is_none() {
         return html! {
             h2 { "No deliveries yet" }
@@ -120,7 +124,7 @@ fn empty_tab(view: &View<'_>) -> Markup {
 
 /// Says where to find failed forward results. They aren't deliveries, so the tab Failures doesn't
 /// list them.
-fn forwarder_note(view: &View<'_>) -> Markup {
+fn forwarder_note(view: &ListView<'_>) -> Markup {
     html! { p {
         "Failures on your laptop aren’t listed here. To see one, open its event in "
         a href=(view.tab_path(Tab::All)) { "All" } "."
@@ -134,7 +138,7 @@ pub(super) fn searched_back_to(end: Option<&ListPosition>) -> Markup {
 
 /// Reads hints on why a search found nothing. There are none unless the page `is_empty`.
 pub(super) async fn hints(
-    view: &View<'_>,
+    view: &ListView<'_>,
     db: &Connection,
     is_empty: bool,
 ) -> Result<Vec<SearchHint>, Error> {
@@ -150,7 +154,7 @@ pub(super) async fn hints(
 }
 
 /// Says why a search has found nothing, or less than the user may expect.
-pub(super) fn search_advice(view: &View<'_>, page: &ListPage) -> Markup {
+pub(super) fn search_advice(view: &ListView<'_>, page: &ListPage) -> Markup {
     let search = view.filter.search.query();
     if search.is_empty() {
         return html! {};
@@ -176,7 +180,7 @@ pub(super) fn search_advice(view: &View<'_>, page: &ListPage) -> Markup {
     }
 }
 
-fn general_advice(view: &View<'_>) -> Markup {
+fn general_advice(view: &ListView<'_>) -> Markup {
     let schemes = &view.context.state.schemes;
     let heads = view.listed_heads();
     let encoded = heads

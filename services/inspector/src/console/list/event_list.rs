@@ -1,7 +1,7 @@
 //! The tabs whose rows are events.
 
 use super::page::{ListPage, PAGE_ROWS};
-use super::view::View;
+use super::view::ListView;
 use super::{empty, live};
 use crate::console::parts::own_forward_results::OwnForwardResults;
 use crate::console::parts::rows::EventRows;
@@ -31,7 +31,7 @@ pub(super) struct EventList {
 /// Reads the requested page. If the `open` event is older than all rows of that page, reads the
 /// page that begins with the open event instead, so that its row is visible.
 pub(super) async fn read(
-    view: &View<'_>,
+    view: &ListView<'_>,
     db: &Connection,
     open: Option<&ListPosition>,
 ) -> Result<EventList, Error> {
@@ -76,7 +76,7 @@ pub(super) async fn read(
 }
 
 /// Renders the form with the rows.
-pub(super) fn render(view: &View<'_>, list: &EventList, open: Option<&ListPosition>) -> Markup {
+pub(super) fn render(view: &ListView<'_>, list: &EventList, open: Option<&ListPosition>) -> Markup {
     let EventList {
         page,
         own_results,
@@ -84,7 +84,7 @@ pub(super) fn render(view: &View<'_>, list: &EventList, open: Option<&ListPositi
     } = list;
     let context = view.context;
     let query = view.address.query().to_string();
-    let stream = live::Stream::new(view, page.is_first);
+    let stream = live::LiveStream::new(view, page.is_first);
     let rows = EventRows {
         schemes: &context.state.schemes,
         titles: &page.titles,
@@ -113,7 +113,7 @@ pub(super) fn render(view: &View<'_>, list: &EventList, open: Option<&ListPositi
 }
 
 async fn read_below(
-    view: &View<'_>,
+    view: &ListView<'_>,
     db: &Connection,
     below: &Option<ListPosition>,
 ) -> Result<EventPage, Error> {
@@ -125,7 +125,7 @@ async fn read_below(
 }
 
 /// The line above the rows. It shows the first row's day, or buttons while any rows are ticked.
-fn head(view: &View<'_>, first_at: Option<OffsetDateTime>) -> Markup {
+fn head(view: &ListView<'_>, first_at: Option<OffsetDateTime>) -> Markup {
     let now = OffsetDateTime::now_utc();
     let at = first_at.unwrap_or(now);
     let date = at.format(format_description!("[day padding:none] [month repr:long]"));
@@ -157,13 +157,13 @@ pub(super) fn select_all(class: &str) -> Markup {
 
 /// The row of the event that is open beside the list. It has no title, because the browser only
 /// uses it to update the result in a list that it already shows.
-pub(super) struct OwnRow {
+pub(super) struct OpenRow {
     event: EventRow,
     deliveries: DeliverySummary,
     own_results: OwnForwardResults,
 }
 
-impl OwnRow {
+impl OpenRow {
     /// Reads the row on a database connection of its own.
     pub async fn read(
         context: &RequestContext,

@@ -15,7 +15,7 @@ use hooks_core::event::body_memory;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{self, AuditEntry};
-use hooks_subscribe_api::export::{Endings, MEDIA_TYPE, OpenLine, open_line};
+use hooks_subscribe_api::export::{LineEndings, MEDIA_TYPE, OpenLine, open_line};
 use serde_json::json;
 
 /// Events per page of the list.
@@ -37,17 +37,17 @@ pub(crate) async fn download(context: RequestContext) -> Result<Response, Error>
     // it.
     let visible = context.caller.visible_sources();
     filter
-        .find_subscription(&*context.reader().await?, &visible)
+        .find_subscription(&*context.read_connection().await?, &visible)
         .await?;
     record(&context, &filter).await?;
 
     let runtime = context.state.runtime.clone();
-    let export = Export {
+    let export = ExportState {
         context,
         filter,
         page_rest: Vec::new(),
         has_more: true,
-        endings: Endings::default(),
+        endings: LineEndings::default(),
     };
 
     // Statements run on the runtime that owns the connections.
@@ -94,7 +94,7 @@ async fn record(context: &RequestContext, filter: &EventFilter) -> Result<(), Er
 }
 
 /// The state of one download.
-struct Export {
+struct ExportState {
     context: RequestContext,
     /// Selects the next page.
     filter: EventFilter,
@@ -102,10 +102,10 @@ struct Export {
     page_rest: Vec<EventRow>,
     /// Whether another page follows.
     has_more: bool,
-    endings: Endings,
+    endings: LineEndings,
 }
 
-impl Export {
+impl ExportState {
     /// Reads the next part of the response, which can be empty. Returns `self` too, unless the
     /// download is complete.
     async fn step(mut self) -> Result<(ResponsePart, Option<Self>), Error> {
@@ -133,7 +133,12 @@ impl Export {
 
     async fn read_page(&mut self) -> Result<(), Error> {
         let visible = self.context.caller.visible_sources();
-        let page = list(&*self.context.reader().await?, &visible, &self.filter).await?;
+        let page = list(
+            &*self.context.read_connection().await?,
+            &visible,
+            &self.filter,
+        )
+        .await?;
 
         self.page_rest = page.rows.into_iter().map(|(row, _)| row).collect();
         self.has_more = page.next.is_some();
@@ -160,8 +165,8 @@ impl Export {
                 break memory;
             }
         };
-        let db = self.context.reader().await?;
-        let _permit = body_memory::permit().await;
+        let db = self.context.read_connection().await?;
+        let _permit = body_memory::large_body_permit().await;
 
         let mut reads = Vec::new();
         for row in &rows {

@@ -1,12 +1,12 @@
 //! The histogram above the list. Clicking a bar limits the list to that bar's period.
 
 use super::page::ListPage;
-use super::view::View;
+use super::view::ListView;
 use crate::console::parts::chart::{event_period, visible_attempts};
 use crate::console::parts::histogram::{Bar, Bars};
 use crate::events::EventPage;
 use crate::http::error::Error;
-use crate::push::store::totals::{self, Subject};
+use crate::push::store::totals::{self, TotalsScope};
 use crate::ui::list_address::Tab;
 use crate::ui::period;
 use crate::ui::plot::Axis;
@@ -19,7 +19,7 @@ use time::OffsetDateTime;
 
 /// What the bars count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Counted {
+enum BarUnit {
     Events,
     Matches,
     Attempts,
@@ -27,7 +27,7 @@ enum Counted {
 
 #[derive(Debug)]
 pub(super) struct Histogram {
-    counted: Counted,
+    unit: BarUnit,
     bars: Bars,
     /// How far back a search got, unless it has read everything.
     searched_back_to: Option<OffsetDateTime>,
@@ -36,7 +36,7 @@ pub(super) struct Histogram {
 impl Histogram {
     /// Creates empty bars for the last hour, day or week. It picks the shortest span that reaches
     /// back to the start of the chosen period, or to `oldest` if no start is chosen.
-    fn new(view: &View<'_>, counted: Counted, oldest: Option<OffsetDateTime>) -> Self {
+    fn new(view: &ListView<'_>, unit: BarUnit, oldest: Option<OffsetDateTime>) -> Self {
         let now = OffsetDateTime::now_utc();
         let start = view
             .filter
@@ -51,7 +51,7 @@ impl Histogram {
             .unwrap_or(Period::Week);
 
         Self {
-            counted,
+            unit,
             bars: Bars::new(span, now),
             searched_back_to: None,
         }
@@ -59,15 +59,19 @@ impl Histogram {
 
     /// Reads the bars. They count received events in the tab All, and attempts in the other tabs or
     /// when a subscription is chosen.
-    pub async fn read(view: &View<'_>, db: &Connection, page: &ListPage) -> Result<Self, Error> {
+    pub async fn read(
+        view: &ListView<'_>,
+        db: &Connection,
+        page: &ListPage,
+    ) -> Result<Self, Error> {
         let oldest_shown = page.times.last().copied();
         if view.tab != Tab::All || view.chosen.is_some() {
-            return Self::new(view, Counted::Attempts, oldest_shown)
+            return Self::new(view, BarUnit::Attempts, oldest_shown)
                 .with_attempts(view, db)
                 .await;
         }
 
-        let mut histogram = Self::new(view, Counted::Events, oldest_shown);
+        let mut histogram = Self::new(view, BarUnit::Events, oldest_shown);
         if !page.is_whole_list() || view.has_period() {
             let is_whole_relay = view.visible.names().is_none() && view.filter.source.is_none();
             let heads = view.listed_heads();
@@ -86,9 +90,9 @@ impl Histogram {
         Ok(histogram)
     }
 
-    pub fn of_matches(view: &View<'_>, matches: &EventPage) -> Self {
+    pub fn of_matches(view: &ListView<'_>, matches: &EventPage) -> Self {
         let oldest = matches.rows.last().map(|(event, _)| event.received_at);
-        let mut histogram = Self::new(view, Counted::Matches, oldest);
+        let mut histogram = Self::new(view, BarUnit::Matches, oldest);
         histogram.searched_back_to = matches.next.as_ref().map(|end| end.at);
 
         for (event, _) in &matches.rows {
@@ -97,15 +101,15 @@ impl Histogram {
         histogram
     }
 
-    async fn with_attempts(mut self, view: &View<'_>, db: &Connection) -> Result<Self, Error> {
+    async fn with_attempts(mut self, view: &ListView<'_>, db: &Connection) -> Result<Self, Error> {
         let mut chosen_source = Vec::from_iter(view.filter.source.clone());
         chosen_source.retain(|source| view.visible.covers(source));
         let subject = match &view.chosen {
-            Some(subscription) => Subject::Subscription {
+            Some(subscription) => TotalsScope::Subscription {
                 id: &subscription.id,
                 source: &subscription.source,
             },
-            None if view.filter.source.is_some() => Subject::Sources(&chosen_source),
+            None if view.filter.source.is_some() => TotalsScope::Sources(&chosen_source),
             None => visible_attempts(&view.visible),
         };
 
@@ -122,7 +126,7 @@ impl Histogram {
     }
 
     /// The successful attempts of the chosen subscription, if the bars cover the chosen period.
-    pub fn delivered_in_period(&self, view: &View<'_>) -> Option<i64> {
+    pub fn delivered_in_period(&self, view: &ListView<'_>) -> Option<i64> {
         if !self.covers_period(view) || view.chosen.is_none() {
             return None;
         }
@@ -130,13 +134,13 @@ impl Histogram {
     }
 
     /// Whether the bars reach back to the start of the chosen period.
-    fn covers_period(&self, view: &View<'_>) -> bool {
+    fn covers_period(&self, view: &ListView<'_>) -> bool {
         view.filter
             .from
             .is_some_and(|from| from >= self.bars.axis.from)
     }
 
-    fn chosen_bars<'a>(&'a self, view: &'a View<'_>) -> impl Iterator<Item = &'a Bar> {
+    fn chosen_bars<'a>(&'a self, view: &'a ListView<'_>) -> impl Iterator<Item = &'a Bar> {
         self.bars
             .iter()
             .filter(|bar| bar.is_in_period(&view.filter))
@@ -147,21 +151,21 @@ impl Histogram {
         html! { div.histogram.deferred { a.link href=(counts_path) { "Count the matches" } } }
     }
 
-    pub fn render(&self, view: &View<'_>) -> Markup {
+    pub fn render(&self, view: &ListView<'_>) -> Markup {
         self.bars
             .render(self.legend(view), &view.address, &view.filter)
     }
 
     fn count_text(&self, count: i64) -> Markup {
-        let singular = match self.counted {
-            Counted::Events => "event",
-            Counted::Matches => "matching event",
-            Counted::Attempts => "delivery",
+        let singular = match self.unit {
+            BarUnit::Events => "event",
+            BarUnit::Matches => "matching event",
+            BarUnit::Attempts => "delivery",
         };
         html! { b { (grouped(count)) } " " (noun(count, singular)) }
     }
 
-    fn legend(&self, view: &View<'_>) -> Markup {
+    fn legend(&self, view: &ListView<'_>) -> Markup {
         let count = self.chosen_bars(view).map(|bar| bar.count).sum();
         let failed = self.chosen_bars(view).map(|bar| bar.failed).sum();
         let span = self.bars.span_name();

@@ -2,10 +2,10 @@
 //! for forward results.
 
 use super::filter::parse_filter;
-use super::view::View;
+use super::view::ListView;
 use crate::console::parts::own_forward_results::OwnForwardResults;
 use crate::console::parts::rows::{EventRows, forward_result_update};
-use crate::event_log::position::Position;
+use crate::event_log::position::StreamPosition;
 use crate::event_log::store::events::EventRow;
 use crate::event_log::titles::Titles;
 use crate::events::api::live::{MessageFormat, stream_events};
@@ -24,16 +24,16 @@ const MAX_RESULT_EVENTS: usize = 64;
 /// The stream from which a page gets new events. It has the list's filters except for the tab,
 /// because a new event's deliveries have no state yet.
 #[derive(Debug)]
-pub(super) struct Stream {
+pub(super) struct LiveStream {
     pub path: String,
     /// The end of the event log when the page was rendered.
-    pub after: Position,
+    pub after: StreamPosition,
     /// Whether new events belong on this page. Otherwise, they are only counted.
     pub inserts: bool,
 }
 
-impl Stream {
-    pub fn new(view: &View<'_>, is_first_page: bool) -> Self {
+impl LiveStream {
+    pub fn new(view: &ListView<'_>, is_first_page: bool) -> Self {
         let heads = view
             .heads
             .iter()
@@ -41,7 +41,7 @@ impl Stream {
 
         Self {
             path: view.address.without(&[Param::Tab]).at("/events/live"),
-            after: Position::from_heads(heads),
+            after: StreamPosition::from_heads(heads),
             inserts: is_first_page && view.filter.state.is_none() && view.chosen.is_none(),
         }
     }
@@ -53,7 +53,7 @@ pub(crate) async fn stream(context: RequestContext) -> Result<Response, Error> {
     let address = ListAddress::of(&context.query);
     let mut filter = parse_filter(&context, &address, 0)?;
     if filter.subscription.is_some() && filter.source.is_none() {
-        let db = context.reader().await?;
+        let db = context.read_connection().await?;
         let visible = context.caller.visible_sources();
         let subscription = filter.find_subscription(&db, &visible).await?;
         filter.source = subscription.map(|subscription| subscription.source);

@@ -47,7 +47,7 @@ async fn named_event(context: &RequestContext) -> Result<Option<String>, Error> 
         return Ok(None);
     };
 
-    let heads = heads(&*context.reader().await?).await?;
+    let heads = heads(&*context.read_connection().await?).await?;
     let exists = heads
         .iter()
         .any(|head| head.source == source && (1..=head.sequence).contains(&sequence));

@@ -5,7 +5,7 @@
 //! parameter `words` keeps what was typed, and prevents a second redirect.
 
 use super::filter::parse_filter;
-use super::view::View;
+use super::view::ListView;
 use crate::events;
 use crate::http::RequestContext;
 use crate::http::error::Error;
@@ -51,13 +51,13 @@ async fn finds_event(context: &RequestContext, address: &ListAddress) -> Result<
         return Ok(false);
     };
 
-    let db = context.reader().await?;
+    let db = context.read_connection().await?;
     let page = events::list(&db, &context.caller.visible_sources(), &filter).await?;
     Ok(!page.rows.is_empty())
 }
 
 /// Tells the user that the list shows the results for the phrase instead of the separate words.
-pub(super) fn notice(view: &View<'_>) -> Markup {
+pub(super) fn notice(view: &ListView<'_>) -> Markup {
     let words = view.context.query.get("words").unwrap_or_default();
     let Some(phrase) =
         as_phrase(words).filter(|phrase| view.address.get(Param::Search) == Some(phrase))

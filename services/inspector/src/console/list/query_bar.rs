@@ -1,9 +1,9 @@
 //! The bar above the list: the search box, the filters, and the buttons that act on all matching
 //! events. Each filter is a *chip*, a small button that opens a menu.
 
-use super::count::Undelivered;
+use super::count::NewestUndelivered;
 use super::page::ListPage;
-use super::view::View;
+use super::view::ListView;
 use crate::console::parts::group_name::NamedGroup;
 use crate::console::parts::source_tile::source_tile;
 use crate::events::search::{Search, completion};
@@ -35,14 +35,18 @@ const PERIODS: [(&str, &str); 4] = [
 ];
 
 /// What the menus of the filters offer.
-pub(super) struct Menus {
+pub(super) struct FilterMenus {
     /// How many events each source received in the chosen period, where that is known.
     received: HashMap<String, i64>,
     types: Vec<String>,
 }
 
-impl Menus {
-    pub async fn read(view: &View<'_>, db: &Connection, page: &ListPage) -> Result<Self, Error> {
+impl FilterMenus {
+    pub async fn read(
+        view: &ListView<'_>,
+        db: &Connection,
+        page: &ListPage,
+    ) -> Result<Self, Error> {
         let mut received = HashMap::new();
         if let (Some(from), None) = (view.filter.from, view.filter.until) {
             let (counts, undercounted) = count_received(db, &view.heads, from).await?;
@@ -58,9 +62,9 @@ impl Menus {
 /// Renders the bar above events or deliveries. `cause` is the group of failures that the list is
 /// limited to.
 pub(super) fn show(
-    view: &View<'_>,
-    menus: &Menus,
-    undelivered: &Undelivered,
+    view: &ListView<'_>,
+    menus: &FilterMenus,
+    undelivered: &NewestUndelivered,
     cause: Option<&NamedGroup>,
     page: &ListPage,
 ) -> Markup {
@@ -92,7 +96,7 @@ pub(super) fn show(
 }
 
 /// The bar above the rejected requests, which can only be filtered by source.
-pub(super) fn for_rejected(view: &View<'_>) -> Markup {
+pub(super) fn for_rejected(view: &ListView<'_>) -> Markup {
     bar(
         &view.address,
         source_chip(view, "/rejected", &HashMap::new()),
@@ -126,7 +130,7 @@ fn bar(address: &ListAddress, chips: Markup, buttons: Markup) -> Markup {
 
 /// The links that export or replay the listed events. Both actions select events, so they aren't
 /// offered in the tabs whose rows are deliveries.
-pub(super) fn actions(view: &View<'_>, page: &ListPage, class: &str) -> Markup {
+pub(super) fn actions(view: &ListView<'_>, page: &ListPage, class: &str) -> Markup {
     let is_filtered = view.address.is_filtered();
     let is_empty = page.times.is_empty() && page.is_whole_list();
 
@@ -157,7 +161,7 @@ pub(super) fn actions(view: &View<'_>, page: &ListPage, class: &str) -> Markup {
 }
 
 /// Offers administrators to create a subscription whose filter is the current search.
-pub(super) fn subscribe_link(view: &View<'_>) -> Markup {
+pub(super) fn subscribe_link(view: &ListView<'_>) -> Markup {
     let text = view.address.get(Param::Search).unwrap_or_default();
     let is_filter = Search::parse(text).is_ok_and(|search| search.is_filter());
     let source = view.address.only(&[Param::Source]);
@@ -201,7 +205,7 @@ fn choice(href: &str, is_chosen: bool, content: Markup) -> Markup {
     html! { a href=(href) aria-current=[is_chosen.then_some("true")] { (content) } }
 }
 
-fn source_chip(view: &View<'_>, path: &str, received: &HashMap<String, i64>) -> Markup {
+fn source_chip(view: &ListView<'_>, path: &str, received: &HashMap<String, i64>) -> Markup {
     let chosen = view.address.get(Param::Source);
     let link = |source| view.address.with_optional(Param::Source, source).at(path);
 
@@ -218,7 +222,7 @@ fn source_chip(view: &View<'_>, path: &str, received: &HashMap<String, i64>) -> 
 
 /// The most frequent types among the newest events of the chosen source, or else of the page.
 async fn common_types(
-    view: &View<'_>,
+    view: &ListView<'_>,
     db: &Connection,
     page: &ListPage,
 ) -> Result<Vec<String>, Error> {
@@ -247,7 +251,7 @@ async fn common_types(
     Ok(names)
 }
 
-fn type_chip(view: &View<'_>, types: &[String]) -> Markup {
+fn type_chip(view: &ListView<'_>, types: &[String]) -> Markup {
     let chosen = view.address.get(Param::Type);
 
     let menu = html! {
@@ -265,7 +269,7 @@ fn type_chip(view: &View<'_>, types: &[String]) -> Markup {
 }
 
 /// The chip that chooses among the listed sources' subscriptions. Empty if there are none.
-fn subscription_chip(view: &View<'_>, undelivered: &Undelivered) -> Markup {
+fn subscription_chip(view: &ListView<'_>, undelivered: &NewestUndelivered) -> Markup {
     let chosen_source = view.filter.source.as_ref();
     let offered: Vec<_> = view
         .subscriptions
@@ -314,7 +318,7 @@ fn subscription_chip(view: &View<'_>, undelivered: &Undelivered) -> Markup {
     chip("Subscription", name, &link(None), menu)
 }
 
-fn period_chip(view: &View<'_>) -> Markup {
+fn period_chip(view: &ListView<'_>) -> Markup {
     let last = view.address.get(Param::Last);
     let preset = PERIODS.iter().find(|(value, _)| last == Some(value));
     let value = match (preset, view.filter.from, view.filter.until) {

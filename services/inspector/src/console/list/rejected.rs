@@ -1,14 +1,14 @@
 //! The tab Rejected. Only administrators see it, because a rejected request can contain anything.
 
-use super::count::Undelivered;
-use super::tabs::Counts;
-use super::view::View;
+use super::count::NewestUndelivered;
+use super::tabs::TabCounts;
+use super::view::ListView;
 use super::{query_bar, tabs};
 use crate::console::sources::rejected::{cause_table, request_table};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, paging};
 use crate::sources::store;
-use crate::sources::store::rejected::{Cause, MAX_STORED};
+use crate::sources::store::rejected::{MAX_STORED, RejectionCause};
 use crate::ui::fields::paging as paging_links;
 use crate::ui::layout::full_page;
 use crate::ui::list_address::{ListAddress, Param};
@@ -17,7 +17,7 @@ use maud::html;
 
 /// The rows of one page.
 enum Rows<'a> {
-    Causes(Vec<Cause>),
+    Causes(Vec<RejectionCause>),
     /// One cause of rejection (its *verdict*), and the requests that were rejected for it.
     Requests(&'a str, Vec<RejectedRequest>),
 }
@@ -41,9 +41,9 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
         let ids = causes.iter().map(|cause| cause.newest.id).collect();
         (Rows::Causes(causes), ids)
     };
-    let view = View::read(&context, &db, address.only(&[Param::Source])).await?;
-    let undelivered = Undelivered::read(&view, &db).await?;
-    let counts = Counts::read(&view, &db, &undelivered).await?;
+    let view = ListView::read(&context, &db, address.only(&[Param::Source])).await?;
+    let undelivered = NewestUndelivered::read(&view, &db).await?;
+    let counts = TabCounts::read(&view, &db, &undelivered).await?;
     drop(db);
 
     let is_full_page = ids.len() as i64 == MAX_STORED;

@@ -1,12 +1,12 @@
 //! The tabs of the list, with their counts and the histogram below them.
 
-use super::count::{Count, Undelivered};
+use super::count::{Count, NewestUndelivered};
 use super::histogram::Histogram;
 use super::page::ListPage;
-use super::view::View;
+use super::view::ListView;
 use crate::console::deliveries::retried::{RETRIED, RetryOutcome};
 use crate::console::parts::own_forward_results::OwnForwardResults;
-use crate::events::undelivered::Entries;
+use crate::events::undelivered::UndeliveredEntries;
 use crate::events::{self, EventFilter};
 use crate::http::error::Error;
 use crate::sources::api::sources::count_received;
@@ -39,7 +39,7 @@ const USUAL_TABS: [Tab; 5] = [
 
 /// The counts beside the tabs' names. A count is None if it can't be read cheaply.
 #[derive(Debug, Default)]
-pub(super) struct Counts {
+pub(super) struct TabCounts {
     all: Option<Count>,
     failed: Option<Count>,
     pending: Option<Count>,
@@ -47,7 +47,7 @@ pub(super) struct Counts {
     rejected: Option<Count>,
 }
 
-impl Counts {
+impl TabCounts {
     fn of(&self, tab: Tab) -> Option<Count> {
         match tab {
             Tab::All => self.all,
@@ -61,9 +61,9 @@ impl Counts {
     /// Reads the counts for a list without a search. The count of Delivered is left out, because it
     /// comes from the histogram.
     pub async fn read(
-        view: &View<'_>,
+        view: &ListView<'_>,
         db: &Connection,
-        undelivered: &Undelivered,
+        undelivered: &NewestUndelivered,
     ) -> Result<Self, Error> {
         Ok(Self {
             all: count_all(view, db).await?,
@@ -76,8 +76,8 @@ impl Counts {
 }
 
 /// The area above the rows: the tabs, and below them the histogram or the outcome of a retry.
-pub(super) struct Summary {
-    counts: Counts,
+pub(super) struct ListSummary {
+    counts: TabCounts,
     /// Whether the matches of a search have yet to be counted.
     is_deferred: bool,
     pub outcome: Option<RetryOutcome>,
@@ -86,29 +86,29 @@ pub(super) struct Summary {
     pub total: Option<Count>,
 }
 
-impl Summary {
+impl ListSummary {
     pub async fn read(
-        view: &View<'_>,
+        view: &ListView<'_>,
         db: &Connection,
-        undelivered: &Undelivered,
+        undelivered: &NewestUndelivered,
         page: &ListPage,
         outcome: Option<RetryOutcome>,
     ) -> Result<Self, Error> {
         let is_deferred = view.has_search() && !view.context.query.flag(COUNTS);
 
         let (mut counts, histogram) = if is_deferred {
-            (Counts::default(), None)
+            (TabCounts::default(), None)
         } else if view.has_search() {
             let (counts, histogram) = count_matches(view, db, undelivered).await?;
             (counts, Some(histogram))
         } else if outcome.is_some() {
-            (Counts::read(view, db, undelivered).await?, None)
+            (TabCounts::read(view, db, undelivered).await?, None)
         } else {
             let histogram = Histogram::read(view, db, page).await?;
             let delivered = histogram.delivered_in_period(view).map(Count::exactly);
-            let counts = Counts::read(view, db, undelivered).await?;
+            let counts = TabCounts::read(view, db, undelivered).await?;
             (
-                Counts {
+                TabCounts {
                     delivered,
                     ..counts
                 },
@@ -155,7 +155,7 @@ impl Summary {
         }
     }
 
-    pub fn render(&self, view: &View<'_>, own_results: Option<&OwnForwardResults>) -> Markup {
+    pub fn render(&self, view: &ListView<'_>, own_results: Option<&OwnForwardResults>) -> Markup {
         let counts_query = view.address.query().with(COUNTS, Some("1"));
         let counts_path = with_query(ListAddress::PATH, counts_query);
 
@@ -175,19 +175,19 @@ impl Summary {
 }
 
 /// The tabs above the rejected requests.
-pub(super) fn for_rejected(view: &View<'_>, counts: &Counts) -> Markup {
+pub(super) fn for_rejected(view: &ListView<'_>, counts: &TabCounts) -> Markup {
     tabs(view, None, counts, None)
 }
 
-pub(super) fn without_counts(view: &View<'_>) -> Markup {
-    tabs(view, Some(view.tab), &Counts::default(), None)
+pub(super) fn without_counts(view: &ListView<'_>) -> Markup {
+    tabs(view, Some(view.tab), &TabCounts::default(), None)
 }
 
 /// Renders the tabs. If `current` is None, the tab Rejected is the current one.
 fn tabs(
-    view: &View<'_>,
+    view: &ListView<'_>,
     current: Option<Tab>,
-    counts: &Counts,
+    counts: &TabCounts,
     own_results: Option<&OwnForwardResults>,
 ) -> Markup {
     let shown: &[Tab] = if shows_deliveries(view, counts) {
@@ -223,7 +223,7 @@ fn badge(count: Option<Count>, is_bad: bool) -> Markup {
 
 /// Whether to show the tabs for deliveries. A source without subscriptions can need them too, if
 /// one of its events was replayed to a subscription of another source and hasn't arrived.
-fn shows_deliveries(view: &View<'_>, counts: &Counts) -> bool {
+fn shows_deliveries(view: &ListView<'_>, counts: &TabCounts) -> bool {
     let has_subscription = view
         .subscriptions
         .iter()
@@ -238,11 +238,11 @@ fn shows_deliveries(view: &View<'_>, counts: &Counts) -> bool {
 
 /// Whether to show the tab Rejected. It is only for administrators, because a rejected request can
 /// contain anything, and is hidden while a subscription is chosen.
-fn shows_rejected(view: &View<'_>) -> bool {
+fn shows_rejected(view: &ListView<'_>) -> bool {
     view.context.caller.is_admin() && view.chosen.is_none()
 }
 
-async fn count_rejected(view: &View<'_>, db: &Connection) -> Result<Option<Count>, Error> {
+async fn count_rejected(view: &ListView<'_>, db: &Connection) -> Result<Option<Count>, Error> {
     if !shows_rejected(view) {
         return Ok(None);
     }
@@ -253,7 +253,7 @@ async fn count_rejected(view: &View<'_>, db: &Connection) -> Result<Option<Count
 
 /// Counts the events of the chosen period from the sampled event counters. Those go back one week
 /// and are kept per source, so there is no count for an earlier start or for a subscription.
-async fn count_all(view: &View<'_>, db: &Connection) -> Result<Option<Count>, Error> {
+async fn count_all(view: &ListView<'_>, db: &Connection) -> Result<Option<Count>, Error> {
     let oldest_sampled = OffsetDateTime::now_utc() - Duration::WEEK - Duration::MINUTE;
     let Some(from) = view.filter.from.filter(|from| *from >= oldest_sampled) else {
         return Ok(None);
@@ -277,9 +277,9 @@ async fn count_all(view: &View<'_>, db: &Connection) -> Result<Option<Count>, Er
 
 /// Counts the tab Waiting: untried deliveries, plus the events that subscriptions haven't reached.
 async fn count_pending(
-    view: &View<'_>,
+    view: &ListView<'_>,
     db: &Connection,
-    untried: &Entries,
+    untried: &UndeliveredEntries,
 ) -> Result<Count, Error> {
     let scope = view.scope(&view.filter);
     let backlog = if view.has_period() || view.has_search() {
@@ -306,10 +306,10 @@ async fn count_pending(
 
 /// Counts and plots the matches of a search, as far as one request may read.
 async fn count_matches(
-    view: &View<'_>,
+    view: &ListView<'_>,
     db: &Connection,
-    undelivered: &Undelivered,
-) -> Result<(Counts, Histogram), Error> {
+    undelivered: &NewestUndelivered,
+) -> Result<(TabCounts, Histogram), Error> {
     let filter = EventFilter {
         state: None,
         without_deliveries: true,
@@ -320,11 +320,11 @@ async fn count_matches(
     let failed = undelivered.failed.clone().search(db, &filter).await?;
     let untried = undelivered.untried.clone().search(db, &filter).await?;
 
-    let counts = Counts {
+    let counts = TabCounts {
         all: Some(Count::exactly(matches.rows.len() as i64).or_more_if(matches.next.is_some())),
         failed: Some(undelivered.count_failed(&failed)),
         pending: Some(count_pending(view, db, &untried).await?),
-        ..Counts::default()
+        ..TabCounts::default()
     };
     Ok((counts, Histogram::of_matches(view, &matches)))
 }

@@ -3,20 +3,20 @@
 use super::filter::parse_filter;
 use super::page::PAGE_ROWS;
 use crate::events::EventFilter;
-use crate::events::undelivered::Scope;
+use crate::events::undelivered::UndeliveredScope;
 use crate::http::RequestContext;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::push::store::undelivered::with_replays_from;
 use crate::push::subscriptions;
-use crate::sources::store::sources::{Head, heads};
+use crate::sources::store::sources::{SourceHead, heads};
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use hooks_core::db::Connection;
 use hooks_inspector_api::push::Subscription;
 
 /// What all parts of the workspace need to know about the request.
 #[derive(Debug)]
-pub(super) struct View<'a> {
+pub(super) struct ListView<'a> {
     pub context: &'a RequestContext,
     /// The full address of the request, including the paging cursor and the open row.
     pub requested: ListAddress,
@@ -28,14 +28,14 @@ pub(super) struct View<'a> {
     pub visible: VisibleSources,
     /// The heads of the visible sources. They are read before the rows, so that the live stream may
     /// repeat an event but never skips one.
-    pub heads: Vec<Head>,
+    pub heads: Vec<SourceHead>,
     /// The subscriptions whose deliveries the caller may see.
     pub subscriptions: Vec<Subscription>,
     /// The subscription that the list is limited to. It can be a deleted one.
     pub chosen: Option<Subscription>,
 }
 
-impl<'a> View<'a> {
+impl<'a> ListView<'a> {
     /// Reads what the filters in `address` refer to.
     pub async fn read(
         context: &'a RequestContext,
@@ -66,12 +66,12 @@ impl<'a> View<'a> {
     }
 
     /// Selects the deliveries that the tabs Failures and Waiting list with this filter.
-    pub fn scope<'b>(&'b self, filter: &'b EventFilter) -> Scope<'b> {
+    pub fn scope<'b>(&'b self, filter: &'b EventFilter) -> UndeliveredScope<'b> {
         let subscriptions = match &self.chosen {
             Some(chosen) => std::slice::from_ref(chosen),
             None => &self.subscriptions,
         };
-        Scope {
+        UndeliveredScope {
             subscriptions,
             visible: &self.visible,
             filter,
@@ -79,7 +79,7 @@ impl<'a> View<'a> {
     }
 
     /// The heads of the sources whose events the tab All lists.
-    pub fn listed_heads(&self) -> Vec<Head> {
+    pub fn listed_heads(&self) -> Vec<SourceHead> {
         let heads = self
             .heads
             .iter()

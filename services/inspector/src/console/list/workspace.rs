@@ -1,15 +1,15 @@
 //! Assembles the workspace: the search bar, the tabs, the rows, and the open event beside them.
 
 use super::causes::Causes;
-use super::count::{Count, Undelivered};
+use super::count::{Count, NewestUndelivered};
 use super::delivery_list::{self, DeliveryList};
 use super::event_list::{self, EventList};
 use super::filter::parse_filter;
 use super::page::{ListPage, PAGE_ROWS};
 use super::phrase;
-use super::query_bar::{self, Menus};
-use super::tabs::{self, Summary};
-use super::view::View;
+use super::query_bar::{self, FilterMenus};
+use super::tabs::{self, ListSummary};
+use super::view::ListView;
 use crate::console::deliveries::retried::RetryOutcome;
 use crate::console::parts::own_forward_results::OwnForwardResults;
 use crate::event_log::store::events::ListPosition;
@@ -34,20 +34,20 @@ pub struct OpenEvent {
 /// Everything that the page shows, except for the open event.
 pub struct Workspace<'a> {
     context: &'a RequestContext,
-    content: Content<'a>,
+    content: WorkspaceContent<'a>,
 }
 
-enum Content<'a> {
+enum WorkspaceContent<'a> {
     List(Box<List<'a>>),
     /// The requested filters are invalid. Holds a view without filters, and the error to show.
-    InvalidFilter(Box<View<'a>>, Error),
+    InvalidFilter(Box<ListView<'a>>, Error),
     /// Only the open row. The browser already shows the list, and just updates that row's result.
-    OwnRow(Option<OwnRow>),
+    OpenRow(Option<OpenRow>),
 }
 
-enum OwnRow {
-    Event(Box<event_list::OwnRow>),
-    Delivery(Box<delivery_list::OwnRow>),
+enum OpenRow {
+    Event(Box<event_list::OpenRow>),
+    Delivery(Box<delivery_list::OpenRow>),
 }
 
 impl<'a> Workspace<'a> {
@@ -58,7 +58,7 @@ impl<'a> Workspace<'a> {
     ) -> Result<Self, Error> {
         let content = match open {
             Some(open) if browser_has_list(context) => {
-                Content::OwnRow(read_own_row(context, open).await?)
+                WorkspaceContent::OpenRow(read_open_row(context, open).await?)
             }
             _ => read_list(context, open).await?,
         };
@@ -69,9 +69,9 @@ impl<'a> Workspace<'a> {
     pub fn page(&self, open: Option<OpenEvent>) -> Response {
         let context = self.context;
         let list = match &self.content {
-            Content::List(list) => list.render(open.as_ref().map(|open| &open.position)),
-            Content::InvalidFilter(view, error) => invalid_filter(view, error),
-            Content::OwnRow(row) => hidden_list(context, row.as_ref()),
+            WorkspaceContent::List(list) => list.render(open.as_ref().map(|open| &open.position)),
+            WorkspaceContent::InvalidFilter(view, error) => invalid_filter(view, error),
+            WorkspaceContent::OpenRow(row) => hidden_list(context, row.as_ref()),
         };
 
         let title = match &open {
@@ -93,10 +93,10 @@ fn browser_has_list(context: &RequestContext) -> bool {
     context.incoming.is_background() || context.incoming.header("x-hooks-without-list").is_some()
 }
 
-async fn read_own_row(
+async fn read_open_row(
     context: &RequestContext,
     event: &ListPosition,
-) -> Result<Option<OwnRow>, Error> {
+) -> Result<Option<OpenRow>, Error> {
     let address = ListAddress::of(&context.query);
     let (tab, filter) = match (address.tab(), parse_filter(context, &address, 1)) {
         (Some(tab), Ok(filter)) => (tab, filter),
@@ -104,18 +104,18 @@ async fn read_own_row(
     };
 
     if tab.lists_events() {
-        let row = event_list::OwnRow::read(context, &filter, event).await?;
-        Ok(row.map(Box::new).map(OwnRow::Event))
+        let row = event_list::OpenRow::read(context, &filter, event).await?;
+        Ok(row.map(Box::new).map(OpenRow::Event))
     } else {
-        let row = delivery_list::OwnRow::read(context, tab, event).await?;
-        Ok(row.map(Box::new).map(OwnRow::Delivery))
+        let row = delivery_list::OpenRow::read(context, tab, event).await?;
+        Ok(row.map(Box::new).map(OpenRow::Delivery))
     }
 }
 
 async fn read_list<'a>(
     context: &'a RequestContext,
     open: Option<&ListPosition>,
-) -> Result<Content<'a>, Error> {
+) -> Result<WorkspaceContent<'a>, Error> {
     // Read the retry's outcome before the rows, so that the rows include every failure that the
     // outcome counts.
     let outcome = RetryOutcome::read(context).await?;
@@ -126,28 +126,28 @@ async fn read_list<'a>(
     let db = if address.lists_deliveries() {
         context.connection().await?
     } else {
-        context.reader().await?
+        context.read_connection().await?
     };
 
     if let Err(error) = parse_filter(context, &address, PAGE_ROWS) {
-        let view = View::read(context, &db, ListAddress::default()).await?;
-        return Ok(Content::InvalidFilter(Box::new(view), error));
+        let view = ListView::read(context, &db, ListAddress::default()).await?;
+        return Ok(WorkspaceContent::InvalidFilter(Box::new(view), error));
     }
 
-    let view = View::read(context, &db, address).await?;
+    let view = ListView::read(context, &db, address).await?;
     let list = List::read(view, &db, open, outcome).await?;
-    Ok(Content::List(Box::new(list)))
+    Ok(WorkspaceContent::List(Box::new(list)))
 }
 
-fn hidden_list(context: &RequestContext, row: Option<&OwnRow>) -> Markup {
+fn hidden_list(context: &RequestContext, row: Option<&OpenRow>) -> Markup {
     html! { ol id="own-row" hidden { @match row {
-        Some(OwnRow::Event(row)) => (row.render(context)),
-        Some(OwnRow::Delivery(row)) => (row.render(context)),
+        Some(OpenRow::Event(row)) => (row.render(context)),
+        Some(OpenRow::Delivery(row)) => (row.render(context)),
         None => {},
     } } }
 }
 
-fn invalid_filter(view: &View<'_>, error: &Error) -> Markup {
+fn invalid_filter(view: &ListView<'_>, error: &Error) -> Markup {
     html! {
         (query_bar::for_invalid_filter(view.context))
         section.list id="list" aria-label="Events" {
@@ -159,12 +159,12 @@ fn invalid_filter(view: &View<'_>, error: &Error) -> Markup {
 
 /// A page of rows, with the search and the tabs above them.
 struct List<'a> {
-    view: View<'a>,
-    undelivered: Undelivered,
+    view: ListView<'a>,
+    undelivered: NewestUndelivered,
     causes: Causes,
     rows: Rows,
-    summary: Summary,
-    menus: Menus,
+    summary: ListSummary,
+    menus: FilterMenus,
 }
 
 enum Rows {
@@ -190,12 +190,12 @@ impl Rows {
 
 impl<'a> List<'a> {
     async fn read(
-        view: View<'a>,
+        view: ListView<'a>,
         db: &Connection,
         open: Option<&ListPosition>,
         outcome: Option<RetryOutcome>,
     ) -> Result<Self, Error> {
-        let undelivered = Undelivered::read(&view, db).await?;
+        let undelivered = NewestUndelivered::read(&view, db).await?;
         let causes = Causes::read(&view, db, &undelivered).await?;
         let rows = match view.tab {
             Tab::Failed => Rows::Deliveries(
@@ -207,8 +207,8 @@ impl<'a> List<'a> {
             _ => Rows::Events(event_list::read(&view, db, open).await?),
         };
 
-        let summary = Summary::read(&view, db, &undelivered, rows.page(), outcome).await?;
-        let menus = Menus::read(&view, db, rows.page()).await?;
+        let summary = ListSummary::read(&view, db, &undelivered, rows.page(), outcome).await?;
+        let menus = FilterMenus::read(&view, db, rows.page()).await?;
         Ok(Self {
             view,
             undelivered,
@@ -250,7 +250,7 @@ impl<'a> List<'a> {
 }
 
 fn foot(
-    view: &View<'_>,
+    view: &ListView<'_>,
     page: &ListPage,
     total: Option<Count>,
     own_results: Option<&OwnForwardResults>,

@@ -16,11 +16,11 @@ use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::overview::store;
 use crate::problems::Problems;
-use crate::push::store::totals::{self, Subject};
+use crate::push::store::totals::{self, TotalsScope};
 use crate::ui::layout::{csrf, full_page};
 use crate::ui::links::{event_path, new_subscription_path};
 use crate::ui::plot::Axis;
-use crate::ui::task::{self, FlowEnd, Step, command, flow, heading};
+use crate::ui::task::{self, FlowEnd, TaskStep, command, flow, heading};
 use crate::ui::wording::{grouped, short_time, without_scheme};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::Connection;
@@ -179,7 +179,7 @@ impl<'a> FirstVisit<'a> {
         with_events.map(|source| source.last_sequence).sum()
     }
 
-    fn event_step(&self, newest: Option<&PreviewRow>) -> Step {
+    fn event_step(&self, newest: Option<&PreviewRow>) -> TaskStep {
         let send = self
             .example_source()
             .map(|source| test_command(self.context, source));
@@ -199,7 +199,7 @@ impl<'a> FirstVisit<'a> {
             },
             (None, None) => p { "No source accepts events yet, so begin with step 3." },
         } };
-        Step {
+        TaskStep {
             title: "See an event arrive".to_owned(),
             is_done: self.event_count() > 0,
             content,
@@ -211,7 +211,7 @@ impl<'a> FirstVisit<'a> {
         source.last_received_at.and(Some(source.last_sequence))
     }
 
-    fn receive_step(&self, source: Option<&str>) -> Step {
+    fn receive_step(&self, source: Option<&str>) -> TaskStep {
         let mut forward = forward_command(source.unwrap_or("SOURCE"));
         if let Some(sequence) = source.and_then(|name| self.newest_sequence(name))
             && !self.has_receiver
@@ -232,14 +232,14 @@ impl<'a> FirstVisit<'a> {
             (command("forward", &forward))
             div.quiet { "Already deployed? " a.link href=(subscribe_path) { "Deliver to a URL instead" } }
         } };
-        Step {
+        TaskStep {
             title: "Get it to your handler".to_owned(),
             is_done: self.has_receiver,
             content,
         }
     }
 
-    fn provider_step(&self) -> Step {
+    fn provider_step(&self) -> TaskStep {
         let waiting = self
             .sources
             .iter()
@@ -261,7 +261,7 @@ impl<'a> FirstVisit<'a> {
                 a.link href={ "/sources/" (source.name) "/setup" } { "Finish setting it up" }
             } }
         };
-        Step {
+        TaskStep {
             title: "Connect a provider".to_owned(),
             is_done: false,
             content,
@@ -339,7 +339,7 @@ async fn has_receiver(db: &Connection, sources: &[&Source]) -> Result<bool, Erro
     }
 
     let week = Axis::aligned(Duration::WEEK, OffsetDateTime::now_utc());
-    let subject = Subject::Sources(&names);
+    let subject = TotalsScope::Sources(&names);
     let totals = totals::read(db, subject, week.from..week.to, week.slot_length()).await?;
     Ok(totals.iter().any(|total| total.succeeded > 0))
 }

@@ -4,7 +4,7 @@ pub mod first_visit;
 
 use crate::console::parts::chart::AttemptChart;
 use crate::console::parts::problem_view;
-use crate::console::parts::source_wiring::{self, Detail, SUBSCRIPTION_COLUMNS, Wiring};
+use crate::console::parts::source_wiring::{self, SUBSCRIPTION_COLUMNS, Wiring, WiringDetail};
 use crate::console::subscriptions::alerts;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
@@ -18,7 +18,7 @@ use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::{page, page_with};
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::period;
-use crate::ui::plot::{self, Span, Unit};
+use crate::ui::plot::{self, SampledSpan, Unit};
 use crate::ui::wording::{Tone, grouped, status, time_ago};
 use crate::ui::wording::{counted, pending_since};
 use first_visit::FirstVisit;
@@ -111,7 +111,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
 
     let listed = listed_sources(&sources, &problems);
     let shown = &listed[..listed.len().min(MAX_SOURCES)];
-    let mut wirings = Wiring::read_all(&context, shown, period, Detail::Summary).await?;
+    let mut wirings = Wiring::read_all(&context, shown, period, WiringDetail::Summary).await?;
     for wiring in &mut wirings {
         wiring.read_targets(&context, &problems).await?;
     }
@@ -233,7 +233,7 @@ impl RelayStatus {
         html! { li.calm { (styled_icon(tone.icon(), tone.class())) (text) } }
     }
 
-    fn charts(&self, span: Span) -> Markup {
+    fn charts(&self, span: SampledSpan) -> Markup {
         let hours = period::length(self.period).whole_hours();
         let events: i64 = self
             .sources
@@ -265,7 +265,7 @@ impl RelayStatus {
         html! { (received) (attempts) (response_times) }
     }
 
-    fn services(&self, span: Span) -> Markup {
+    fn services(&self, span: SampledSpan) -> Markup {
         let processes = &self.overview.processes;
         let running = processes.iter().filter(|process| process.alive).count() as i64;
         let versions: BTreeSet<&str> = processes

@@ -3,7 +3,7 @@
 use crate::http::RequestContext;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
-use crate::push::store::totals::{self, Subject, Total};
+use crate::push::store::totals::{self, AttemptTotal, TotalsScope};
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::plot::{self, Attempts, Axis, Bar, Plot};
 use crate::ui::wording::{duration, grouped, percent};
@@ -41,13 +41,13 @@ impl AttemptChart {
         axis: Axis,
     ) -> Result<Self, Error> {
         let list = ListAddress::of_subscription(id);
-        let subject = Subject::Subscription { id, source };
+        let subject = TotalsScope::Subscription { id, source };
         Self::read(context, subject, period, axis, &list).await
     }
 
     async fn read(
         context: &RequestContext,
-        subject: Subject<'_>,
+        subject: TotalsScope<'_>,
         period: Period,
         axis: Axis,
         list: &ListAddress,
@@ -108,21 +108,21 @@ impl AttemptChart {
 }
 
 /// Selects the attempts for all events of the visible sources.
-pub fn visible_attempts(visible: &VisibleSources) -> Subject<'_> {
+pub fn visible_attempts(visible: &VisibleSources) -> TotalsScope<'_> {
     match visible {
-        VisibleSources::All => Subject::Relay,
-        VisibleSources::Only(sources) => Subject::Sources(sources),
+        VisibleSources::All => TotalsScope::Relay,
+        VisibleSources::Only(sources) => TotalsScope::Sources(sources),
     }
 }
 
 /// The period in which the events of these attempts arrived, which can be days before the attempts.
 /// Links to the list need this period, because the list filters by arrival time.
-pub fn event_period(total: &Total) -> Range<OffsetDateTime> {
+pub fn event_period(total: &AttemptTotal) -> Range<OffsetDateTime> {
     total.first_received_at..total.last_received_at + Duration::MILLISECOND
 }
 
 /// Turns the attempts of one interval into a bar that links to their events in `list`.
-fn bar(total: &Total, list: &ListAddress) -> Bar {
+fn bar(total: &AttemptTotal, list: &ListAddress) -> Bar {
     Bar {
         starts_at: total.starts_at,
         attempts: Attempts {

@@ -14,14 +14,14 @@ pub fn readable_fact(fact: &str) -> String {
 
 /// A title's facts, split into the two columns of a list's row.
 #[derive(Debug)]
-pub struct Columns {
+pub struct FactColumns {
     /// All facts except the amount.
     pub about: String,
     /// Empty unless the last fact is a sum of money.
     pub amount: Markup,
 }
 
-impl Columns {
+impl FactColumns {
     pub fn of(facts: &[String]) -> Self {
         let amount = facts.last().and_then(|fact| Amount::parse(fact));
         let others = &facts[..facts.len() - usize::from(amount.is_some())];

@@ -19,7 +19,7 @@ pub const MAX_OPEN: usize = 3;
 
 /// The page on which a [`CauseCard`] is shown.
 #[derive(Debug, Clone, Copy)]
-pub enum Place<'a> {
+pub enum CardLocation<'a> {
     /// The subscription's page, which shows every finding.
     Page,
     /// The workspace, which only has room for the findings of the chosen or largest group.
@@ -33,15 +33,15 @@ pub struct CauseCard<'a> {
     pub failures: &'a FailureGroups,
     /// The list of failures, which each line narrows to its group.
     pub list: &'a ListAddress,
-    pub place: Place<'a>,
+    pub location: CardLocation<'a>,
 }
 
 impl Render for CauseCard<'_> {
     fn render(&self) -> Markup {
         let groups = &self.failures.groups;
-        let open_count = match self.place {
-            Place::Page => groups.len().min(MAX_OPEN),
-            Place::Workspace { .. } => groups.len(),
+        let open_count = match self.location {
+            CardLocation::Page => groups.len().min(MAX_OPEN),
+            CardLocation::Workspace { .. } => groups.len(),
         };
         let (open, folded) = groups.split_at(open_count);
 
@@ -71,9 +71,9 @@ impl CauseCard<'_> {
     /// slot of the whole cause.
     fn slots(&self, group: &FailureGroup) -> Markup {
         let cause = group.cause;
-        let focus = match self.place {
-            Place::Page => None,
-            Place::Workspace { chosen } => chosen.or(self.failures.largest()),
+        let focus = match self.location {
+            CardLocation::Page => None,
+            CardLocation::Workspace { chosen } => chosen.or(self.failures.largest()),
         };
         let hides_group = focus.is_some_and(|focus| !includes(focus, group));
         let hides_cause = focus.is_some_and(|focus| focus.cause != cause);
@@ -97,7 +97,7 @@ impl CauseCard<'_> {
     }
 
     fn is_chosen(&self, group: &FailureGroup) -> bool {
-        matches!(self.place, Place::Workspace { chosen: Some(chosen) } if includes(chosen, group))
+        matches!(self.location, CardLocation::Workspace { chosen: Some(chosen) } if includes(chosen, group))
     }
 
     fn line(&self, counted: &CountedGroup) -> Markup {

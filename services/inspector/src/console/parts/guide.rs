@@ -81,7 +81,7 @@ pub fn notes(preset: Preset) -> Markup {
                     "Subscriptions remove the provider's credential, "
                     (prose(&credential.to_string()))
                     @if credential.expires {
-                        ". " (SourceCredential::INSTEAD) "."
+                        ". " (SourceCredential::EXPIRY_ADVICE) "."
                     } @else {
                         ". If your handler checks it, select “Forward credentials” in the \
                          subscription's form. "

@@ -5,7 +5,7 @@ use crate::http::error::Error;
 use crate::sources::api::sources::count_received;
 use crate::sources::series::TOTAL;
 use crate::sources::store::samples;
-use crate::sources::store::sources::Head;
+use crate::sources::store::sources::SourceHead;
 use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::period;
 use crate::ui::plot::Axis;
@@ -94,7 +94,7 @@ impl Bars {
     pub async fn read_events(
         &mut self,
         db: &Connection,
-        heads: &[Head],
+        heads: &[SourceHead],
         is_whole_relay: bool,
     ) -> Result<(), Error> {
         let (series, counters): (_, Vec<(&str, i64)>) = if is_whole_relay {

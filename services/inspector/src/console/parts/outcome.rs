@@ -92,7 +92,7 @@ pub fn short_response(
 /// A box on an event's page that explains one result, such as a failed delivery, and offers buttons
 /// to deal with it.
 #[derive(Debug)]
-pub struct Card {
+pub struct ResultCard {
     pub tone: Tone,
     pub title: Markup,
     pub text: Markup,
@@ -101,7 +101,7 @@ pub struct Card {
     pub response: Markup,
 }
 
-impl Card {
+impl ResultCard {
     pub fn new(tone: Tone, title: Markup, text: Markup) -> Self {
         Self {
             tone,
@@ -117,7 +117,7 @@ impl Card {
     }
 }
 
-impl Render for Card {
+impl Render for ResultCard {
     fn render(&self) -> Markup {
         html! { div.failure.calm[self.tone != Tone::Bad] {
             (styled_icon(self.tone.icon(), self.tone.class()))
@@ -129,7 +129,7 @@ impl Render for Card {
 }
 
 /// Describes one delivery, without buttons.
-pub fn card(detail: &DeliveryDetail) -> Card {
+pub fn card(detail: &DeliveryDetail) -> ResultCard {
     let delivery = &detail.delivery;
     let name = html! {
         a href=(format!("/subscriptions/{}", delivery.subscription_id)) {
@@ -144,7 +144,7 @@ pub fn card(detail: &DeliveryDetail) -> Card {
     let (title, text) = match delivery.state {
         DeliveryState::Delivered if detail.stale_signature_seconds.is_some() => {
             let title = html! { "Delivered to " (name) " with an expired signature" };
-            return Card::new(Tone::Busy, title, html! { (prose(&detail.status_message)) });
+            return ResultCard::new(Tone::Busy, title, html! { (prose(&detail.status_message)) });
         }
         DeliveryState::Pending | DeliveryState::Failed => return undelivered_card(detail, &name),
         DeliveryState::Delivered => (
@@ -166,7 +166,7 @@ pub fn card(detail: &DeliveryDetail) -> Card {
             html! { @if is_abandoned { (detail.status_message) } },
         ),
     };
-    Card::new(delivery_tone(delivery), html! { (title) (name) }, text)
+    ResultCard::new(delivery_tone(delivery), html! { (title) (name) }, text)
 }
 
 /// The last successful attempt of a delivery.
@@ -185,7 +185,7 @@ pub fn has_failed(detail: &DeliveryDetail) -> bool {
 }
 
 /// Explains a pending or failed delivery. `name` is the link to its subscription.
-fn undelivered_card(detail: &DeliveryDetail, name: &Markup) -> Card {
+fn undelivered_card(detail: &DeliveryDetail, name: &Markup) -> ResultCard {
     let delivery = &detail.delivery;
     let is_given_up = delivery.state == DeliveryState::Failed;
     let is_active = delivery.subscription_state == SubscriptionState::Active;
@@ -200,11 +200,11 @@ fn undelivered_card(detail: &DeliveryDetail, name: &Markup) -> Card {
     };
 
     let card = if has_failed(detail) {
-        Card::new(Tone::Bad, html! { "Not delivered to " (name) }, text)
+        ResultCard::new(Tone::Bad, html! { "Not delivered to " (name) }, text)
     } else {
-        Card::new(Tone::Busy, html! { "Waiting for " (name) }, text)
+        ResultCard::new(Tone::Busy, html! { "Waiting for " (name) }, text)
     };
-    Card {
+    ResultCard {
         response: error_block(last_error(detail)),
         ..card
     }

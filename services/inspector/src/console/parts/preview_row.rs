@@ -1,6 +1,6 @@
 //! A compact row for an event, used in the previews beside a form or a list of setup steps.
 
-use super::facts::Columns;
+use super::facts::FactColumns;
 use super::source_tile::source_tile;
 use crate::event_log::preview_row::PreviewRow;
 use crate::event_log::schemes::Schemes;
@@ -11,7 +11,7 @@ use maud::{Markup, html};
 /// Renders the row. It opens its event in another tab, so that the form keeps its input.
 pub fn preview_row(schemes: &Schemes, row: &PreviewRow) -> Markup {
     let event = &row.event;
-    let Columns { about, amount } = Columns::of(&row.title.facts);
+    let FactColumns { about, amount } = FactColumns::of(&row.title.facts);
 
     html! { li.row { a href=(event_path(&event.source, event.sequence, "")) target="_blank" {
         (short_time(event.at)) " "

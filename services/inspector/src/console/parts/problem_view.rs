@@ -120,7 +120,7 @@ fn short_line(context: &RequestContext, problem: &Problem) -> Markup {
         b.cut { (problem.subject.name) } " "
         span.says.cut title=[tooltip] { (prose(problem.summary())) } " "
         span.hint { @if let Some(since) = problem.since { (since_label(problem)) (time_ago(since)) } }
-        " " span.link { (invitation(problem)) (styled_icon("right", "small turn")) }
+        " " span.link { (link_text(problem)) (styled_icon("right", "small turn")) }
     };
 
     html! { li data-problem=(problem.kind) data-subject=(problem.subject.name) {
@@ -158,7 +158,7 @@ fn since_label(problem: &Problem) -> &'static str {
 }
 
 /// The text of the link at the end of a problem's line.
-fn invitation(problem: &Problem) -> &'static str {
+fn link_text(problem: &Problem) -> &'static str {
     match problem.kind {
         _ if problem.is_about_failures() => "Review failures",
         ProblemKind::Lagging | ProblemKind::BackingOff => "See the backlog",

@@ -61,14 +61,14 @@ impl QueuedEvents {
 
 /// The current results of queued events.
 #[derive(Default)]
-pub struct Results {
+pub struct QueuedResults {
     /// The results for each pair of subscription and source that the caller may act on.
     pub batches: Vec<BatchResults>,
     /// How many deliveries were asked for, including those that could not be read.
     requested: i64,
 }
 
-impl Results {
+impl QueuedResults {
     /// Adds the results of more events, which it reads on a database connection of its own.
     pub async fn read_more(
         &mut self,
@@ -110,17 +110,17 @@ impl Results {
     }
 
     /// Counts these deliveries, together with `earlier`, in the categories that the card shows.
-    pub fn tally(&self, earlier: ResultCounts) -> Tally {
+    pub fn tally(&self, earlier: ResultCounts) -> DeliveryTally {
         let counts = self.added_to(earlier);
         let total = self.requested.saturating_add(total_of(&earlier));
-        let mut tally = Tally {
+        let mut tally = DeliveryTally {
             total,
             delivered: counts.delivered,
             delivered_on_retry: counts.delivered_on_retry,
             failed: counts.retrying.saturating_add(counts.failed),
             without_result: counts.queued,
             unknown: total.saturating_sub(total_of(&counts)),
-            ..Tally::default()
+            ..DeliveryTally::default()
         };
 
         for batch in &self.batches {
@@ -152,7 +152,7 @@ fn total_of(counts: &ResultCounts) -> i64 {
 
 /// Numbers of queued deliveries, by what has become of them.
 #[derive(Clone, Copy, Default)]
-pub struct Tally {
+pub struct DeliveryTally {
     pub total: i64,
     /// The sum of `waiting`, `paused` and `blocked`.
     pub without_result: i64,
@@ -171,7 +171,7 @@ pub struct Tally {
 
 /// The outcome of a retry or a replay. It reports success only once every delivery has arrived.
 pub struct OutcomeCard<'a> {
-    pub tally: Tally,
+    pub tally: DeliveryTally,
     /// The name of each subscription.
     pub recipients: Vec<&'a str>,
     /// The words for an attempt that has not succeeded: `failed`, or `failed again`.

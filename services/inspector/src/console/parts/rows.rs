@@ -1,7 +1,7 @@
 //! The rows of the list. Each row has a fixed height and depends on no other row, so the browser
 //! can insert new rows cheaply.
 
-use super::facts::Columns;
+use super::facts::FactColumns;
 use super::outcome::short_response;
 use super::own_forward_results::OwnForwardResults;
 use super::source_tile::source_tile;
@@ -30,7 +30,7 @@ pub struct Row<'a> {
     pub id: String,
     pub event: &'a ListPosition,
     /// The checkbox's value and its label for screen readers. None if the row can't be ticked.
-    pub tick: Option<(String, String)>,
+    pub checkbox: Option<(String, String)>,
     pub href: String,
     pub tooltip: String,
     pub is_open: bool,
@@ -174,10 +174,10 @@ impl Row<'_> {
     pub fn render(&self, schemes: &Schemes) -> Markup {
         let result = &self.result;
         let (icon, icon_class) = result.icon;
-        let Columns { about, amount } = Columns::of(self.facts);
+        let FactColumns { about, amount } = FactColumns::of(self.facts);
 
         html! { li.row.troubled[result.words.is_some()] id=(self.id) {
-            @if let Some((value, name)) = &self.tick {
+            @if let Some((value, name)) = &self.checkbox {
                 input type="checkbox" name="id" value=(value) aria-label={ "Select " (name) };
             }
             a href=(self.href) title=(self.tooltip) aria-current=[self.is_open.then_some("true")] {
@@ -230,7 +230,7 @@ impl EventRows<'_> {
                 event.provider_or_event_id(),
                 size(event.body_bytes.unsigned_abs())
             ),
-            tick: self.has_checkboxes.then(|| (label.clone(), label)),
+            checkbox: self.has_checkboxes.then(|| (label.clone(), label)),
             is_open: self.open == Some(&position),
             name: match title {
                 Some(title) => title.name.clone(),

@@ -17,7 +17,7 @@ use crate::ui::fields::filter_text;
 use crate::ui::icons::styled_icon;
 use crate::ui::links::{new_subscription_path, with_query};
 use crate::ui::period;
-use crate::ui::plot::{Span, spark_line};
+use crate::ui::plot::{SampledSpan, spark_line};
 use crate::ui::wording::counted;
 use crate::ui::wording::{Tone, duration, grouped, time_ago, to_the_second, without_scheme};
 use hooks_core::config::SYSTEM_SOURCE;
@@ -38,7 +38,7 @@ const SPARK_POINTS: i64 = 30;
 const ROW_HEIGHT: usize = 44;
 /// With more targets than this, the source is drawn beside the first target instead of being
 /// centred, because the centre may be off screen.
-const MAX_FANNED_OUT: usize = 9;
+const MAX_CENTRED_TARGETS: usize = 9;
 
 /// The names of the columns beside the wires, if the targets are subscriptions.
 pub const SUBSCRIPTION_COLUMNS: [&str; 4] = ["Subscription", "Delivered", "Response", "Status"];
@@ -63,7 +63,7 @@ pub fn sort_by_urgency(sources: &mut [&Source], problems: &Problems) {
 
 /// How much a wiring says about its targets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Detail {
+pub enum WiringDetail {
     /// A few targets, on a page that lists their problems itself.
     Summary,
     /// A page of targets, each with its problem as a tooltip.
@@ -73,9 +73,9 @@ pub enum Detail {
 /// A source with its traffic in a period, and the targets that have been read.
 pub struct Wiring<'a> {
     pub source: &'a Source,
-    detail: Detail,
+    detail: WiringDetail,
     period: Period,
-    span: Span,
+    span: SampledSpan,
     rate: Vec<Point>,
     received: i64,
     subscriptions: Vec<(StatusRow, AttemptChart)>,
@@ -83,7 +83,7 @@ pub struct Wiring<'a> {
 }
 
 /// One row on the right of a wiring, usually a subscription or a listener.
-pub struct Target {
+pub struct WiringTarget {
     /// The CSS class of the wire that leads to it.
     pub wire: &'static str,
     pub row: Markup,
@@ -95,14 +95,14 @@ impl<'a> Wiring<'a> {
         context: &RequestContext,
         sources: &[&'a Source],
         period: Period,
-        detail: Detail,
+        detail: WiringDetail,
     ) -> Result<Vec<Self>, Error> {
         let names: Vec<&str> = sources.iter().map(|source| source.name.as_str()).collect();
         let length = period::length(period);
 
         let db = context.connection().await?;
         let sampled = series::span(&db, "event_count", &names, period).await?;
-        let span = Span::fitted(length, Some(sampled.from), SPARK_POINTS);
+        let span = SampledSpan::fitted(length, Some(sampled.from), SPARK_POINTS);
 
         let only = if names.len() == 1 {
             Some(names[0])
@@ -139,8 +139,8 @@ impl<'a> Wiring<'a> {
         let source = self.source;
         let name = Some(source.name.as_str());
         let (max_subscriptions, max_listeners) = match self.detail {
-            Detail::Summary => (4, 3),
-            Detail::Full => (PAGE_ROWS, PAGE_ROWS as usize),
+            WiringDetail::Summary => (4, 3),
+            WiringDetail::Full => (PAGE_ROWS, PAGE_ROWS as usize),
         };
 
         if source.subscriptions > 0 {
@@ -176,7 +176,7 @@ impl<'a> Wiring<'a> {
     }
 
     /// The subscriptions that have been read.
-    pub fn subscriptions(&self, context: &RequestContext) -> Vec<Target> {
+    pub fn subscriptions(&self, context: &RequestContext) -> Vec<WiringTarget> {
         self.subscriptions
             .iter()
             .map(|(row, chart)| subscription(context, row, chart, self.detail))
@@ -184,7 +184,7 @@ impl<'a> Wiring<'a> {
     }
 
     /// The subscriptions and listeners that have been read, and how many others there are.
-    pub fn targets(&self, context: &RequestContext) -> Vec<Target> {
+    pub fn targets(&self, context: &RequestContext) -> Vec<WiringTarget> {
         let source = self.source;
         let name = encode(&source.name);
 
@@ -192,7 +192,7 @@ impl<'a> Wiring<'a> {
         let unlisted = source.subscriptions - self.subscriptions.len() as i64;
         if unlisted > 0 {
             let text = counted(unlisted, "more subscription");
-            targets.push(Target {
+            targets.push(WiringTarget {
                 wire: "none",
                 row: html! { a.target href={ "/subscriptions?source=" (name) } { span.link { (text) } } },
             });
@@ -202,14 +202,14 @@ impl<'a> Wiring<'a> {
         let unlisted = source.listeners - self.listeners.len() as i64;
         if unlisted > 0 {
             let text = counted(unlisted, "more listener");
-            targets.push(Target {
+            targets.push(WiringTarget {
                 wire: "local",
                 row: html! { div.target { span.quiet { (text) } } },
             });
         }
 
         if targets.is_empty() {
-            targets.push(Target {
+            targets.push(WiringTarget {
                 wire: "none",
                 row: html! { div.target { (no_subscription(context, source)) } },
             });
@@ -223,11 +223,11 @@ impl<'a> Wiring<'a> {
         &self,
         context: &RequestContext,
         problem: Option<&Problem>,
-        targets: &[Target],
+        targets: &[WiringTarget],
     ) -> Markup {
         let name = &self.source.name;
 
-        html! { div.wiring.long[targets.len() > MAX_FANNED_OUT] {
+        html! { div.wiring.long[targets.len() > MAX_CENTRED_TARGETS] {
             a.source href={ "/sources/" (encode(name)) } {
                 (source_tile(&context.state.schemes, name))
                 span {
@@ -302,7 +302,7 @@ impl PageNumber {
 }
 
 /// The status in the last cell of a target's row.
-pub struct Health<'a> {
+pub struct StatusCell<'a> {
     pub tone: Tone,
     pub icon: &'static str,
     pub text: &'a str,
@@ -310,7 +310,7 @@ pub struct Health<'a> {
     pub problem: Option<&'a Problem>,
 }
 
-impl Health<'_> {
+impl StatusCell<'_> {
     /// The cell's CSS class. Only a problem is coloured, because being busy needs no attention.
     fn colour(&self) -> &'static str {
         if self.problem.is_some() {
@@ -364,8 +364,8 @@ fn subscription(
     context: &RequestContext,
     row: &StatusRow,
     chart: &AttemptChart,
-    detail: Detail,
-) -> Target {
+    detail: WiringDetail,
+) -> WiringTarget {
     let settings = &row.subscription.settings;
     let url = url_for_caller(context, settings, &row.subscription.source);
     let mut details = vec![without_scheme(&url).to_owned()];
@@ -381,16 +381,16 @@ fn subscription(
     }
 
     let (tone, text) = row.health();
-    let health = Health {
+    let health = StatusCell {
         tone,
         icon: tone.icon(),
         text: &text,
         problem: row.problem.as_ref(),
     };
-    let subject = (detail == Detail::Full).then_some(settings.name.as_str());
+    let subject = (detail == WiringDetail::Full).then_some(settings.name.as_str());
     let total = chart.total();
 
-    Target {
+    WiringTarget {
         wire: health.colour(),
         row: html! { a.target href=(format!("/subscriptions/{}", row.subscription.id)) {
             span { b.cut { (settings.name) } " " span.hint.cut { (details.join(" · ")) } }
@@ -402,7 +402,7 @@ fn subscription(
     }
 }
 
-fn listener(context: &RequestContext, listener: &Listener) -> Target {
+fn listener(context: &RequestContext, listener: &Listener) -> WiringTarget {
     let token = listener.token_name.as_deref().unwrap_or("Deleted token");
     let owner = listener.owner_email.as_deref();
     let (icon, name, details) = match &listener.forward_target {
@@ -427,7 +427,7 @@ fn listener(context: &RequestContext, listener: &Listener) -> Target {
     } else {
         (Tone::Good, "Connected".to_owned())
     };
-    let health = Health {
+    let health = StatusCell {
         tone,
         icon,
         text: &text,
@@ -440,7 +440,7 @@ fn listener(context: &RequestContext, listener: &Listener) -> Target {
         to_the_second(listener.seen_at.0)
     );
 
-    Target {
+    WiringTarget {
         wire: "local",
         row: html! { div.target title=(tooltip) {
             span {
@@ -467,9 +467,9 @@ pub fn no_subscription(context: &RequestContext, source: &Source) -> Markup {
 
 /// Draws a wire from the source to each target. The first target is the most urgent, so its wire is
 /// drawn on top.
-fn wires(targets: &[Target]) -> Markup {
+fn wires(targets: &[WiringTarget]) -> Markup {
     let height = ROW_HEIGHT * targets.len();
-    let is_long = targets.len() > MAX_FANNED_OUT;
+    let is_long = targets.len() > MAX_CENTRED_TARGETS;
     let start = if is_long { ROW_HEIGHT / 2 } else { height / 2 };
 
     html! { svg.wires width="128" height=(height) aria-hidden="true" {

@@ -50,19 +50,19 @@ pub fn show_decoded<'a>(root: Node<'a>, sent: Node<'a>) -> Option<Markup> {
         return None;
     }
 
-    let line = Line {
+    let line = JsonLine {
         name: None,
         value: root,
         sent: Some(sent),
         depth: 0,
         is_last: true,
-        is_replaced: false,
+        is_shadowed: false,
     };
-    Some(Tree::default().lines(&line))
+    Some(TreeRenderer::default().lines(&line))
 }
 
 /// A JSON value, and its position in its list or object.
-struct Line<'a> {
+struct JsonLine<'a> {
     name: Option<String>,
     value: Node<'a>,
     /// The value as filters see it. None within a decoded string.
@@ -71,10 +71,10 @@ struct Line<'a> {
     is_last: bool,
     /// Whether this member, or one that contains it, is followed by a member of the same name.
     /// Filters only see the last member with a name.
-    is_replaced: bool,
+    is_shadowed: bool,
 }
 
-impl<'a> Line<'a> {
+impl<'a> JsonLine<'a> {
     fn children(&self) -> Vec<Self> {
         let members = self.value.members();
         let members =
@@ -95,7 +95,7 @@ impl<'a> Line<'a> {
             sent: sent_values.get(index).copied(),
             depth: self.depth + 1,
             is_last: index + 1 == values.len(),
-            is_replaced: self.is_replaced || (name.is_some() && last_index_by_name[name] != index),
+            is_shadowed: self.is_shadowed || (name.is_some() && last_index_by_name[name] != index),
         };
         values.iter().enumerate().map(child).collect()
     }
@@ -117,15 +117,15 @@ impl<'a> Line<'a> {
 
 /// The state of a walk through the JSON.
 #[derive(Default)]
-struct Tree {
+struct TreeRenderer {
     /// The names that lead to the current value. The elements of a list have the path of the list.
     members: Vec<String>,
     paths: HashMap<Vec<String>, Option<String>>,
 }
 
-impl Tree {
+impl TreeRenderer {
     /// Renders a value and everything inside it.
-    fn lines(&mut self, line: &Line<'_>) -> Markup {
+    fn lines(&mut self, line: &JsonLine<'_>) -> Markup {
         let parent_length = self.members.len();
         self.members.extend(line.name.clone());
 
@@ -138,7 +138,7 @@ impl Tree {
         markup
     }
 
-    fn container(&mut self, line: &Line<'_>) -> Markup {
+    fn container(&mut self, line: &JsonLine<'_>) -> Markup {
         let children = line.children();
         let (open, close, noun, always_open_depth) = if line.value.is_object() {
             ('{', '}', "field", SUBJECT_DEPTH)
@@ -164,7 +164,7 @@ impl Tree {
         } }
     }
 
-    fn leaf(&mut self, line: &Line<'_>) -> Markup {
+    fn leaf(&mut self, line: &JsonLine<'_>) -> Markup {
         let json = leaf_json(line.value);
         // A string, a number, or a word such as `null`.
         let class = match json.as_bytes().first() {
@@ -176,7 +176,7 @@ impl Tree {
         let path = self.path(line);
         let text = line.value.text();
         let search = match (&path, &text) {
-            (Some(path), Some(text)) if !line.is_replaced && is_searchable(text) => {
+            (Some(path), Some(text)) if !line.is_shadowed && is_searchable(text) => {
                 search_for(path, text)
             }
             _ => None,
@@ -195,7 +195,7 @@ impl Tree {
     }
 
     /// The current path, if it works both in a filter and as an ordering key.
-    fn path(&mut self, line: &Line<'_>) -> Option<String> {
+    fn path(&mut self, line: &JsonLine<'_>) -> Option<String> {
         let path_bytes: usize = self.members.iter().map(String::len).sum();
         if line.sent.is_none() || path_bytes > MAX_PATH_BYTES {
             return None;

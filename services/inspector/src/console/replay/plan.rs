@@ -27,7 +27,7 @@ const COUNT_TIME: Duration = Duration::from_secs(10);
 
 /// What each subscription of a source would get.
 #[derive(Default)]
-struct Plan {
+struct ReplayPlan {
     subscriptions: Vec<Subscription>,
     forecasts: Forecasts,
     /// The sequences that the replay covers. They are fixed now, so that it leaves out later
@@ -35,7 +35,7 @@ struct Plan {
     range: Option<EventRange>,
 }
 
-impl Plan {
+impl ReplayPlan {
     /// Counts the events of a request with dry runs, for at most [`COUNT_TIME`].
     async fn make(context: &RequestContext, mut request: BulkReplay) -> Result<Self, Error> {
         let mut plan = Self {
@@ -100,7 +100,7 @@ pub(crate) async fn for_event(
         ranges: Some(ranges_of(vec![sequence])),
         ..BulkReplay::default()
     };
-    let plan = Plan::make(context, request).await?;
+    let plan = ReplayPlan::make(context, request).await?;
     let listeners = visible_listeners(context, Some(source)).await?;
 
     let list = ListAddress::of(&context.query);
@@ -226,7 +226,7 @@ async fn for_source(
         );
     }
 
-    let plan = Plan::make(context, request).await?;
+    let plan = ReplayPlan::make(context, request).await?;
     let range = plan.range.ok_or_else(no_subscription)?;
     if plan.forecasts.has_no_events() {
         return Err(Error::invalid("no events match this search"));

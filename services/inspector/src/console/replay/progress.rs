@@ -6,7 +6,7 @@
 use super::PATH;
 use super::selection::{chosen_events, filter_facts, ranges_of, search_request};
 use super::targets::parse_subscriptions;
-use crate::console::parts::results::{OutcomeCard, QueuedEvents, Results};
+use crate::console::parts::results::{OutcomeCard, QueuedEvents, QueuedResults};
 use crate::events::bulk_replay::next_batch;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, paging};
@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 
 /// The state of a running replay, which is encoded in the query parameter `progress`.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Progress {
+pub(super) struct ReplayProgress {
     range: EventRange,
     /// The first and the last sequence of each range that has not been queued completely.
     remaining: Vec<(i64, i64)>,
@@ -48,13 +48,16 @@ fn list_request(context: &RequestContext) -> Result<BulkReplay, Error> {
     search_request(&ListAddress::filters_of(&context.query))
 }
 
-pub(super) async fn show(context: &RequestContext, progress: &Progress) -> Result<Response, Error> {
+pub(super) async fn show(
+    context: &RequestContext,
+    progress: &ReplayProgress,
+) -> Result<Response, Error> {
     let latest = read_latest(context, progress).await?;
     progress_page(context, progress, &latest, None).await
 }
 
 /// The initial state of a replay, from the choices in the form of the plan page.
-fn begin(form: &Pairs) -> Result<Progress, Error> {
+fn begin(form: &Pairs) -> Result<ReplayProgress, Error> {
     let number = |name| {
         let number = form.number(name, 1, i64::MAX)?;
         number.ok_or(Error::invalid_field(name, "is required"))
@@ -73,7 +76,7 @@ fn begin(form: &Pairs) -> Result<Progress, Error> {
         last: ranges[ranges.len() - 1].last,
     };
 
-    Ok(Progress {
+    Ok(ReplayProgress {
         range,
         remaining: ranges
             .iter()
@@ -90,10 +93,13 @@ fn begin(form: &Pairs) -> Result<Progress, Error> {
     })
 }
 
-async fn read_latest(context: &RequestContext, progress: &Progress) -> Result<Results, Error> {
+async fn read_latest(
+    context: &RequestContext,
+    progress: &ReplayProgress,
+) -> Result<QueuedResults, Error> {
     let source = list_request(context)?.source;
 
-    let mut latest = Results::default();
+    let mut latest = QueuedResults::default();
     for queued in &progress.latest {
         latest.read_more(context, &source, queued).await?;
     }
@@ -104,7 +110,8 @@ async fn read_latest(context: &RequestContext, progress: &Progress) -> Result<Re
 /// for its first attempts. If most of that batch has failed, the replay stops until the user
 /// continues it.
 pub(crate) async fn advance(context: RequestContext) -> Result<Response, Error> {
-    let Some(mut progress) = paging::decode::<Progress>(context.query.get("progress"))? else {
+    let Some(mut progress) = paging::decode::<ReplayProgress>(context.query.get("progress"))?
+    else {
         let progress = begin(&context.form()?)?;
         let latest = read_latest(&context, &progress).await?;
         return queue_batch(&context, progress, latest).await;
@@ -124,8 +131,8 @@ pub(crate) async fn advance(context: RequestContext) -> Result<Response, Error> 
 
 async fn queue_batch(
     context: &RequestContext,
-    mut progress: Progress,
-    mut latest: Results,
+    mut progress: ReplayProgress,
+    mut latest: QueuedResults,
 ) -> Result<Response, Error> {
     let remaining = progress.remaining.iter();
     let ranges = remaining.map(|&(first, last)| EventRange { first, last });
@@ -162,7 +169,7 @@ async fn queue_batch(
 /// The subscriptions that get the events.
 async fn recipients(
     context: &RequestContext,
-    progress: &Progress,
+    progress: &ReplayProgress,
 ) -> Result<Vec<Subscription>, Error> {
     let source = list_request(context)?.source;
     let mut subscriptions = visible(context, Some(&source)).await?;
@@ -179,7 +186,7 @@ async fn recipients(
 }
 
 /// Names the subscriptions that get the events, and says which of them must be resumed first.
-fn recipient_facts(subscriptions: &[Subscription], progress: &Progress) -> Markup {
+fn recipient_facts(subscriptions: &[Subscription], progress: &ReplayProgress) -> Markup {
     html! { @for subscription in subscriptions {
         dt { "To" }
         dd {
@@ -194,8 +201,8 @@ fn recipient_facts(subscriptions: &[Subscription], progress: &Progress) -> Marku
 
 async fn progress_page(
     context: &RequestContext,
-    progress: &Progress,
-    latest: &Results,
+    progress: &ReplayProgress,
+    latest: &QueuedResults,
     busy: Option<BusySubscription>,
 ) -> Result<Response, Error> {
     let recipients = recipients(context, progress).await?;
@@ -301,7 +308,11 @@ fn totals_text(totals: &ReplayTotals) -> Markup {
 }
 
 /// Shows the results of the whole replay, and links to the subscriptions that fail now.
-fn outcome_card(progress: &Progress, latest: &Results, recipients: &[Subscription]) -> Markup {
+fn outcome_card(
+    progress: &ReplayProgress,
+    latest: &QueuedResults,
+    recipients: &[Subscription],
+) -> Markup {
     let names = recipients.iter().map(|one| one.settings.name.as_str());
     let remarks = html! {
         @for batch in &latest.batches {

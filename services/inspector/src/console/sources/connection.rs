@@ -27,7 +27,7 @@ use time::OffsetDateTime;
 const SECONDS_PER_DAY: u64 = 86_400;
 
 /// The "Connection" panel on a source's page. It holds only what the caller may see.
-pub struct Connection<'a> {
+pub struct ConnectionPanel<'a> {
     context: &'a RequestContext,
     source: &'a Source,
     rejections: Option<Rejections>,
@@ -37,7 +37,7 @@ pub struct Connection<'a> {
     handshakes: Vec<Handshake>,
 }
 
-impl<'a> Connection<'a> {
+impl<'a> ConnectionPanel<'a> {
     /// Reads the panel's data. This takes database connections from the pool by itself.
     pub async fn read(context: &'a RequestContext, source: &'a Source) -> Result<Self, Error> {
         let name = source.name.as_str();

@@ -4,7 +4,7 @@ use super::rejected::rejected_today;
 use super::{add_source, path, status};
 use crate::console::parts::problem_view;
 use crate::console::parts::source_wiring::{
-    self, Detail, Health, PAGE_ROWS, PageNumber, Target, Wiring,
+    self, PAGE_ROWS, PageNumber, StatusCell, Wiring, WiringDetail, WiringTarget,
 };
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
@@ -40,7 +40,7 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     if listed.is_empty() && !page.is_first() {
         return Err(Error::NotFound("page"));
     }
-    let shown = Wiring::read_all(&context, &listed, period, Detail::Full).await?;
+    let shown = Wiring::read_all(&context, &listed, period, WiringDetail::Full).await?;
 
     let rejected_column = if is_admin { "Rejected" } else { "" };
     let columns = ["Goes to", "", rejected_column, "Status of the source"];
@@ -88,10 +88,10 @@ fn summary(
     source: &Source,
     problems: &Problems,
     rejected: &[Rejections],
-) -> Target {
+) -> WiringTarget {
     let (tone, text) = status::short(source, problems);
     let needs_secret = source.status == SourceStatus::NeedsSecret;
-    let health = Health {
+    let health = StatusCell {
         tone,
         icon: if needs_secret { "key" } else { tone.icon() },
         text,
@@ -113,7 +113,7 @@ fn summary(
     if receivers.is_empty() {
         let row =
             html! { div.target { (source_wiring::no_subscription(context, source)) (cells) } };
-        return Target { wire: "none", row };
+        return WiringTarget { wire: "none", row };
     }
 
     let trouble = problems.all.iter().find(|problem| {
@@ -130,7 +130,7 @@ fn summary(
         }
         (cells)
     } };
-    Target { wire, row }
+    WiringTarget { wire, row }
 }
 
 fn rejected_count(rejected: &[Rejections], source: &Source) -> Markup {

@@ -13,7 +13,7 @@ use crate::ui::fields::{Field, choice};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::sentence;
 use crate::ui::wording::{Tone, status, time_ago};
-use hooks_core::config::Recover;
+use hooks_core::config::RecoverSettings;
 use hooks_ingest_api::recovery::{Recovery, RecoveryReport, RecoveryRequest};
 use hooks_inspector_api::sources::{Source, SourceChange, SourceSettings, SourceStatus};
 use hooks_inspector_api::store::recovery::FINISHED_WITHIN;
@@ -279,7 +279,7 @@ fn parse_form(provider: Preset, form: &Pairs) -> SourceChange {
             recover[name] = value.into();
         }
     }
-    let name = Recover::credential_name(&recover);
+    let name = RecoverSettings::credential_name(&recover);
     recover[name] = text("key").into();
 
     let setting = if form.flag("off") {

@@ -6,8 +6,8 @@ use crate::http::{RequestContext, Response, encode};
 use crate::problems::store::rejections;
 use crate::sources::managed::{SecretUse, secret_use};
 use crate::sources::store;
-use crate::sources::store::rejected::{Cause, RequestContent};
-use crate::ui::body::{Body, View};
+use crate::sources::store::rejected::{RejectionCause, RequestContent};
+use crate::ui::body::{BodyView, DisplayedBody};
 use crate::ui::fields::copyable;
 use crate::ui::layout::{detail, finding, sentence};
 use crate::ui::list_address::{ListAddress, Param};
@@ -23,14 +23,18 @@ use time::{Duration, OffsetDateTime};
 
 /// A table of the causes of rejections, for one source or for all. Each row explains the newest
 /// request with that cause.
-pub fn cause_table(context: &RequestContext, source: Option<&str>, causes: &[Cause]) -> Markup {
+pub fn cause_table(
+    context: &RequestContext,
+    source: Option<&str>,
+    causes: &[RejectionCause],
+) -> Markup {
     html! { div.card.scroll { table.records {
         thead { tr {
             th { "Cause" } th { "Source" }
             th.num { "Response" } th.num { "Samples" } th { "Newest" }
         } }
         tbody {
-            @for Cause { newest, samples } in causes { tr {
+            @for RejectionCause { newest, samples } in causes { tr {
                 td.lead.wrap {
                     a href=(rejection_path(newest)) { (verdict_name(&newest.verdict)) }
                     small { (explanation(newest)) }
@@ -318,15 +322,19 @@ fn headers(context: &RequestContext, source: &str, request: &RequestContent) -> 
 /// element couldn't load it.
 fn body_card(rejection: &RejectedRequest, request: &RequestContent) -> Markup {
     let stored = bytes::Bytes::copy_from_slice(&request.body);
-    let body = Body::read(&request.headers, &stored, None, &Locations::default());
+    let body = DisplayedBody::read(&request.headers, &stored, None, &Locations::default());
 
     // Ingest masked only the secrets that it could see in the raw bytes, and this page can't mask
     // any more. Decompressing, decoding or converting from UTF-16 could therefore reveal a secret,
     // so the page does none of these.
     let may_be_utf16 = stored.contains(&0);
-    let view = match body.views().into_iter().find(|view| *view != View::Image) {
+    let view = match body
+        .views()
+        .into_iter()
+        .find(|view| *view != BodyView::Image)
+    {
         Some(view) if !may_be_utf16 => view,
-        _ => View::Hex,
+        _ => BodyView::Hex,
     };
     let stored_bytes = request.body.len() as i64;
 

@@ -17,7 +17,7 @@ use crate::ui::fields::copyable;
 use crate::ui::form_errors::FormErrors;
 use crate::ui::layout::{crumb, finding, notice, saved_warnings, sentence};
 use crate::ui::links::{event_path, new_subscription_path};
-use crate::ui::task::{self, FlowEnd, Step, TaskPage, flow, heading};
+use crate::ui::task::{self, FlowEnd, TaskPage, TaskStep, flow, heading};
 use crate::ui::wording::{Tone, date_time, prose};
 use hooks_inspector_api::shell::quoted;
 use hooks_inspector_api::sources::{ChangedSource, RejectedRequest, Source, SourceStatus};
@@ -346,7 +346,7 @@ impl<'a> SetupPage<'a> {
         finding(Tone::Busy, words, link)
     }
 
-    fn address_step(&self) -> Step {
+    fn address_step(&self) -> TaskStep {
         let url = self
             .source
             .url
@@ -361,7 +361,7 @@ impl<'a> SetupPage<'a> {
         let is_done = self.works() || has_shown_secret;
 
         let Some(cli) = self.cli() else {
-            return Step {
+            return TaskStep {
                 title: format!("Enter this address at {}", self.provider()),
                 is_done,
                 content: html! {
@@ -372,7 +372,7 @@ impl<'a> SetupPage<'a> {
             };
         };
 
-        Step {
+        TaskStep {
             title: format!("Forward {}’s events to this machine", self.provider()),
             is_done,
             content: html! {
@@ -387,9 +387,9 @@ impl<'a> SetupPage<'a> {
     }
 
     /// The step for the secret. None if the source has no secret that the user must know about.
-    fn secret_step(&self, generated_secret: Option<&str>, errors: &FormErrors) -> Option<Step> {
+    fn secret_step(&self, generated_secret: Option<&str>, errors: &FormErrors) -> Option<TaskStep> {
         if let Some(secret) = generated_secret {
-            return Some(Step {
+            return Some(TaskStep {
                 title: format!("Enter this secret at {}", self.provider()),
                 is_done: false,
                 content: html! {
@@ -407,7 +407,7 @@ impl<'a> SetupPage<'a> {
         };
         let help = html! { @if let Some(text) = text { p { (prose(text)) } } };
         let Some(options) = SecretOptions::of(self.context, self.source) else {
-            return facts.map(|_| Step {
+            return facts.map(|_| TaskStep {
                 title: "Secret".to_owned(),
                 is_done: self.works(),
                 content: help,
@@ -420,7 +420,7 @@ impl<'a> SetupPage<'a> {
         let needs_form = self.rejected.is_some() || errors.has_any();
         let form = secret_form::form(self.context, self.source, options, errors);
 
-        Some(Step {
+        Some(TaskStep {
             title: if is_missing {
                 "Paste the secret"
             } else {
@@ -436,7 +436,7 @@ impl<'a> SetupPage<'a> {
         })
     }
 
-    fn event_step(&self) -> Step {
+    fn event_step(&self) -> TaskStep {
         let can_send = self.context.state.dev.is_some()
             && self
                 .preset
@@ -445,7 +445,7 @@ impl<'a> SetupPage<'a> {
         let name = &self.source.name;
         let has_receiver = self.source.subscriptions + self.source.listeners > 0;
 
-        Step {
+        TaskStep {
             title: "Send an event".to_owned(),
             is_done: self.works(),
             content: html! {

@@ -1,13 +1,13 @@
 //! The page of a source.
 
-use super::connection::{Connection, first_handshake};
+use super::connection::{ConnectionPanel, first_handshake};
 use super::{path, removal, settings, settings_path, status};
 use crate::console::parts::guide::forward_command;
 use crate::console::parts::histogram::Bars;
 use crate::console::parts::newest::NewestEvents;
 use crate::console::parts::problem_view;
 use crate::console::parts::source_tile::source_icon;
-use crate::console::parts::source_wiring::{self, Detail, SUBSCRIPTION_COLUMNS, Wiring};
+use crate::console::parts::source_wiring::{self, SUBSCRIPTION_COLUMNS, Wiring, WiringDetail};
 use crate::events::{EventFilter, EventPage};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
@@ -42,13 +42,13 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let problems = Problems::read(&context, std::slice::from_ref(&source), Some(&query)).await?;
     let handshake_until = first_handshake_until(&*context.connection().await?, name).await?;
 
-    let mut wirings = Wiring::read_all(&context, &[&source], period, Detail::Full).await?;
+    let mut wirings = Wiring::read_all(&context, &[&source], period, WiringDetail::Full).await?;
     let mut wiring = wirings.pop().ok_or(Error::NotFound("source"))?;
     wiring.read_targets(&context, &problems).await?;
 
     let newest = NewestEvents::read(&context, name, None, NEWEST_EVENTS).await?;
     let bars = read_bars(&context, name, period, &newest.events).await?;
-    let connection = Connection::read(&context, &source).await?;
+    let connection = ConnectionPanel::read(&context, &source).await?;
 
     let main = html! { main.page id="main" {
         (crumb(SOURCES))

@@ -6,7 +6,7 @@ use crate::events::search::search_for;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::push::api::subscriptions::find;
-use crate::state::KeptFinding;
+use crate::state::CachedFinding;
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::detail;
 use crate::ui::list_address::{ListAddress, Param, Tab};
@@ -35,7 +35,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(detail(&context, back, &title, content))
 }
 
-fn render(subscription: &Subscription, kept: &KeptFinding) -> Markup {
+fn render(subscription: &Subscription, kept: &CachedFinding) -> Markup {
     let finding = &kept.finding;
     let group = kept.group.as_ref().map(ToString::to_string);
 
@@ -76,7 +76,7 @@ fn render(subscription: &Subscription, kept: &KeptFinding) -> Markup {
 
 /// The note beside the finding's field in an event's payload, such as "Same in all 12 failed
 /// events".
-fn note(kept: &KeptFinding) -> String {
+fn note(kept: &CachedFinding) -> String {
     let finding = &kept.finding;
     let likeness = if finding.value.is_some() {
         "Same"

@@ -5,7 +5,7 @@ use super::alerts;
 use crate::console::parts::outcome::{full_text, response_preview};
 use crate::console::parts::problem_view;
 use crate::console::parts::source_wiring::{
-    self, Detail, PageNumber, SUBSCRIPTION_COLUMNS, Wiring,
+    self, PageNumber, SUBSCRIPTION_COLUMNS, Wiring, WiringDetail,
 };
 use crate::console::parts::status_list::StatusRow;
 use crate::http::error::Error;
@@ -101,7 +101,7 @@ async fn group_by_source<'a>(
     listed.retain(|source| first_row(&source.name).is_some());
     listed.sort_by_key(|source| first_row(&source.name));
 
-    let mut wirings = Wiring::read_all(context, &listed, period, Detail::Full).await?;
+    let mut wirings = Wiring::read_all(context, &listed, period, WiringDetail::Full).await?;
     for row in rows {
         let name = &row.subscription.source;
         let wiring = wirings

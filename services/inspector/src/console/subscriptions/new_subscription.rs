@@ -1,6 +1,6 @@
 //! The page that creates a subscription.
 
-use super::form::{Entered, Form, Preview};
+use super::form::{FormInput, FormPreview, SubscriptionForm};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::push::api::subscriptions::{create_subscription, parse_new_subscription};
@@ -42,11 +42,11 @@ pub(crate) async fn page(
         Some(name) if context.state.knows_source(name) => name.to_owned(),
         _ => likely_source(context).await?,
     };
-    let entered = Entered::new(context, &source, sent);
-    let preview = Preview::read(context, &entered).await;
+    let entered = FormInput::new(context, &source, sent);
+    let preview = FormPreview::read(context, &entered).await;
     let settings = settings(context, &entered).await.ok();
 
-    let form = Form {
+    let form = SubscriptionForm {
         context,
         entered: &entered,
         preview: &preview,
@@ -82,9 +82,9 @@ pub(crate) async fn create(
     sent: &Pairs,
 ) -> Result<(Subscription, Secret), Error> {
     let source = sent.get("source").unwrap_or_default();
-    let entered = Entered::new(context, source, sent);
+    let entered = FormInput::new(context, source, sent);
     if !sent.has("name") {
-        reject_twin(context, &entered).await?;
+        reject_duplicate(context, &entered).await?;
     }
 
     let mut fields = settings(context, &entered).await?;
@@ -95,7 +95,7 @@ pub(crate) async fn create(
 
 /// Rejects a subscription with the same URL and filter as an existing one, so that reloading the
 /// response doesn't create it twice. A typed name needs no such check, because names are unique.
-async fn reject_twin(context: &RequestContext, entered: &Entered<'_>) -> Result<(), Error> {
+async fn reject_duplicate(context: &RequestContext, entered: &FormInput<'_>) -> Result<(), Error> {
     let new = entered.settings();
     let db = context.connection().await?;
     let existing = subscriptions::list(&db, Some(entered.source)).await?;
@@ -117,7 +117,7 @@ async fn reject_twin(context: &RequestContext, entered: &Entered<'_>) -> Result<
 /// settings that have their default value.
 async fn settings(
     context: &RequestContext,
-    entered: &Entered<'_>,
+    entered: &FormInput<'_>,
 ) -> Result<Map<String, Value>, Error> {
     let mut settings = entered.changes()?;
 
@@ -126,7 +126,7 @@ async fn settings(
         settings.insert("start".to_owned(), start);
     }
     if !settings.contains_key("name")
-        && let Some(name) = free_name(context, entered).await?
+        && let Some(name) = unused_name(context, entered).await?
     {
         settings.insert("name".to_owned(), name.into());
     }
@@ -134,9 +134,9 @@ async fn settings(
 }
 
 /// Derives a name that is easy to type, such as `stripe-billing` for billing.example.com.
-async fn free_name(
+async fn unused_name(
     context: &RequestContext,
-    entered: &Entered<'_>,
+    entered: &FormInput<'_>,
 ) -> Result<Option<String>, Error> {
     let Ok(url) = Url::parse(&entered.settings().url) else {
         return Ok(None);

@@ -1,7 +1,7 @@
 //! The settings page of a subscription, and the confirmations for rotating its secret and deleting
 //! it.
 
-use super::form::{ALLOW_OVERTAKING, Entered, Form, Preview};
+use super::form::{ALLOW_OVERTAKING, FormInput, FormPreview, SubscriptionForm};
 use super::subscription::title;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
@@ -42,9 +42,9 @@ async fn view(
         Err(error) => return Err(error),
     };
 
-    let entered = Entered::editing(context, subscription, sent);
-    let preview = Preview::read(context, &entered).await;
-    let form = Form {
+    let entered = FormInput::editing(context, subscription, sent);
+    let preview = FormPreview::read(context, &entered).await;
+    let form = SubscriptionForm {
         context,
         entered: &entered,
         preview: &preview,
@@ -147,7 +147,7 @@ pub(crate) async fn confirm_deletion(context: RequestContext) -> Result<Response
 pub(crate) async fn change(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let form = context.form()?;
-    let entered = Entered::editing(&context, &subscription, &form);
+    let entered = FormInput::editing(&context, &subscription, &form);
 
     let changes = match entered.changes() {
         Ok(changes) => changes,

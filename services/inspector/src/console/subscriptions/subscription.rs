@@ -3,7 +3,7 @@
 use super::facts;
 use super::status::StatusPanel;
 use crate::console::parts::chart::AttemptChart;
-use crate::console::parts::failures::{CauseCard, MAX_OPEN, Place};
+use crate::console::parts::failures::{CardLocation, CauseCard, MAX_OPEN};
 use crate::console::parts::newest::NewestEvents;
 use crate::console::parts::outcome;
 use crate::http::error::Error;
@@ -18,7 +18,7 @@ use crate::ui::layout::{crumb, full_page, notice};
 use crate::ui::links::SUBSCRIPTIONS;
 use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::period;
-use crate::ui::plot::{self, Span, Unit};
+use crate::ui::plot::{self, SampledSpan, Unit};
 use crate::ui::wording::pending_count;
 use crate::ui::wording::{duration, grouped, time_ago};
 use hooks_core::Timestamp;
@@ -76,7 +76,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         subscription: &subscription,
         failures: &groups,
         list: &failure_list,
-        place: Place::Page,
+        location: CardLocation::Page,
     };
 
     let main = html! { main.page id="main" {
@@ -223,7 +223,7 @@ fn backlog_plots(
     subscription: &Subscription,
     sizes: &[Point],
     ages: &[Point],
-    span: Span,
+    span: SampledSpan,
 ) -> Markup {
     let lag = &subscription.lag;
     let list = ListAddress::of_subscription(&subscription.id);

@@ -9,7 +9,7 @@
 use super::{event_filter, summary};
 use crate::accounts;
 use crate::event_log::filter_input;
-use crate::event_log::position::Position;
+use crate::event_log::position::StreamPosition;
 use crate::event_log::store::erased;
 use crate::event_log::store::events::{self, EventRow};
 use crate::event_log::titles::Titles;
@@ -17,8 +17,8 @@ use crate::events::EventFilter;
 use crate::events::feed::{LiveUpdate, updates_since};
 use crate::http::error::Error;
 use crate::http::{Query, RequestContext, Response};
-use crate::sources::store::sources::Head;
-use crate::state::State;
+use crate::sources::store::sources::SourceHead;
+use crate::state::AppState;
 use bytes::Bytes;
 use futures_util::stream;
 use hooks_core::db::{Connection, PooledConnection, StoreError};
@@ -47,9 +47,9 @@ const CHECK_CHANGES_EVERY: Duration = Duration::from_secs(2);
 const FOLLOW_FOR: Duration = Duration::from_secs(60);
 /// If an event has waited in the queue for this long, it is read again before it is sent, because
 /// an erasure must take effect within five seconds.
-const MAX_WAIT: Duration = Duration::from_secs(3);
+const MAX_QUEUE_TIME: Duration = Duration::from_secs(3);
 /// How long a stream waits for a permit to read, which matches the pool's wait for a connection.
-const TURN_WAIT: Duration = Duration::from_secs(3);
+const PERMIT_WAIT: Duration = Duration::from_secs(3);
 /// Maximum number of events whose deliveries are watched. New events replace the oldest.
 const MAX_FOLLOWED: usize = 100;
 
@@ -126,7 +126,7 @@ pub(crate) async fn stream_events(
         filter,
         format,
         queue: VecDeque::new(),
-        position: Position::default(),
+        position: StreamPosition::default(),
         followed: VecDeque::new(),
         ends_at: now + MAX_DURATION,
         has_ended: false,
@@ -148,7 +148,7 @@ pub(crate) async fn stream_events(
 
 /// Where the stream starts. After a reconnect, `Last-Event-ID` is newer than the position in the
 /// URL.
-fn start_position(context: &RequestContext) -> Result<Option<Position>, Error> {
+fn start_position(context: &RequestContext) -> Result<Option<StreamPosition>, Error> {
     if let Some(text) = context.incoming.header("last-event-id") {
         return parse_position("Last-Event-ID", text).map(Some);
     }
@@ -158,14 +158,14 @@ fn start_position(context: &RequestContext) -> Result<Option<Position>, Error> {
     Ok(None)
 }
 
-fn parse_position(name: &str, text: &str) -> Result<Position, Error> {
+fn parse_position(name: &str, text: &str) -> Result<StreamPosition, Error> {
     text.parse()
         .map_err(|error| Error::invalid(format!("{name}: {error}")))
 }
 
 /// The last sequence of a source that the client has seen. If that is unknown, this is the head of
 /// the source, so that the client gets only new events.
-fn last_seen(position: Option<&Position>, head: &Head) -> i64 {
+fn last_seen(position: Option<&StreamPosition>, head: &SourceHead) -> i64 {
     let sequence = position.and_then(|position| position.get(&head.source));
     sequence.unwrap_or(head.sequence)
 }
@@ -183,7 +183,7 @@ struct EventStream {
     /// Events to process next.
     queue: VecDeque<LiveUpdate>,
     /// The position up to which the client has been told about events.
-    position: Position,
+    position: StreamPosition,
     context: RequestContext,
     filter: EventFilter,
     format: MessageFormat,
@@ -200,14 +200,18 @@ struct EventStream {
 
 impl EventStream {
     /// Fetches the events between the client's position and the heads.
-    async fn begin(&mut self, after: Option<Position>, heads: &[Head]) -> Result<(), Error> {
-        let mut heads: Vec<&Head> = heads
+    async fn begin(
+        &mut self,
+        after: Option<StreamPosition>,
+        heads: &[SourceHead],
+    ) -> Result<(), Error> {
+        let mut heads: Vec<&SourceHead> = heads
             .iter()
             .filter(|head| self.concerns(&head.source))
             .collect();
-        let seen = |head: &Head| last_seen(after.as_ref(), head);
+        let seen = |head: &SourceHead| last_seen(after.as_ref(), head);
         self.position =
-            Position::from_heads(heads.iter().map(|head| (head.source.as_str(), seen(head))));
+            StreamPosition::from_heads(heads.iter().map(|head| (head.source.as_str(), seen(head))));
 
         heads.retain(|head| seen(head) != head.sequence);
         if heads.is_empty() {
@@ -311,12 +315,12 @@ impl EventStream {
         if !is_match {
             return None;
         }
-        if read_at.elapsed() < MAX_WAIT {
+        if read_at.elapsed() < MAX_QUEUE_TIME {
             return Some(self.received_message(row).await);
         }
 
         // The event may have been erased while it waited.
-        let current_row = match connect_in_turn(&self.context.state).await {
+        let current_row = match connect_with_permit(&self.context.state).await {
             Ok((_permit, db)) => read_again(&db, row).await,
             Err(_) => None,
         };
@@ -348,7 +352,7 @@ impl EventStream {
         match self.format {
             MessageFormat::Json | MessageFormat::Empty => Ok(Titles::default()),
             MessageFormat::ListRow(_) => {
-                let (_permit, db) = connect_in_turn(state).await?;
+                let (_permit, db) = connect_with_permit(state).await?;
                 Titles::read(&db, &state.schemes, &[row.position()]).await
             }
         }
@@ -425,7 +429,7 @@ impl EventStream {
     /// Reads the event's headers, and its body if needed, and compares them with the search.
     async fn content_matches(&self, row: &EventRow) -> Result<bool, StoreError> {
         let filter = self.filter.clone();
-        let (_permit, db) = connect_in_turn(&self.context.state).await?;
+        let (_permit, db) = connect_with_permit(&self.context.state).await?;
         let day = Day::containing(row.received_at);
         let max_body_bytes = if filter.search.needs_body() {
             i64::MAX
@@ -433,7 +437,7 @@ impl EventStream {
             0
         };
 
-        let _memory_permit = body_memory::permit().await;
+        let _memory_permit = body_memory::large_body_permit().await;
         let stored_event =
             events::show_on_day(&db, &row.source, row.sequence, day, max_body_bytes).await?;
         let Some((event, _)) = stored_event else {
@@ -456,7 +460,7 @@ impl EventStream {
             .map(|followed| followed.row.clone())
             .collect();
 
-        let Ok((_permit, db)) = connect_in_turn(&self.context.state).await else {
+        let Ok((_permit, db)) = connect_with_permit(&self.context.state).await else {
             return String::new();
         };
         let subscription = self.filter.subscription.as_ref();
@@ -503,10 +507,10 @@ impl EventStream {
 
 /// Gets a connection for reading events. It takes one of a limited number of permits, because a new
 /// event makes all streams read at once, and other requests would otherwise wait behind them.
-async fn connect_in_turn(
-    state: &State,
+async fn connect_with_permit(
+    state: &AppState,
 ) -> Result<(SemaphorePermit<'_>, PooledConnection), StoreError> {
-    let Ok(Ok(permit)) = timeout(TURN_WAIT, state.live_reads.acquire()).await else {
+    let Ok(Ok(permit)) = timeout(PERMIT_WAIT, state.live_reads.acquire()).await else {
         let message = "live lists use all their connections";
         return Err(StoreError::Unusable(message.to_owned()));
     };

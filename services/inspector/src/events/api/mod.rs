@@ -117,7 +117,7 @@ pub(crate) async fn list(
         filter.limit = filter.limit.min(MAX_SUMMARIES);
     }
 
-    let db = context.reader().await?;
+    let db = context.read_connection().await?;
     let visible = context.caller.visible_sources();
     let page = list_events(&db, &visible, &filter).await?;
 
@@ -158,7 +158,7 @@ pub(crate) async fn completions(
         without_system: true,
         ..EventFilter::default()
     };
-    let db = context.reader().await?;
+    let db = context.read_connection().await?;
     let mut sources = sources::visible_sources(&db, &context.caller.visible_sources()).await?;
     sources.retain(|source| filter.covers(source));
 
@@ -189,9 +189,13 @@ pub(crate) async fn find_one(
         return Err(Error::NotFound("event"));
     }
 
-    let stored_event =
-        event_log::store::events::show(&*context.reader().await?, source, sequence, max_body_bytes)
-            .await?;
+    let stored_event = event_log::store::events::show(
+        &*context.read_connection().await?,
+        source,
+        sequence,
+        max_body_bytes,
+    )
+    .await?;
     match stored_event {
         Some(event_and_size) => Ok(event_and_size),
         None => Err(why_missing(context, source, sequence).await),
@@ -218,7 +222,7 @@ pub(crate) async fn find_erased(
     source: &str,
     sequence: i64,
 ) -> Result<ErasedEvent, Error> {
-    erased::show(&*context.reader().await?, source, sequence)
+    erased::show(&*context.read_connection().await?, source, sequence)
         .await?
         .ok_or(Error::NotFound("event"))
 }
@@ -360,7 +364,8 @@ pub(crate) async fn body(context: RequestContext) -> Result<Response, Error> {
     let memory = memory.ok_or(Error::TooManyDownloads)?;
 
     let day = Day::containing(received_at);
-    let result = stored_body::load(&*context.reader().await?, &source, sequence, day).await;
+    let result =
+        stored_body::load(&*context.read_connection().await?, &source, sequence, day).await;
     let body = match result.map_err(StoreError::from)? {
         Some(body) if !body.is_erased => memory.attach(body.bytes),
         _ => return Err(why_missing(&context, &source, sequence).await),

@@ -16,7 +16,7 @@ const MAX_WAIT: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub struct BurstDetector {
     heads: HashMap<String, i64>,
-    looked_at: Instant,
+    checked_at: Instant,
     is_burst: bool,
     /// When the index was last complete outside of a burst.
     caught_up_at: Instant,
@@ -26,7 +26,7 @@ impl BurstDetector {
     pub fn new(now: Instant) -> Self {
         Self {
             heads: HashMap::new(),
-            looked_at: now,
+            checked_at: now,
             is_burst: false,
             caught_up_at: now,
         }
@@ -47,9 +47,9 @@ impl BurstDetector {
             new_events += (newest - before) as f64;
         }
 
-        let elapsed_seconds = (now - self.looked_at).as_secs_f64();
+        let elapsed_seconds = (now - self.checked_at).as_secs_f64();
         self.is_burst = new_events > MIN_EVENTS.max(BURST_RATE * elapsed_seconds);
-        self.looked_at = now;
+        self.checked_at = now;
 
         self.is_burst && now - self.caught_up_at < MAX_WAIT
     }
@@ -58,7 +58,7 @@ impl BurstDetector {
     /// this is called outside a burst, so that a series of bursts can't starve it.
     pub fn caught_up(&mut self) {
         if !self.is_burst {
-            self.caught_up_at = self.looked_at;
+            self.caught_up_at = self.checked_at;
         }
     }
 }

@@ -7,8 +7,10 @@ use super::postings::{Postings, block_end};
 use crate::events::search;
 use crate::events::store::index;
 use crate::sources;
-use crate::state::State;
-use hooks_core::db::{Connection, ConnectionOptions, StoreError, Target, connect, transaction};
+use crate::state::AppState;
+use hooks_core::db::{
+    Connection, ConnectionOptions, DatabaseTarget, StoreError, connect, transaction,
+};
 use hooks_core::event::decode_headers;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_filter::EventParts;
@@ -23,13 +25,13 @@ const PAGE_EVENTS: i64 = 64;
 const MAX_ENTRIES: usize = 1 << 20;
 /// How often to look for new events. The indexer ignores notifications: a round for every few
 /// events would compete with their delivery.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 /// While the indexer is behind, it pauses for this multiple of the time that it has worked. It thus
 /// takes at most a fifth of one processor, and leaves the rest to ingest.
 const REST_FACTOR: u32 = 4;
 
 /// Runs until shutdown.
-pub(crate) async fn run(state: State, target: Target, shutdown: CancellationToken) {
+pub(crate) async fn run(state: AppState, target: DatabaseTarget, shutdown: CancellationToken) {
     let mut pause = ReconnectBackoff::default();
     loop {
         let result = tokio::select! {
@@ -50,7 +52,7 @@ pub(crate) async fn run(state: State, target: Target, shutdown: CancellationToke
 }
 
 /// Connects, and indexes new events until a statement fails.
-async fn keep_indexing(state: &State, target: &Target) -> Result<(), StoreError> {
+async fn keep_indexing(state: &AppState, target: &DatabaseTarget) -> Result<(), StoreError> {
     let db = connect(target, &ConnectionOptions::service("hooks-inspector index")).await?;
     let mut bursts = BurstDetector::new(Instant::now());
 
@@ -61,7 +63,7 @@ async fn keep_indexing(state: &State, target: &Target) -> Result<(), StoreError>
             .iter()
             .map(|backlog| (backlog.source.as_str(), backlog.newest));
         if bursts.should_wait(heads, Instant::now()) {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
             continue;
         }
 
@@ -77,14 +79,14 @@ async fn keep_indexing(state: &State, target: &Target) -> Result<(), StoreError>
 
         if !has_more {
             bursts.caught_up();
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 }
 
 /// Indexes the next events of a source, up to the end of their block or [`MAX_ENTRIES`]. Returns
 /// true if it stopped at one of those limits, so that more events may be waiting.
-async fn index_block(state: &State, db: &Connection, source: &str) -> Result<bool, StoreError> {
+async fn index_block(state: &AppState, db: &Connection, source: &str) -> Result<bool, StoreError> {
     if !index::try_lock(db).await? {
         return Ok(false);
     }

@@ -13,14 +13,14 @@
 pub type Term = u32;
 
 /// Events per block. The sequences of a block have the same quotient by this number.
-pub const BLOCK: i64 = 1 << PLACE_BITS;
+pub const BLOCK: i64 = 1 << OFFSET_BITS;
 /// The slice number that marks a row as a piece.
 pub const PIECE: i16 = -1;
 /// The smallest term that a hash can give, which is the start of the second slice. The first slice
 /// is reserved for [`super::PARTIAL`], which keeps it small, as most searches have to read it.
 pub const FIRST_HASH: Term = 1 << (Term::BITS - SLICE_BITS);
 /// The low bits of an entry, which are the event's offset in its block.
-const PLACE_BITS: u32 = 10;
+const OFFSET_BITS: u32 = 10;
 /// The high bits of a term, which are the number of its slice.
 const SLICE_BITS: u32 = 6;
 /// Marks a stored byte that is not the last one of its distance.
@@ -48,11 +48,11 @@ pub struct Postings(Vec<u64>);
 impl Postings {
     /// Adds the terms of one event.
     pub fn add(&mut self, sequence: i64, terms: &[Term]) {
-        let place = (sequence % BLOCK) as u64;
+        let offset = (sequence % BLOCK) as u64;
         self.0.extend(
             terms
                 .iter()
-                .map(|term| u64::from(*term) << PLACE_BITS | place),
+                .map(|term| u64::from(*term) << OFFSET_BITS | offset),
         );
     }
 
@@ -79,7 +79,7 @@ impl Postings {
         let mut rest = self.0.as_slice();
         for number in 0..1 << SLICE_BITS {
             let end =
-                rest.partition_point(|entry| term_slice((entry >> PLACE_BITS) as Term) <= number);
+                rest.partition_point(|entry| term_slice((entry >> OFFSET_BITS) as Term) <= number);
             slices.push(encode(&rest[..end]));
             rest = &rest[end..];
         }
@@ -144,7 +144,7 @@ impl EventSet {
 
     /// Adds the events that have `term` according to a stored piece or slice.
     pub fn add(&mut self, stored: &[u8], term: Term) {
-        let first = u64::from(term) << PLACE_BITS;
+        let first = u64::from(term) << OFFSET_BITS;
         let term_entries = entries(stored)
             .skip_while(|entry| *entry < first)
             .take_while(|entry| *entry < first + BLOCK as u64);
@@ -156,12 +156,12 @@ impl EventSet {
 
     /// Adds an event by its sequence, or by its offset in the block.
     pub fn insert(&mut self, sequence: i64) {
-        let place = sequence.rem_euclid(BLOCK) as usize;
-        self.0[place / 64] |= 1 << (place % 64);
+        let offset = sequence.rem_euclid(BLOCK) as usize;
+        self.0[offset / 64] |= 1 << (offset % 64);
     }
 
-    fn has(&self, place: usize) -> bool {
-        self.0[place / 64] >> (place % 64) & 1 == 1
+    fn has(&self, offset: usize) -> bool {
+        self.0[offset / 64] >> (offset % 64) & 1 == 1
     }
 
     pub fn union_with(&mut self, other: &Self) {
@@ -178,11 +178,11 @@ impl EventSet {
 
     /// The sequences of these events in the block that ends at `end`, newest first.
     pub fn sequences(self, end: i64) -> impl Iterator<Item = i64> {
-        let has = move |place: &i64| self.has(*place as usize);
+        let has = move |offset: &i64| self.has(*offset as usize);
         (0..BLOCK)
             .rev()
             .filter(has)
-            .map(move |place| end - (BLOCK - 1) + place)
+            .map(move |offset| end - (BLOCK - 1) + offset)
     }
 }
 
@@ -191,9 +191,9 @@ mod tests {
     use super::*;
 
     fn events_with(stored: &[u8], term: Term) -> Vec<i64> {
-        let mut places = EventSet::default();
-        places.add(stored, term);
-        places.sequences(block_end(5_000)).collect()
+        let mut events = EventSet::default();
+        events.add(stored, term);
+        events.sequences(block_end(5_000)).collect()
     }
 
     #[test]

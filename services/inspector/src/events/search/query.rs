@@ -6,8 +6,8 @@ use super::terms::{bare_term, header_term, value_term, word_term};
 use super::with_masked;
 use hooks_core::FieldError;
 use hooks_filter::{
-    EventParts, EventSearch, Operator, Search as ShortForm, SearchableEvent, Term as Condition,
-    Test, split_types, write_value,
+    EventParts, EventSearch, FieldTest, Operator, SearchableEvent, ShortForm, Term as Condition,
+    split_types, write_value,
 };
 use hooks_verify::Locations;
 
@@ -160,7 +160,7 @@ pub fn search_for(path: &str, value: &str) -> Option<String> {
     let [
         Condition::Field {
             name,
-            test: Test::Compare(Operator::Equal, parsed_value),
+            test: FieldTest::Compare(Operator::Equal, parsed_value),
             ..
         },
     ] = &parts[..]
@@ -181,8 +181,8 @@ fn condition_terms(part: &Condition) -> Vec<Term> {
         return Vec::new();
     };
     let value = match test {
-        Test::Exists(true) => None,
-        Test::Compare(Operator::Equal, value) => Some(value.text.as_str()),
+        FieldTest::Exists(true) => None,
+        FieldTest::Compare(Operator::Equal, value) => Some(value.text.as_str()),
         _ => return Vec::new(),
     };
 

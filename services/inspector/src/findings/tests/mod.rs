@@ -4,10 +4,10 @@
 
 mod traffic;
 
-use super::conditions::{Kind, Test};
-use super::parts::{self, Examiner};
-use super::rule::{self, Bodies, Pattern, Share, Shared};
-use super::samples::{Event, MAX_EVENTS, Samples, neighbours_per_side};
+use super::conditions::{JsonType, ValueTest};
+use super::parts::{self, RuleRunner};
+use super::rule::{self, Bodies, Pattern, RequiredShare, SharedFeature};
+use super::samples::{MAX_EVENTS, SampledEvent, Samples, neighbours_per_side};
 use crate::http::error::Error;
 use futures_util::FutureExt as _;
 use hooks_filter::Json;
@@ -25,7 +25,7 @@ struct Bug {
     types: &'static str,
     /// The field that a finding should name, and how. Empty for the whole body.
     field: &'static str,
-    is_expected: fn(&Test) -> bool,
+    is_expected: fn(&ValueTest) -> bool,
     /// Makes an ordinary body one that fails.
     plant: fn(&mut Value, &mut StdRng),
 }
@@ -33,7 +33,7 @@ struct Bug {
 const fn stripe(
     types: &'static str,
     field: &'static str,
-    is_expected: fn(&Test) -> bool,
+    is_expected: fn(&ValueTest) -> bool,
     plant: fn(&mut Value, &mut StdRng),
 ) -> Bug {
     Bug {
@@ -48,7 +48,7 @@ const fn stripe(
 const fn github(
     types: &'static str,
     field: &'static str,
-    is_expected: fn(&Test) -> bool,
+    is_expected: fn(&ValueTest) -> bool,
     plant: fn(&mut Value, &mut StdRng),
 ) -> Bug {
     Bug {
@@ -69,19 +69,19 @@ static BUGS: [Bug; 17] = [
     stripe(
         "",
         "data.object.customer",
-        |test| *test == Test::Word("null"),
+        |test| *test == ValueTest::Word("null"),
         |body, _| object(body)["customer"] = Value::Null,
     ),
     stripe(
         "charge",
         "data.object.disputed",
-        |test| *test == Test::Word("true"),
+        |test| *test == ValueTest::Word("true"),
         |body, _| object(body)["disputed"] = true.into(),
     ),
     github(
         "push",
         "head_commit",
-        |test| *test == Test::Missing,
+        |test| *test == ValueTest::Missing,
         |body, _| {
             body.as_object_mut()
                 .expect("an object")
@@ -91,37 +91,37 @@ static BUGS: [Bug; 17] = [
     github(
         "push",
         "commits",
-        |test| *test == Test::Empty(Kind::List),
+        |test| *test == ValueTest::Empty(JsonType::List),
         |body, _| body["commits"] = json!([]),
     ),
     stripe(
         "",
         "data.object.metadata",
-        |test| *test == Test::Empty(Kind::Object),
+        |test| *test == ValueTest::Empty(JsonType::Object),
         |body, _| object(body)["metadata"] = json!({}),
     ),
     stripe(
         "invoice",
         "data.object.customer_email",
-        |test| *test == Test::Empty(Kind::String),
+        |test| *test == ValueTest::Empty(JsonType::String),
         |body, _| object(body)["customer_email"] = "".into(),
     ),
     stripe(
         "",
         "data.object.currency",
-        |test| *test == Test::Text("jpy".into()),
+        |test| *test == ValueTest::Text("jpy".into()),
         |body, _| object(body)["currency"] = "jpy".into(),
     ),
     github(
         "",
         "installation",
-        |test| *test == Test::Present,
+        |test| *test == ValueTest::Present,
         |body, rng| body["installation"] = json!({"id": rng.random::<u32>()}),
     ),
     stripe(
         "",
         "data.object.customer",
-        |test| *test == Test::Kind(Kind::Object),
+        |test| *test == ValueTest::JsonType(JsonType::Object),
         |body, _| {
             let id = object(body)["customer"].take();
             object(body)["customer"] = json!({"id": id, "object": "customer"});
@@ -130,7 +130,7 @@ static BUGS: [Bug; 17] = [
     stripe(
         "",
         "data.object.customer_name",
-        |test| *test == Test::NonAscii,
+        |test| *test == ValueTest::NonAscii,
         |body, rng| {
             object(body)["customer_name"] = format!("Zoë {}", rng.random::<u8>()).into();
         },
@@ -138,7 +138,7 @@ static BUGS: [Bug; 17] = [
     github(
         "pull_request",
         "",
-        |test| *test == Test::Emoji,
+        |test| *test == ValueTest::Emoji,
         |body, rng| {
             let field = ["title", "body"][rng.random_range(0..2)];
             body["pull_request"][field] = format!("{} 🎉", words(2..6, rng)).into();
@@ -147,7 +147,7 @@ static BUGS: [Bug; 17] = [
     stripe(
         "invoice",
         "data.object.lines.data",
-        |test| *test == Test::Longer(Kind::List),
+        |test| *test == ValueTest::Longer(JsonType::List),
         |body, rng| {
             let lines = &mut object(body)["lines"]["data"];
             *lines = vec![lines[0].clone(); rng.random_range(11..20)].into();
@@ -156,7 +156,7 @@ static BUGS: [Bug; 17] = [
     github(
         "pull_request",
         "pull_request.title",
-        |test| *test == Test::Longer(Kind::String),
+        |test| *test == ValueTest::Longer(JsonType::String),
         |body, rng| {
             body["pull_request"]["title"] = words(30..50, rng).into();
         },
@@ -164,7 +164,7 @@ static BUGS: [Bug; 17] = [
     github(
         "",
         "",
-        |test| *test == Test::Larger,
+        |test| *test == ValueTest::Larger,
         |body, rng| {
             let field = ["html_url", "full_name"][rng.random_range(0..2)];
             body["repository"][field] = "x".repeat(rng.random_range(2_000..4_000)).into();
@@ -173,13 +173,13 @@ static BUGS: [Bug; 17] = [
     stripe(
         "",
         "data.object.amount",
-        |test| *test == Test::Above,
+        |test| *test == ValueTest::Above,
         |body, rng| object(body)["amount"] = rng.random_range(1_000_000..9_000_000).into(),
     ),
     stripe(
         "invoice",
         "data.object.amount",
-        |test| *test == Test::Below,
+        |test| *test == ValueTest::Below,
         |body, rng| object(body)["amount"] = rng.random_range(-9_000..0).into(),
     ),
     // A type that the handler doesn't know.
@@ -287,7 +287,7 @@ impl Incident {
     }
 
     /// The failed events and their delivered neighbours, as the inspector's statements read them.
-    fn events(&self) -> (Vec<Event>, Vec<Event>) {
+    fn events(&self) -> (Vec<SampledEvent>, Vec<SampledEvent>) {
         let failed: Vec<i64> = self.failed.iter().rev().take(MAX_EVENTS).copied().collect();
         let reach = neighbours_per_side(failed.len()) as i64;
         let mut around: BTreeSet<i64> = failed
@@ -299,7 +299,7 @@ impl Incident {
         });
 
         // These bodies are too small for the limits, so only the chosen ones need their size.
-        let event = |sequence: i64| Event {
+        let event = |sequence: i64| SampledEvent {
             sequence,
             event_type: Some(self.sent[sequence as usize].event_type.to_owned()),
             header_bytes: 0,
@@ -322,11 +322,11 @@ struct Examination<'a> {
     is_named_undivided: bool,
 }
 
-impl Examiner for Examination<'_> {
+impl RuleRunner for Examination<'_> {
     async fn apply_rule(
         &mut self,
         mut samples: Samples,
-        share: Share,
+        share: RequiredShare,
     ) -> Result<Option<Pattern>, Error> {
         let failures = samples.failed.iter_mut().map(|failure| &mut failure.event);
         for event in failures.chain(&mut samples.delivered) {
@@ -439,10 +439,10 @@ fn flaky_handler_of_one_type(rng: &mut StdRng) -> Incident {
 }
 
 /// Whether a finding names the bug as its first condition.
-fn names_bug(shared: &Shared, bug: &Bug) -> bool {
+fn names_bug(shared: &SharedFeature, bug: &Bug) -> bool {
     match shared {
-        Shared::Types(types) => bug.field == "type" && types == &[bug.types],
-        Shared::Content { conditions, .. } => {
+        SharedFeature::Types(types) => bug.field == "type" && types == &[bug.types],
+        SharedFeature::Content { conditions, .. } => {
             conditions[0].path.join(".") == bug.field && (bug.is_expected)(&conditions[0].test)
         }
     }
@@ -450,8 +450,8 @@ fn names_bug(shared: &Shared, bug: &Bug) -> bool {
 
 /// Whether a finding is a true hint in other words: another test of the bug's field, that field
 /// among the three that are shown, or the size that follows from it.
-fn is_equivalent(shared: &Shared, bug: &Bug) -> bool {
-    let Shared::Content { conditions, .. } = shared else {
+fn is_equivalent(shared: &SharedFeature, bug: &Bug) -> bool {
+    let SharedFeature::Content { conditions, .. } = shared else {
         return false;
     };
     conditions.iter().take(3).any(|condition| {

@@ -13,7 +13,7 @@ use crate::http::{Body, RequestContext, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hooks_core::db::{Connection, StoreError};
-use hooks_core::secrets::sealed::{Keyring, Location};
+use hooks_core::secrets::sealed::{Keyring, SecretLocation};
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_inspector_api::ErrorCode;
 use sha2::{Digest, Sha256};
@@ -22,7 +22,7 @@ use std::future::Future;
 const MAX_KEY_LENGTH: usize = 255;
 /// The associated data with which stored responses are encrypted. It still has the column's former
 /// name, because existing responses could not be decrypted otherwise.
-const LOCATION: Location<'static> = Location {
+const LOCATION: SecretLocation<'static> = SecretLocation {
     row: "idempotency_keys",
     column: "answer",
 };

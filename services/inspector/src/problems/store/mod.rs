@@ -1,6 +1,6 @@
 //! Reads the facts from which the rules derive problems.
 
-use crate::state::State;
+use crate::state::AppState;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::query;
@@ -204,7 +204,7 @@ fn is_short(lifetime: Option<std::time::Duration>) -> bool {
 }
 
 /// The sources whose signatures are short-lived.
-fn short_lived_sources(state: &State) -> Vec<&str> {
+fn short_lived_sources(state: &AppState) -> Vec<&str> {
     let lifetime = |name: &str| state.schemes.get(name)?.signature_lifetime;
     state
         .sources
@@ -217,7 +217,7 @@ fn short_lived_sources(state: &State) -> Vec<&str> {
 ///
 /// Leaves out idle subscriptions to which no rule can apply.
 pub(crate) async fn subscriptions(
-    state: &State,
+    state: &AppState,
     db: &Connection,
     query: &ProblemQuery,
     visible: Option<&[String]>,

@@ -346,7 +346,7 @@ pub(crate) async fn bulk_retry(
         cause: failure_group(input.error.as_deref())?,
         ids: input.ids,
         state: input.state,
-        within: None,
+        operator_sources: None,
     };
 
     if filter == BulkFilter::default() && !input.all && !input.dry_run {
@@ -376,7 +376,7 @@ pub(crate) async fn retry_matching(
 
     let db = context.connection().await?;
     let filter = &BulkFilter {
-        within: operator_sources(context),
+        operator_sources: operator_sources(context),
         ..filter.clone()
     };
 

@@ -4,7 +4,7 @@ use super::subscriptions::find;
 use crate::http::error::Error;
 use crate::http::{Json, RequestContext};
 use crate::problems::Problems;
-use crate::push::status::{self, Status};
+use crate::push::status::{self, StatusDetails};
 use hooks_core::Timestamp;
 use hooks_inspector_api::push::SubscriptionStatus;
 use hooks_inspector_domain::push::ordering::blocked_keys;
@@ -15,7 +15,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Json<SubscriptionSta
 
     let db = context.connection().await?;
     let mut statuses = status::read(&db, std::slice::from_ref(&subscription), &problems).await?;
-    let Status {
+    let StatusDetails {
         activity, message, ..
     } = statuses.pop().ok_or(Error::Internal)?;
 

@@ -2,7 +2,7 @@
 
 use crate::http::error::Error;
 use crate::http::{
-    Created, Json, Members, NoContent, OptionalJson, Query, RequestContext, WithHeader,
+    Created, Json, NoContent, OptionalJson, PartialJson, Query, RequestContext, WithHeader,
 };
 use crate::push::{
     credential, encrypted, ordering, script_preview, secrets, settings_context, subscriptions,
@@ -402,7 +402,7 @@ pub(crate) async fn create_subscription(
 
 pub(crate) async fn create(
     context: RequestContext,
-    Members(fields, _): Members<NewSubscription>,
+    PartialJson(fields, _): PartialJson<NewSubscription>,
 ) -> Result<Created<SubscriptionWithSecret>, Error> {
     let new = parse_new_subscription(&context, fields)?;
     let (subscription, secret) = create_subscription(&context, &new).await?;
@@ -567,9 +567,9 @@ async fn change_or_check(
 
 pub(crate) async fn update(
     context: RequestContext,
-    (Query(query), Members(fields, _)): (
+    (Query(query), PartialJson(fields, _)): (
         Query<UpdateSubscriptionQuery>,
-        Members<SubscriptionSettings>,
+        PartialJson<SubscriptionSettings>,
     ),
 ) -> Result<Json<UpdatedSubscription>, Error> {
     if fields.is_empty() {

@@ -1,13 +1,13 @@
 //! The routes that create, change and delete managed sources.
 
 use crate::http::error::Error;
-use crate::http::{Created, Json, Members, RequestContext};
+use crate::http::{Created, Json, PartialJson, RequestContext};
 use crate::sources::managed;
 use hooks_inspector_api::sources::{ChangedSource, NewSource, NewSourceSecret, SourceChange};
 
 pub(crate) async fn create(
     context: RequestContext,
-    Members(members, _): Members<NewSource>,
+    PartialJson(members, _): PartialJson<NewSource>,
 ) -> Result<Created<ChangedSource>, Error> {
     let source = NewSource::parse(members)?;
     Ok(Created(managed::create(&context, source).await?))
@@ -15,7 +15,7 @@ pub(crate) async fn create(
 
 pub(crate) async fn update(
     context: RequestContext,
-    Members(members, _): Members<SourceChange>,
+    PartialJson(members, _): PartialJson<SourceChange>,
 ) -> Result<Json<ChangedSource>, Error> {
     if members.is_empty() {
         return Err(Error::invalid(
@@ -30,7 +30,7 @@ pub(crate) async fn update(
 
 pub(crate) async fn set_secret(
     context: RequestContext,
-    Members(members, _): Members<NewSourceSecret>,
+    PartialJson(members, _): PartialJson<NewSourceSecret>,
 ) -> Result<Json<ChangedSource>, Error> {
     let name = context.param("name");
     let secret = NewSourceSecret::parse(members)?;

@@ -4,13 +4,13 @@ use crate::http::error::Error;
 use crate::http::{Json, Query, RequestContext};
 use crate::sources::series::rates;
 use crate::sources::store::managed::StoredSource;
-use crate::sources::store::sources::Head;
+use crate::sources::store::sources::SourceHead;
 use crate::sources::store::{self, samples};
-use crate::state::State;
+use crate::state::AppState;
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
 use hooks_core::db::Connection;
-use hooks_core::sources::Entry;
+use hooks_core::sources::SourceEntry;
 use hooks_ingest_api::recovery::Recovery;
 use hooks_inspector_api::sources::{
     Listener, ListenerQuery, ManagedBy, SecretWindow, Source, SourceDetail, SourceSettings,
@@ -23,7 +23,7 @@ use time::{Duration, OffsetDateTime};
 
 /// The URL to which the provider sends its webhooks. Without a public address, this falls back to
 /// the local URL under `hooksctl dev`.
-pub fn ingest_url(state: &State, name: &str) -> Option<String> {
+pub fn ingest_url(state: &AppState, name: &str) -> Option<String> {
     let config = &state.config;
     let source = state.source(name)?;
     if let Some(url) = public_address(&source.verification(config), &source.path()) {
@@ -50,7 +50,7 @@ impl From<SourceStatus> for Diagnosis {
 }
 
 /// Determines the status of a source. `stored` is its row if it is managed.
-fn diagnose(state: &State, name: &str, stored: Option<&StoredSource>) -> Diagnosis {
+fn diagnose(state: &AppState, name: &str, stored: Option<&StoredSource>) -> Diagnosis {
     if !state.config.managed_sources && stored.is_some_and(|row| !row.is_deleted) {
         return Diagnosis {
             status: SourceStatus::Deleted,
@@ -62,7 +62,7 @@ fn diagnose(state: &State, name: &str, stored: Option<&StoredSource>) -> Diagnos
     }
 
     let problem = match state.sources.entry(name) {
-        Some(Entry::Invalid { reason, .. }) => Some(reason),
+        Some(SourceEntry::Invalid { reason, .. }) => Some(reason),
         _ => stored.and_then(|row| row.problem.as_ref()),
     };
     if let Some(problem) = problem {
@@ -80,11 +80,11 @@ fn diagnose(state: &State, name: &str, stored: Option<&StoredSource>) -> Diagnos
 
 /// Combines a source's definition, its row and its head into what the API shows.
 fn view(
-    state: &State,
+    state: &AppState,
     is_admin: bool,
     name: &str,
     stored: Option<&StoredSource>,
-    head: Option<&Head>,
+    head: Option<&SourceHead>,
     last_hour: Option<i64>,
 ) -> Source {
     let definition = state.source(name);
@@ -146,7 +146,7 @@ const MAX_SAMPLE_DELAY: Duration = Duration::minutes(2);
 /// far. A source without any samples has no count, unless all its events are newer than `since`.
 pub(crate) async fn count_received(
     db: &Connection,
-    heads: &[Head],
+    heads: &[SourceHead],
     since: OffsetDateTime,
 ) -> Result<(HashMap<String, i64>, Vec<String>), Error> {
     // Times in the far future would overflow, and have no events either.
@@ -188,7 +188,7 @@ pub(crate) async fn count_received(
 }
 
 /// Whether the samples of a source go back to `since`.
-fn covers(first_sample: Option<&samples::Sample>, since: OffsetDateTime) -> bool {
+fn covers(first_sample: Option<&samples::SeriesSample>, since: OffsetDateTime) -> bool {
     first_sample.is_some_and(|sample| sample.at < since + MAX_SAMPLE_DELAY)
 }
 
@@ -264,7 +264,7 @@ pub(crate) async fn select(
 
 /// All sources, or only the one with this name, without checking who may see them.
 pub(crate) async fn read(
-    state: &State,
+    state: &AppState,
     db: &Connection,
     is_admin: bool,
     only: Option<&str>,
@@ -274,7 +274,7 @@ pub(crate) async fn read(
         count_received(db, &heads, OffsetDateTime::now_utc() - Duration::HOUR).await?;
     let stored = store::managed::list(db, only).await?;
 
-    let heads: HashMap<&str, &Head> = heads
+    let heads: HashMap<&str, &SourceHead> = heads
         .iter()
         .map(|head| (head.source.as_str(), head))
         .collect();

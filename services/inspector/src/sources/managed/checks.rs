@@ -2,7 +2,7 @@
 
 use crate::http::error::Error;
 use crate::sources::store::managed::StoredSource;
-use hooks_core::config::{Recover, Source, check_name};
+use hooks_core::config::{RecoverSettings, Source, check_name};
 use hooks_core::sources::fingerprint;
 use hooks_core::{Config, FieldError, Secret};
 use hooks_inspector_api::ErrorCode;
@@ -82,7 +82,7 @@ fn read_secret(field: &str, text: &str) -> Result<Secret, FieldError> {
 }
 
 /// A source as it will be stored.
-pub(super) struct Draft {
+pub(super) struct SourceDraft {
     /// The source as ingest will read it, but without signing secrets.
     pub source: Source,
     /// The verifier as JSON text, to which the encrypted secrets are bound. An unchanged verifier
@@ -105,7 +105,7 @@ pub(super) struct CheckOutcome {
     pub warnings: Vec<String>,
 }
 
-impl Draft {
+impl SourceDraft {
     /// Whether saving the draft would change nothing. A credential that was entered again counts as
     /// a change, because the stored one can't be read for a comparison.
     pub(super) fn is_same_as(&self, stored: &StoredSource) -> bool {
@@ -271,7 +271,7 @@ fn provider_chooses_secret(preset: Preset) -> bool {
 
 /// Replaces the key in a valid `recover` with its fingerprint, and returns the key.
 fn take_key(recover: &mut Value) -> Result<Secret, FieldError> {
-    let name = Recover::credential_name(recover);
+    let name = RecoverSettings::credential_name(recover);
     let key = read_secret(
         &format!("recover.{name}"),
         recover[name].as_str().unwrap_or_default(),

@@ -15,10 +15,10 @@ use super::store::managed as store;
 use super::store::managed::StoredSource;
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use checks::{CheckOutcome, Draft, SecretRequest};
+use checks::{CheckOutcome, SecretRequest, SourceDraft};
 use hooks_core::config::{SYSTEM_SOURCE, check_name};
 use hooks_core::db::{Connection, PooledConnection, transaction};
-use hooks_core::sources::{Binding, SecretField};
+use hooks_core::sources::{SecretBinding, SecretField};
 use hooks_core::{ExposeSecret as _, FieldError, Secret};
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::audit::AuditAction;
@@ -91,7 +91,7 @@ pub(crate) async fn create(
         new.settings.retention = last_retention.map(Some);
     }
 
-    let draft = Draft::read(config, name, None, &new.settings)?;
+    let draft = SourceDraft::read(config, name, None, &new.settings)?;
     let request = SecretRequest::read(new.secret.as_deref(), new.generate_secret)?;
     let CheckOutcome { secret, warnings } = draft.check(config, request)?;
 
@@ -174,7 +174,7 @@ pub(crate) async fn update(
             return Ok(summary);
         };
 
-        let draft = Draft::read(config, name, Some(&stored), &change)?;
+        let draft = SourceDraft::read(config, name, Some(&stored), &change)?;
         summary.is_unchanged = secret.is_none() && draft.is_same_as(&stored);
         summary.warnings = replace(context, db, &stored, &draft, secret.as_deref()).await?;
         Ok(summary)
@@ -188,7 +188,7 @@ async fn replace(
     context: &RequestContext,
     db: &Connection,
     stored: &StoredSource,
-    draft: &Draft,
+    draft: &SourceDraft,
     secret: Option<&str>,
 ) -> Result<Vec<String>, Error> {
     let CheckOutcome {
@@ -240,8 +240,8 @@ async fn check_current_secret(
         return Ok(());
     };
 
-    let binding =
-        Binding::new(&stored.name, &stored.verifier).with_recover(stored.settings.get("recover"));
+    let binding = SecretBinding::new(&stored.name, &stored.verifier)
+        .with_recover(stored.settings.get("recover"));
     if binding.matches(context.keyring_for_encrypting()?, &digest, secret) {
         return Ok(());
     }
@@ -278,7 +278,7 @@ pub(crate) async fn set_secret(
 
     commit(context, name, async |db| {
         let stored = find(db, name).await?.ok_or_else(|| deleted_error(name))?;
-        let draft = Draft::read(config, name, Some(&stored), &SourceSettings::default())?;
+        let draft = SourceDraft::read(config, name, Some(&stored), &SourceSettings::default())?;
         let CheckOutcome { secret, warnings } = draft.check(config, request)?;
         let secret = secret.ok_or_else(missing_secret)?;
         add_secret(context, db, &draft, &secret, overlap_seconds).await?;
@@ -509,7 +509,7 @@ async fn change_last_retention(
 }
 
 /// Stores a draft, with its new key for `recover` and its new verify token, if it has them.
-async fn save(context: &RequestContext, db: &Connection, draft: &Draft) -> Result<(), Error> {
+async fn save(context: &RequestContext, db: &Connection, draft: &SourceDraft) -> Result<(), Error> {
     store::save(db, &draft.source, &draft.verifier_text, &draft.settings).await?;
 
     if let Some(key) = &draft.new_recover_key {
@@ -533,7 +533,7 @@ async fn save(context: &RequestContext, db: &Connection, draft: &Draft) -> Resul
 async fn add_secret(
     context: &RequestContext,
     db: &Connection,
-    draft: &Draft,
+    draft: &SourceDraft,
     secret: &Secret,
     overlap_seconds: u32,
 ) -> Result<(), Error> {
@@ -550,12 +550,12 @@ async fn add_secret(
 /// Encrypts a secret, bound to the draft's name, verifier and `recover`.
 fn seal(
     context: &RequestContext,
-    draft: &Draft,
+    draft: &SourceDraft,
     field: SecretField,
     secret: &Secret,
 ) -> Result<Vec<u8>, Error> {
     let keys = context.keyring_for_encrypting()?;
-    Ok(Binding::new(&draft.source.name, &draft.verifier_text)
+    Ok(SecretBinding::new(&draft.source.name, &draft.verifier_text)
         .with_recover(draft.settings.get("recover"))
         .seal(keys, field, secret))
 }

@@ -1,7 +1,7 @@
 //! Waits until the running services use a change.
 
 use crate::sources::store::managed as store;
-use crate::state::State;
+use crate::state::AppState;
 use hooks_core::db::StoreError;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -15,7 +15,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(5);
 const MAX_PAUSE: Duration = Duration::from_millis(100);
 
 /// Whether all running services reported `revision` or a later one in time.
-pub(super) async fn wait(state: &State, revision: i64) -> bool {
+pub(super) async fn wait(state: &AppState, revision: i64) -> bool {
     let waiting = async {
         let mut pause = FIRST_PAUSE;
         // The change is committed, so an error only means that the answer is not known yet.
@@ -28,6 +28,6 @@ pub(super) async fn wait(state: &State, revision: i64) -> bool {
     timeout(MAX_WAIT, waiting).await.is_ok()
 }
 
-async fn is_applied(state: &State, revision: i64) -> Result<bool, StoreError> {
+async fn is_applied(state: &AppState, revision: i64) -> Result<bool, StoreError> {
     store::is_applied(&*state.connection().await?, revision).await
 }

@@ -1,7 +1,7 @@
 //! The rows of managed sources. After each change, triggers increment the revision of the sources
 //! and notify the services.
 
-use hooks_core::config::{Recover, Retention, Source};
+use hooks_core::config::{RecoverSettings, Retention, Source};
 use hooks_core::db::{Connection, FromRow, Query, StoreError};
 use hooks_core::query;
 use hooks_core::secrets::sealed::SealedDigest;
@@ -113,7 +113,7 @@ impl StoredSource {
     pub fn shown_members(&self) -> Map<String, Value> {
         let mut members = self.members();
         if let Some(Value::Object(recover)) = members.get_mut("recover") {
-            recover.remove(Recover::credential_name(&self.settings["recover"]));
+            recover.remove(RecoverSettings::credential_name(&self.settings["recover"]));
         }
         members
     }

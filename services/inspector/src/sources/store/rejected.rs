@@ -68,7 +68,7 @@ pub(crate) async fn list(
 
 /// A group of a source's stored requests that were rejected with the same verdict.
 #[derive(Debug, FromRow)]
-pub struct Cause {
+pub struct RejectionCause {
     #[from_row(flatten)]
     pub newest: RejectedRequest,
     /// How many requests the group has.
@@ -81,7 +81,7 @@ pub(crate) async fn causes(
     db: &Connection,
     source: Option<&str>,
     before: Option<i64>,
-) -> Result<Vec<Cause>, StoreError> {
+) -> Result<Vec<RejectionCause>, StoreError> {
     Ok(db.list(query!(CAUSES { source, before })).await?)
 }
 

@@ -24,7 +24,7 @@ pub(crate) async fn take(db: &Connection) -> Result<(), StoreError> {
 
 /// A value of a series.
 #[derive(Debug, Clone, FromRow)]
-pub struct Sample {
+pub struct SeriesSample {
     pub subject: String,
     pub at: OffsetDateTime,
     pub value: f64,
@@ -36,7 +36,7 @@ pub(crate) async fn read(
     series: &str,
     subject: &str,
     since: OffsetDateTime,
-) -> Result<Vec<Sample>, StoreError> {
+) -> Result<Vec<SeriesSample>, StoreError> {
     let query = query!(READ {
         series,
         subject,
@@ -52,7 +52,7 @@ pub(crate) async fn steps(
     subjects: &[&str],
     period: RangeInclusive<OffsetDateTime>,
     step: Duration,
-) -> Result<Vec<Sample>, StoreError> {
+) -> Result<Vec<SeriesSample>, StoreError> {
     let from = period.start();
     let until = period.end();
     let step_seconds = step.as_seconds_f64();
@@ -92,7 +92,7 @@ pub(crate) async fn first_event_counts(
     db: &Connection,
     sources: &[&str],
     since: OffsetDateTime,
-) -> Result<Vec<Sample>, StoreError> {
+) -> Result<Vec<SeriesSample>, StoreError> {
     Ok(db.list(query!(FIRST { since, sources })).await?)
 }
 

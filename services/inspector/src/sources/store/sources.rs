@@ -43,7 +43,7 @@ hooks_core::statements! {
 
 /// The head of a source, which is its newest sequence, with figures about its activity.
 #[derive(Debug, Clone, FromRow)]
-pub struct Head {
+pub struct SourceHead {
     pub source: String,
     pub sequence: i64,
     /// How many events it has ever had. Less than `sequence` after a restore or a failover.
@@ -63,7 +63,7 @@ pub struct Head {
 }
 
 /// The heads of all sources, sorted by name.
-pub(crate) async fn heads(db: &Connection) -> Result<Vec<Head>, StoreError> {
+pub(crate) async fn heads(db: &Connection) -> Result<Vec<SourceHead>, StoreError> {
     select_heads(db, None).await
 }
 
@@ -71,7 +71,7 @@ pub(crate) async fn heads(db: &Connection) -> Result<Vec<Head>, StoreError> {
 pub(crate) async fn select_heads(
     db: &Connection,
     only: Option<&str>,
-) -> Result<Vec<Head>, StoreError> {
+) -> Result<Vec<SourceHead>, StoreError> {
     Ok(db.list(query!(HEADS { source: only })).await?)
 }
 

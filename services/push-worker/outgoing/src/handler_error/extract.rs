@@ -8,13 +8,13 @@ use super::{dumps, frames, json};
 
 /// The format of a response. It is guessed from the text, because the content type isn't stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Format {
+pub(super) enum ResponseFormat {
     Json,
     Markup,
     Plain,
 }
 
-impl Format {
+impl ResponseFormat {
     pub fn of(body: &str) -> Self {
         let mut visible = trimmed(body)
             .chars()
@@ -30,17 +30,17 @@ impl Format {
 /// The part of a body before its first dump (a list of variables or headers). For an HTML page with
 /// a dump, the result is empty, so that only the page's extract can be stored.
 pub(super) fn before_dump(body: &str) -> &str {
-    match Format::of(body) {
-        Format::Json => json::before_dump(body),
-        Format::Markup if Page::read(body).has_dump => "",
-        Format::Markup => body,
-        Format::Plain => dumps::before_dump(body),
+    match ResponseFormat::of(body) {
+        ResponseFormat::Json => json::before_dump(body),
+        ResponseFormat::Markup if Page::read(body).has_dump => "",
+        ResponseFormat::Markup => body,
+        ResponseFormat::Plain => dumps::before_dump(body),
     }
 }
 
 /// The part of a body that describes its error.
 #[derive(PartialEq, Eq)]
-pub(super) struct Extract {
+pub(super) struct ErrorExtract {
     /// The error message in one line, before it is shortened to a headline.
     pub message: String,
     /// The lines of a page that may be stored with the message. Empty for other formats.
@@ -49,7 +49,7 @@ pub(super) struct Extract {
     pub frame: String,
 }
 
-impl Extract {
+impl ErrorExtract {
     pub fn of(body: &str) -> Self {
         let mut extract = Self::read(body);
 
@@ -79,10 +79,12 @@ impl Extract {
 
     fn read(body: &str) -> Self {
         let body = trimmed(body);
-        match Format::of(body) {
-            Format::Json => Self::read_json(body),
-            Format::Markup => Self::read_page(body),
-            Format::Plain => Self::read_plain(reversed_traceback(body).as_deref().unwrap_or(body)),
+        match ResponseFormat::of(body) {
+            ResponseFormat::Json => Self::read_json(body),
+            ResponseFormat::Markup => Self::read_page(body),
+            ResponseFormat::Plain => {
+                Self::read_plain(reversed_traceback(body).as_deref().unwrap_or(body))
+            }
         }
     }
 

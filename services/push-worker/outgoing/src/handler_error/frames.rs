@@ -20,7 +20,7 @@ pub(super) fn first_frame<'a>(lines: impl Iterator<Item = &'a str>) -> String {
         if line.contains("most recent call last") {
             break;
         }
-        if written_name(line).is_some() {
+        if raw_function_name(line).is_some() {
             return (*line).to_owned();
         }
         if let Some(frame) = labelled_frame(&lines[at..]) {
@@ -34,7 +34,7 @@ pub(super) fn first_frame<'a>(lines: impl Iterator<Item = &'a str>) -> String {
 /// code moves. `None` if the function is anonymous.
 pub(super) fn function(frame: &str) -> Option<String> {
     // Earlier words only qualify the name, as in "async pay" and "block (2 levels) in pay".
-    let name = written_name(frame)?.split_whitespace().last()?;
+    let name = raw_function_name(frame)?.split_whitespace().last()?;
 
     let is_allowed = |next: char| is_word_character(next) || NAME_PUNCTUATION.contains(next);
     if name.len() > MAX_NAME_BYTES || !name.chars().all(is_allowed) {
@@ -50,11 +50,11 @@ pub(super) fn function(frame: &str) -> Option<String> {
 
 /// The part of a stack frame that names its function. Empty for an anonymous function, and `None`
 /// if the line is not a stack frame.
-fn written_name(line: &str) -> Option<&str> {
+fn raw_function_name(line: &str) -> Option<&str> {
     // at pay (/app/shop.js:5:9)
     // at Shop.Pay(Order order) in /app/Shop.cs:line 5
     if let Some(call) = line.strip_prefix("at ") {
-        return called_name(call);
+        return name_after_at(call);
     }
 
     // File "/app/shop.py", line 5, in pay
@@ -73,7 +73,7 @@ fn written_name(line: &str) -> Option<&str> {
 
 /// The function name in the text after a frame's "at". `None` if the text is an ordinary sentence,
 /// such as "at least 2 (not 1)".
-fn called_name(call: &str) -> Option<&str> {
+fn name_after_at(call: &str) -> Option<&str> {
     // The frame of an anonymous function has only a location, as in "at /app/shop.js:5:9". .NET's
     // frames don't match here, because they end like "Shop.cs:line 5".
     if ends_with_line_number(call) {

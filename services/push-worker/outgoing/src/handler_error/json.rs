@@ -4,7 +4,7 @@
 use super::dumps::{begins_dump, is_dump_name};
 use super::frames;
 use super::pattern::is_filler;
-use super::text::is_place;
+use super::text::is_file_location;
 
 /// The members in which frameworks say what went wrong, and where.
 const MESSAGE_NAMES: [&str; 11] = [
@@ -187,7 +187,7 @@ fn summary(escaped: &str) -> Option<String> {
     let is_sentence = second.starts_with(char::is_alphabetic) && !begins_dump(second);
     // Webpack names its loader first, as in "Module build failed (from ./loader.js):".
     let announces_error = first.ends_with(':') && second.starts_with("Error:");
-    if (is_place(first) && is_sentence) || announces_error {
+    if (is_file_location(first) && is_sentence) || announces_error {
         return Some(format!("{}: {second}", first.trim_end_matches(':')));
     }
     Some(first.to_owned())

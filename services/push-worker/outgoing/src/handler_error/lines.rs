@@ -1,7 +1,7 @@
 //! Chooses the line of an HTML page or a plain text that is most likely the error message.
 
 use super::pattern::is_filler;
-use super::text::{is_place, is_word_character};
+use super::text::{is_file_location, is_word_character};
 
 /// How many lines are considered as the message. Later lines are mostly stack traces and code.
 const MAX_CANDIDATES: usize = 5;
@@ -68,7 +68,9 @@ impl Line {
     fn is_introduction(&self) -> bool {
         let is_bare_exception = self.first_name() == self.text && is_exception(&self.text);
         let is_short = self.text.split_whitespace().count() <= MAX_INTRODUCTION_WORDS;
-        is_bare_exception || is_place(&self.text) || (self.kind == BlockKind::Heading && is_short)
+        is_bare_exception
+            || is_file_location(&self.text)
+            || (self.kind == BlockKind::Heading && is_short)
     }
 }
 
@@ -80,13 +82,13 @@ fn is_exception(name: &str) -> bool {
 }
 
 /// The message, and the later lines that belong to it.
-pub(super) struct Choice<'a> {
+pub(super) struct ChosenMessage<'a> {
     pub message: String,
     pub details: Vec<&'a str>,
 }
 
 /// Chooses the message. `None` if there are no lines.
-pub(super) fn choose<'a>(lines: &'a [Line], title: &str) -> Option<Choice<'a>> {
+pub(super) fn choose<'a>(lines: &'a [Line], title: &str) -> Option<ChosenMessage<'a>> {
     let candidates_from =
         |start: usize| (start..lines.len()).filter(|&at| lines[at].is_candidate());
     let candidates: Vec<usize> = candidates_from(0).take(MAX_CANDIDATES).collect();
@@ -112,7 +114,7 @@ pub(super) fn choose<'a>(lines: &'a [Line], title: &str) -> Option<Choice<'a>> {
             details.push(line.text.as_str());
         }
     }
-    Some(Choice { message, details })
+    Some(ChosenMessage { message, details })
 }
 
 /// The index of the line that is most likely the message.

@@ -35,7 +35,7 @@ impl Page {
         // Without this, a `<` in a script would begin a tag.
         emitter.naively_switch_states(true);
 
-        let mut reader = Reader::default();
+        let mut reader = PageReader::default();
         for Ok(token) in Tokenizer::new_with_emitter(markup, emitter) {
             match token {
                 Token::StartTag(tag) => reader.open(&tag),
@@ -54,7 +54,7 @@ impl Page {
 }
 
 /// An open element of [`SKIPPED_ELEMENTS`].
-struct Skipped {
+struct SkippedElement {
     name: String,
     /// How many elements of that name are open.
     depth: usize,
@@ -63,18 +63,18 @@ struct Skipped {
 
 /// Builds a page from its tokens.
 #[derive(Default)]
-struct Reader {
+struct PageReader {
     page: Page,
     block_text: String,
     block_kind: BlockKind,
-    skipped: Option<Skipped>,
+    skipped: Option<SkippedElement>,
     /// Whether any line so far says more than a status such as "Internal Server Error".
     has_content: bool,
     /// Whether the current row of a table has a cell already.
     row_has_cell: bool,
 }
 
-impl Reader {
+impl PageReader {
     fn open(&mut self, tag: &StartTag<()>) {
         let name = String::from_utf8_lossy(&tag.name).into_owned();
         if name == "svg" && tag.self_closing {
@@ -91,7 +91,7 @@ impl Reader {
         if SKIPPED_ELEMENTS.contains(&name.as_str()) {
             let content_type = tag.attributes.get(b"type".as_slice());
             let is_json = content_type.is_some_and(|given| given.value == b"application/json");
-            self.skipped = Some(Skipped {
+            self.skipped = Some(SkippedElement {
                 name,
                 depth: 1,
                 is_json,

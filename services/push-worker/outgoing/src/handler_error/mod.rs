@@ -19,7 +19,7 @@ mod traceback;
 
 pub use traceback::reversed_traceback;
 
-use extract::{Extract, Format, before_dump};
+use extract::{ErrorExtract, ResponseFormat, before_dump};
 use hooks_verify::mask::Secrets;
 use text::{cut, cut_between_words, indented, one_line, without_last_word};
 
@@ -58,7 +58,7 @@ impl HandlerError {
         let text = masked_text(body, is_cut_off, mask);
 
         // Removing tags and escapes can reveal a secret.
-        let extract = Extract::of(&text).masked(mask);
+        let extract = ErrorExtract::of(&text).masked(mask);
 
         let fits = !is_cut_off && text.len() <= max_stored_bytes;
         let stored = text_to_store(&text, fits, &extract, max_stored_bytes);
@@ -89,14 +89,14 @@ impl HandlerError {
 /// The headline of a stored response. The caller must first mask any secrets that the viewer may
 /// not see.
 pub fn headline(stored: &str) -> String {
-    let extract = Extract::of(cut(stored, MAX_READ_BYTES));
+    let extract = ErrorExtract::of(cut(stored, MAX_READ_BYTES));
     cut_between_words(&extract.message, MAX_HEADLINE_BYTES).to_owned()
 }
 
 /// The function that raised the error, such as `Shop.Orders.Pay`. It is part of the key, so it
 /// distinguishes groups that have the same headline. `stored` must be masked as for [`headline`].
 pub fn first_function(stored: &str) -> Option<String> {
-    let extract = Extract::of(cut(stored, MAX_READ_BYTES));
+    let extract = ErrorExtract::of(cut(stored, MAX_READ_BYTES));
     frames::function(&extract.frame)
 }
 
@@ -104,8 +104,8 @@ pub fn first_function(stored: &str) -> Option<String> {
 /// that case, the result is only the masked message and its details, without the markup.
 pub fn mask_stored(stored: &str, mask: &dyn Fn(&str) -> String) -> String {
     let masked = mask(stored);
-    let extract = Extract::of(&masked).masked(mask);
-    if extract == Extract::of(&masked) {
+    let extract = ErrorExtract::of(&masked).masked(mask);
+    if extract == ErrorExtract::of(&masked) {
         return masked;
     }
     extract.text()
@@ -114,11 +114,11 @@ pub fn mask_stored(stored: &str, mask: &dyn Fn(&str) -> String) -> String {
 /// Makes a stored response readable. An HTML page is reduced to its message and the details that
 /// follow the message. Any other response is only trimmed.
 pub fn without_markup(stored: &str) -> String {
-    if Format::of(stored) != Format::Markup {
+    if ResponseFormat::of(stored) != ResponseFormat::Markup {
         return stored.trim().to_owned();
     }
 
-    Extract::of(stored).text()
+    ErrorExtract::of(stored).text()
 }
 
 /// Whether a response with this status reports an error, unlike a success or a redirect.
@@ -147,18 +147,18 @@ fn masked_text(body: &[u8], is_cut_off: bool, mask: &dyn Fn(&str) -> String) -> 
 ///
 /// The message is not shortened to a headline here, because more secrets may have to be masked in
 /// it when it is shown.
-fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) -> String {
+fn text_to_store(body: &str, fits: bool, extract: &ErrorExtract, max_bytes: usize) -> String {
     let message = &extract.message;
     let expected = cut_between_words(message, MAX_HEADLINE_BYTES);
     let has_headline = |text: &str| headline(text) == expected;
 
-    let is_page = Format::of(body) == Format::Markup;
+    let is_page = ResponseFormat::of(body) == ResponseFormat::Markup;
     let storable = before_dump(body);
     let fits = fits && storable.len() == body.len();
     let beginning = cut(storable, max_bytes);
     let begins_with_headline = !is_page && one_line(beginning).starts_with(expected);
     // If masking has changed the extract, the page itself still has a secret.
-    let has_secret = fits && is_page && Extract::of(body) != *extract;
+    let has_secret = fits && is_page && ErrorExtract::of(body) != *extract;
     if (fits || begins_with_headline) && !has_secret && has_headline(beginning) {
         return beginning.to_owned();
     }
@@ -183,7 +183,7 @@ fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) ->
     for rest in [rest.to_owned(), indented(rest)] {
         let joined = format!("{message}\n{rest}");
         let stored = cut(&joined, max_bytes).trim_end();
-        if Format::of(stored) != Format::Markup && has_headline(stored) {
+        if ResponseFormat::of(stored) != ResponseFormat::Markup && has_headline(stored) {
             return stored.to_owned();
         }
     }
@@ -191,13 +191,13 @@ fn text_to_store(body: &str, fits: bool, extract: &Extract, max_bytes: usize) ->
 }
 
 /// Inserts the first stack frame below the message, if `stored` lacks that frame and it fits.
-fn with_frame(stored: String, extract: &Extract, max_bytes: usize) -> String {
+fn with_frame(stored: String, extract: &ErrorExtract, max_bytes: usize) -> String {
     let function = frames::function(&extract.frame);
     if function.is_none() || first_function(&stored) == function {
         return stored;
     }
 
-    let Extract { message, frame, .. } = extract;
+    let ErrorExtract { message, frame, .. } = extract;
     let rest = stored.strip_prefix(&format!("{message}\n"));
     let joined = format!("{message}\n  {frame}\n{}", rest.unwrap_or_default());
     let extended = cut(&joined, max_bytes).trim_end();

@@ -5,7 +5,7 @@ pub(super) fn is_word_character(character: char) -> bool {
 }
 
 /// Whether a line is only the path of a file, such as `./app/hook/route.js:2:34`.
-pub(super) fn is_place(line: &str) -> bool {
+pub(super) fn is_file_location(line: &str) -> bool {
     let (_, file) = line.rsplit_once(['/', '\\']).unwrap_or_default();
     file.contains('.') && !line.contains(char::is_whitespace)
 }

@@ -1,7 +1,7 @@
 //! The main loop of a child process that runs scripts.
 
 use super::engine::{Engine, HandlerOutput, Prelude};
-use super::protocol::{CHILD_ARGUMENT, Job, Reply, frame};
+use super::protocol::{CHILD_ARGUMENT, Reply, ScriptJob, frame};
 use super::{TIME_LIMIT, sandbox};
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -40,7 +40,7 @@ fn serve(output: &mut File) -> io::Result<std::convert::Infallible> {
     loop {
         // The engine for the next event is created while the parent handles the previous result.
         let engine = Engine::new(&prelude).map_err(io::Error::other)?;
-        let job: Job = serde_json::from_slice(&read_part(&mut input)?)?;
+        let job: ScriptJob = serde_json::from_slice(&read_part(&mut input)?)?;
         let body = read_part(&mut input)?;
 
         sandbox::end_after(TIME_LIMIT + GRACE)?;

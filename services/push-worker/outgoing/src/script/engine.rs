@@ -1,7 +1,7 @@
 //! Runs one script for one event in QuickJS. Only child processes use this module.
 
 use super::payload::Payload;
-use super::protocol::{HandlerResult, Job, Logs, MAX_RETURNED_BYTES};
+use super::protocol::{HandlerResult, Logs, MAX_RETURNED_BYTES, ScriptJob};
 use super::sandbox::processor_time;
 use super::{ErrorKind, MAX_BODY_BYTES, MAX_MEMORY_BYTES, ScriptError, TIME_LIMIT};
 use bytes::Bytes;
@@ -84,7 +84,7 @@ impl Engine {
     }
 
     /// Loads the job's script, and calls its handler if the job has an event.
-    pub fn run(&self, job: Job, body: Bytes) -> Result<HandlerOutput, ScriptError> {
+    pub fn run(&self, job: ScriptJob, body: Bytes) -> Result<HandlerOutput, ScriptError> {
         let deadline = processor_time() + TIME_LIMIT;
         self.context
             .runtime()
@@ -92,7 +92,7 @@ impl Engine {
 
         let result = self.context.with(|ctx| {
             let exports = self.exports.clone().restore(&ctx).map_err(engine_error)?;
-            let script = Script { ctx, exports };
+            let script = ScriptContext { ctx, exports };
             script.load(job.script)?;
             match job.event {
                 Some(event) => script.call(event.webhook, Payload::decode(&event.format, &body)?),
@@ -109,12 +109,12 @@ impl Engine {
 }
 
 /// The JavaScript context in which a script is loaded and called, with the prelude's exports.
-struct Script<'js> {
+struct ScriptContext<'js> {
     ctx: Ctx<'js>,
     exports: Object<'js>,
 }
 
-impl<'js> Script<'js> {
+impl<'js> ScriptContext<'js> {
     fn export(&self, name: &str) -> rquickjs::Result<Function<'js>> {
         self.exports.get(name)
     }

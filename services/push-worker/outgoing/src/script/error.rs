@@ -15,7 +15,7 @@ pub enum Error {
     Script(#[from] ScriptError),
     /// The script did not start, because no child process became free in time.
     #[error("other scripts are running; try again later")]
-    NoTurn,
+    NoFreeChild,
     /// The script did not start, because no child process could start or isolate itself.
     #[error("cannot start a process for scripts: {0}")]
     Unavailable(std::io::Error),

@@ -26,8 +26,8 @@ pub use error::{Error, ErrorKind, ScriptError};
 #[cfg(unix)]
 pub use process::use_executable;
 pub use result::{ChangedParts, Outcome, TransformedRequest};
-pub use runner::{CHILDREN, Run, Runner};
-pub use webhook::Input;
+pub use runner::{MAX_CHILDREN, Runner, ScriptRun};
+pub use webhook::ScriptInput;
 
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use super::{ErrorKind, MAX_BODY_BYTES, ScriptError};
 use bytes::Bytes;
-use hooks_filter::{BodyFormat, Unreadable};
+use hooks_filter::{BodyFormat, UnreadableBody};
 use hooks_verify::Header;
 use std::ops::Range;
 
@@ -22,7 +22,7 @@ impl Payload {
     pub fn decode(format_headers: &[Header], body: &Bytes) -> Result<Self, ScriptError> {
         let format = BodyFormat::from_headers(format_headers);
         let body = format.decompress(body).map_err(|reason| match reason {
-            Unreadable::TooLarge => ScriptError::body_too_large(),
+            UnreadableBody::TooLarge => ScriptError::body_too_large(),
             _ => ScriptError::new(
                 ErrorKind::Body,
                 format!("scripts cannot read the body: {reason}"),

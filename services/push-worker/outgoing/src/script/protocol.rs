@@ -1,4 +1,4 @@
-//! The messages between parent and child. The parent sends a [`Job`]. The child replies with
+//! The messages between parent and child. The parent sends a [`ScriptJob`]. The child replies with
 //! [`Reply::Started`] and then [`Reply::Done`].
 //!
 //! Each message is sent as a *frame* of two parts: the message as JSON, and a body. Each part is
@@ -25,7 +25,7 @@ pub const MAX_PART_BYTES: usize = 2 << 20;
 
 /// A request to run a script. The frame's body is the event's body, as stored.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Job {
+pub struct ScriptJob {
     pub script: String,
     /// Without an event, the child only checks the script.
     pub event: Option<JobEvent>,

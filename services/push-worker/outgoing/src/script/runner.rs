@@ -2,10 +2,10 @@
 //! *key*, such as a subscription's id, and calls with the same key run one after another.
 
 use super::process::Process;
-use super::protocol::{Job, JobEvent, JobOutput, frame};
+use super::protocol::{JobEvent, JobOutput, ScriptJob, frame};
 use super::webhook::ScriptView;
 use super::{
-    Error, ErrorKind, Input, MAX_BODY_BYTES, MAX_SCRIPT_BYTES, Outcome, ScriptError,
+    Error, ErrorKind, MAX_BODY_BYTES, MAX_SCRIPT_BYTES, Outcome, ScriptError, ScriptInput,
     TransformedRequest, result,
 };
 use parking_lot::Mutex;
@@ -17,13 +17,13 @@ use tokio::sync::Semaphore;
 
 /// The maximum number of child processes. A key uses only one child at a time, so a slow script
 /// leaves a child free for the other keys.
-pub const CHILDREN: usize = 2;
+pub const MAX_CHILDREN: usize = 2;
 /// How long [`Runner::check`] waits for a free child, while a user waits for the response.
 const CHECK_WAIT: Duration = Duration::from_secs(15);
 /// All checks share this key.
 const CHECK_KEY: &str = "";
 
-/// Runs scripts in up to [`CHILDREN`] child processes, which start on demand. Clones share the
+/// Runs scripts in up to [`MAX_CHILDREN`] child processes, which start on demand. Clones share the
 /// children, and dropping the last clone kills them.
 #[derive(Debug, Clone)]
 pub struct Runner(Arc<ChildPool>);
@@ -47,7 +47,7 @@ struct ChildPool {
 
 /// The result of running a script for one event.
 #[derive(Debug)]
-pub struct Run<T = TransformedRequest> {
+pub struct ScriptRun<T = TransformedRequest> {
     /// The script's decision, or why there is none.
     pub result: Result<Outcome<T>, Error>,
     /// The first 100 lines from `console.log`, each cut to 2,000 characters. Empty if the child was
@@ -70,8 +70,8 @@ impl Runner {
         Self(Arc::new(ChildPool {
             queues: Mutex::default(),
             runaways: Mutex::default(),
-            children_for_runaways: Semaphore::new(CHILDREN - 1),
-            children: Semaphore::new(CHILDREN),
+            children_for_runaways: Semaphore::new(MAX_CHILDREN - 1),
+            children: Semaphore::new(MAX_CHILDREN),
             idle: Mutex::default(),
         }))
     }
@@ -92,13 +92,19 @@ impl Runner {
 
     /// Runs a script for one event. Calls with the same `key`, such as a subscription's id, run one
     /// after another, and different keys are served round-robin. After `wait` without a free child,
-    /// the result is [`Error::NoTurn`].
+    /// the result is [`Error::NoFreeChild`].
     ///
     /// Dropping the future leaves the queue, and kills the child if the script is running.
-    pub async fn run(&self, key: &str, script: &str, input: Input<'_>, wait: Duration) -> Run {
+    pub async fn run(
+        &self,
+        key: &str,
+        script: &str,
+        input: ScriptInput<'_>,
+        wait: Duration,
+    ) -> ScriptRun {
         match self.try_run(key, script, input, wait).await {
             Ok(run) => run,
-            Err(error) => Run {
+            Err(error) => ScriptRun {
                 result: Err(error),
                 logs: Vec::new(),
                 duration: Duration::ZERO,
@@ -111,9 +117,9 @@ impl Runner {
         &self,
         key: &str,
         script: &str,
-        input: Input<'_>,
+        input: ScriptInput<'_>,
         wait: Duration,
-    ) -> Result<Run, Error> {
+    ) -> Result<ScriptRun, Error> {
         check_size(script)?;
         if input.request.body.len() > MAX_BODY_BYTES {
             return Err(ScriptError::body_too_large().into());
@@ -126,7 +132,7 @@ impl Runner {
         let result = output
             .result
             .and_then(|returned| result::apply(&view, returned, output.body));
-        Ok(Run {
+        Ok(ScriptRun {
             result: result.map_err(Error::Script),
             logs: output.logs.0,
             duration,
@@ -157,7 +163,7 @@ impl Runner {
         };
         let _permits = tokio::time::timeout(wait, acquire_permits)
             .await
-            .map_err(|_| Error::NoTurn)?;
+            .map_err(|_| Error::NoFreeChild)?;
 
         let has_backlog = Arc::strong_count(&queue) > 1;
         if has_backlog {
@@ -211,8 +217,8 @@ impl Runner {
     /// JavaScript runtime while the other runs a script.
     fn add_spare_child(&self) {
         let mut idle = self.0.idle.lock();
-        let is_only_caller = self.0.children.available_permits() == CHILDREN - 1;
-        if !is_only_caller || idle.len() >= CHILDREN {
+        let is_only_caller = self.0.children.available_permits() == MAX_CHILDREN - 1;
+        if !is_only_caller || idle.len() >= MAX_CHILDREN {
             return;
         }
 
@@ -237,7 +243,7 @@ impl Runner {
 }
 
 fn job_frame(script: &str, event: Option<JobEvent>, body: &[u8]) -> io::Result<Vec<u8>> {
-    let job = Job {
+    let job = ScriptJob {
         script: script.to_owned(),
         event,
     };

@@ -12,7 +12,7 @@ pub const CONTENT_ENCODING: &str = "content-encoding";
 
 /// A request before its script has run.
 #[derive(derive_more::Debug, Clone, Copy)]
-pub struct Input<'a> {
+pub struct ScriptInput<'a> {
     /// The stored method, headers and body, without the subscription's credentials. Its target is
     /// ignored.
     #[debug(skip)]
@@ -41,7 +41,7 @@ pub struct Input<'a> {
 /// result is compared with this view to find out what the script changed.
 #[derive(Debug)]
 pub struct ScriptView<'a> {
-    pub input: &'a Input<'a>,
+    pub input: &'a ScriptInput<'a>,
     pub headers: HeaderMap,
     /// The destination without `hidden_parameters`.
     pub url: Url,
@@ -52,7 +52,7 @@ pub struct ScriptView<'a> {
 }
 
 impl<'a> ScriptView<'a> {
-    pub fn new(input: &'a Input<'a>) -> Self {
+    pub fn new(input: &'a ScriptInput<'a>) -> Self {
         let (_, event_query) = input.masked_target.split_once('?').unwrap_or_default();
         let masked_pairs: Vec<&str> = pairs(event_query).filter(|pair| is_masked(pair)).collect();
 
@@ -114,7 +114,7 @@ fn is_sender_credential(pair: &str, masked_pairs: &[&str], base_url: &Url) -> bo
 /// The headers that a script sees, with the values of each name joined by commas.
 ///
 /// `Content-Encoding` is hidden, because the script receives the body decompressed.
-fn visible_headers(input: &Input<'_>) -> HeaderMap {
+fn visible_headers(input: &ScriptInput<'_>) -> HeaderMap {
     let mut headers = HeaderMap::new();
     for (name, value) in forwarded_headers(&input.request.headers) {
         if is_among(name, &CREDENTIAL_HEADERS)

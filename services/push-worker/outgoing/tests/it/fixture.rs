@@ -1,6 +1,8 @@
 use bytes::Bytes;
 use hooks_http1::Request;
-use hooks_outgoing::script::{Error, Input, Outcome, Run, Runner, ScriptError, TransformedRequest};
+use hooks_outgoing::script::{
+    Error, Outcome, Runner, ScriptError, ScriptInput, ScriptRun, TransformedRequest,
+};
 use std::time::Duration;
 
 pub const PROGRAM: &str = env!("CARGO_BIN_EXE_hooks-outgoing-test");
@@ -58,8 +60,14 @@ impl Event {
         }
     }
 
-    pub async fn run_as(&self, runner: &Runner, key: &str, script: &str, wait: Duration) -> Run {
-        let input = Input {
+    pub async fn run_as(
+        &self,
+        runner: &Runner,
+        key: &str,
+        script: &str,
+        wait: Duration,
+    ) -> ScriptRun {
+        let input = ScriptInput {
             request: &self.request,
             url: &self.url.parse().unwrap(),
             base_url: &self.base_url.parse().unwrap(),
@@ -71,7 +79,7 @@ impl Event {
         runner.run(key, script, input, wait).await
     }
 
-    pub async fn run(&self, script: &str) -> Run {
+    pub async fn run(&self, script: &str) -> ScriptRun {
         self.run_as(&runner(), "a", script, PATIENCE).await
     }
 
@@ -87,7 +95,7 @@ impl Event {
 }
 
 #[track_caller]
-pub fn sent(run: Run) -> TransformedRequest {
+pub fn sent(run: ScriptRun) -> TransformedRequest {
     match run.result {
         Ok(Outcome::Send(transformed)) => *transformed,
         other => panic!("expected a request: {other:?}"),

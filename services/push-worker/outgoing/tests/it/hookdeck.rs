@@ -1,7 +1,7 @@
 use crate::fixture::{Event, failure, headers, sent};
-use hooks_outgoing::script::{ErrorKind, Run};
+use hooks_outgoing::script::{ErrorKind, ScriptRun};
 
-async fn run(event: &Event, statements: &str) -> Run {
+async fn run(event: &Event, statements: &str) -> ScriptRun {
     let script = format!("addHandler('transform', (r, context) => {{ {statements}; return r; }});");
     event.run(&script).await
 }

@@ -23,7 +23,7 @@ async fn one_key_occupies_only_one_child() {
 
     sent(event.run_as(&runner, "b", &script, Duration::ZERO).await);
     let run = event.run_as(&runner, "a", &script, Duration::ZERO).await;
-    assert!(matches!(run.result, Err(Error::NoTurn)));
+    assert!(matches!(run.result, Err(Error::NoFreeChild)));
 }
 
 #[tokio::test]
@@ -41,7 +41,7 @@ async fn third_key_gets_no_turn_until_a_call_is_dropped() {
     let run = event
         .run_as(&runner, "c", &handler(""), Duration::from_millis(10))
         .await;
-    assert!(matches!(run.result, Err(Error::NoTurn)));
+    assert!(matches!(run.result, Err(Error::NoFreeChild)));
 
     drop(running);
     sent(

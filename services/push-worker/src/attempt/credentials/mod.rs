@@ -12,7 +12,7 @@ use crate::attempt::config::WorkerConfig;
 use crate::attempt::network::Network;
 use basic_auth::basic;
 use hooks_core::{FieldError, Secret};
-use hooks_http1::{Pem, PemError, TlsClient};
+use hooks_http1::{PemError, PemSettings, TlsClient};
 use hooks_push_api::encrypted::{BasicAuth, Headers, SecretText, Tls};
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_verify::mask::Secrets;
@@ -128,8 +128,8 @@ impl Credentials {
     }
 }
 
-fn pem(tls: &Tls) -> Pem<'_> {
-    Pem {
+fn pem(tls: &Tls) -> PemSettings<'_> {
+    PemSettings {
         ca: tls.ca.as_deref(),
         cert: tls.cert.as_deref(),
         key: tls.key.as_ref().map(SecretText::expose),

@@ -24,7 +24,7 @@ mod progress;
 use crate::attempt::config::LiveConfig;
 use crate::claim::isolation::{IsolatedBatch, Isolation, can_isolate, group_by_position};
 use crate::metrics::Metrics;
-use crate::store::{self, FilteredSubscription, MovedCursor, Page, PageLimit};
+use crate::store::{self, EventPage, FilteredSubscription, MovedCursor, PageLimit};
 use crate::work::list::WorkList;
 use hooks_core::db::{self, Connection, ListenState, Pool, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
@@ -32,8 +32,8 @@ use hooks_core::tasks::EssentialTasks;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_filter::Filter;
 use hooks_push_api::{KeyRule, OrderingKey};
-use pages::Pages;
-use progress::{Progress, Rules};
+use pages::PageCache;
+use progress::{FilterProgress, FilterRules};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -66,7 +66,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 const MAX_ROUND: Duration = Duration::from_millis(250);
 /// How long a round works on backlogs. It does several pages if it can, because starting a round
 /// reads all cursors, which costs more than a page.
-const CATCH_UP_TIME: Duration = Duration::from_millis(50);
+const BACKLOG_TIME: Duration = Duration::from_millis(50);
 
 /// How many compiled filters stay in memory.
 const MAX_FILTERS: usize = 10_000;
@@ -76,22 +76,22 @@ const MAX_FILTERS: usize = 10_000;
 struct SourceWork {
     /// The sequence of the source's newest event.
     newest: i64,
-    subscriptions: Vec<Progress>,
+    subscriptions: Vec<FilterProgress>,
 }
 
 /// The state that the batches of one round share. A round has one batch for each source.
-struct Round {
+struct FilterRound {
     /// Whether to write cursors even if nothing has matched.
     is_write_due: bool,
     /// When to stop working on backlogs.
-    catch_up_until: Instant,
+    backlog_deadline: Instant,
     /// Whether any subscription still has events left after this round.
     is_behind: bool,
 }
 
 /// Applies filters until shutdown.
 #[derive(Debug)]
-pub struct Filtering {
+pub struct FilterTask {
     pool: Pool,
     config: LiveConfig,
     /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
@@ -103,13 +103,13 @@ pub struct Filtering {
     /// Whether any subscription has a filter or a key. If not, the task ignores notifications.
     any_filter_exists: bool,
     /// The compiled rules, by `filter_id`.
-    filters: HashMap<Uuid, Arc<Rules>>,
-    pages: Pages,
+    filters: HashMap<Uuid, Arc<FilterRules>>,
+    pages: PageCache,
     /// The version of the log from which `pages` and `unwritten` were read. The version changes
     /// whenever the log may have lost events, as after a failover.
     log_version: i64,
     /// The progress that has not been written yet, because nothing matched.
-    unwritten: HashMap<SubscriptionId, Progress>,
+    unwritten: HashMap<SubscriptionId, FilterProgress>,
     written_at: Instant,
     /// Subscriptions that had no room for more deliveries.
     full: HashSet<SubscriptionId>,
@@ -119,7 +119,7 @@ pub struct Filtering {
     round_number: usize,
 }
 
-impl Filtering {
+impl FilterTask {
     pub fn new(
         pool: Pool,
         config: LiveConfig,
@@ -137,7 +137,7 @@ impl Filtering {
             isolation: Isolation::default(),
             any_filter_exists: false,
             filters: HashMap::new(),
-            pages: Pages::default(),
+            pages: PageCache::default(),
             log_version: 0,
             unwritten: HashMap::new(),
             written_at: Instant::now() - WRITE_INTERVAL,
@@ -262,9 +262,9 @@ impl Filtering {
         let suspects = self.group_by_source(suspects).pop_first();
 
         self.round_number += 1;
-        let mut round = Round {
+        let mut round = FilterRound {
             is_write_due: self.written_at.elapsed() >= WRITE_INTERVAL,
-            catch_up_until: Instant::now() + CATCH_UP_TIME,
+            backlog_deadline: Instant::now() + BACKLOG_TIME,
             is_behind: false,
         };
         for (source, work) in regular {
@@ -295,14 +295,14 @@ impl Filtering {
         connection: &Connection,
         source: &str,
         work: SourceWork,
-        round: &mut Round,
+        round: &mut FilterRound,
         isolated: Option<IsolatedBatch>,
     ) -> Result<(), Error> {
         let started_at = Instant::now();
         let positions: Vec<_> = work
             .subscriptions
             .iter()
-            .map(|progress| (progress.reached, progress.id.clone()))
+            .map(|progress| (progress.new_cursor, progress.id.clone()))
             .collect();
 
         if let Err(error) = self
@@ -327,9 +327,9 @@ impl Filtering {
         connection: &Connection,
         source: &str,
         mut work: SourceWork,
-        round: &mut Round,
+        round: &mut FilterRound,
     ) -> Result<(), Error> {
-        self.advance_backlog(connection, source, &mut work, round.catch_up_until)
+        self.advance_backlog(connection, source, &mut work, round.backlog_deadline)
             .await?;
         self.advance_newest(connection, source, &mut work).await?;
         round.is_behind |= work.positions().any(|position| position < work.newest);
@@ -353,8 +353,13 @@ impl Filtering {
     ) -> Result<Vec<FilteredSubscription>, Error> {
         let full_ids: Vec<&SubscriptionId> = self.full.iter().collect();
         let config = self.config.current();
-        let subscriptions =
-            store::filtered(connection, self.protocol, &config.paused_sources, &full_ids).await?;
+        let subscriptions = store::list_filtered_subscriptions(
+            connection,
+            self.protocol,
+            &config.paused_sources,
+            &full_ids,
+        )
+        .await?;
 
         match subscriptions.first() {
             Some(subscription) => self.adopt_log_version(subscription.log_version),
@@ -375,7 +380,7 @@ impl Filtering {
     fn adopt_log_version(&mut self, log_version: i64) {
         if log_version != self.log_version {
             self.log_version = log_version;
-            self.pages = Pages::default();
+            self.pages = PageCache::default();
             self.unwritten.clear();
         }
     }
@@ -411,7 +416,7 @@ impl Filtering {
                 store::disable_unusable(connection, id, "ordering_key").await?;
             } else {
                 let key = KeyRule::new(key, stored.is_debounced);
-                let rules = Arc::new(Rules { filter, key });
+                let rules = Arc::new(FilterRules { filter, key });
                 self.filters.insert(stored.filter_id, rules);
             }
         }
@@ -441,7 +446,7 @@ impl Filtering {
 
             let progress = match unwritten.remove(&subscription.id) {
                 Some(progress) if progress.is_valid_for(&subscription) => progress,
-                _ => Progress::new(subscription, rules.clone()),
+                _ => FilterProgress::new(subscription, rules.clone()),
             };
             work.subscriptions.push(progress);
         }
@@ -519,7 +524,7 @@ impl Filtering {
         // Counting before and after therefore counts each broken body once.
         let broken_before = count_broken_bodies(&page);
         for progress in &mut work.subscriptions {
-            if page.continues_from(progress.reached) {
+            if page.continues_from(progress.new_cursor) {
                 progress.apply(&page);
             }
         }
@@ -534,11 +539,11 @@ impl Filtering {
         &mut self,
         connection: &Connection,
         newest: i64,
-        subscriptions: &[Progress],
+        subscriptions: &[FilterProgress],
     ) -> Result<(), Error> {
-        let advanced: Vec<&Progress> = subscriptions
+        let advanced: Vec<&FilterProgress> = subscriptions
             .iter()
-            .filter(|progress| progress.reached > progress.began)
+            .filter(|progress| progress.new_cursor > progress.old_cursor)
             .collect();
 
         let mut remaining = advanced.as_slice();
@@ -556,7 +561,7 @@ impl Filtering {
         &mut self,
         connection: &Connection,
         newest: i64,
-        chunk: &[&Progress],
+        chunk: &[&FilterProgress],
     ) -> Result<(), Error> {
         let moves: Vec<_> = chunk
             .iter()
@@ -566,7 +571,7 @@ impl Filtering {
             store::pass_events(connection, self.protocol, self.log_version, &moves).await?;
         self.is_contended |= moved_cursors.len() < chunk.len();
 
-        let by_id: HashMap<&SubscriptionId, &Progress> = chunk
+        let by_id: HashMap<&SubscriptionId, &FilterProgress> = chunk
             .iter()
             .map(|progress| (&progress.id, *progress))
             .collect();
@@ -590,7 +595,7 @@ impl Filtering {
 
     /// Adds to the metrics of excluded events, events without a key, and replaced deliveries.
     /// Counts only up to the new cursor, because later events will be filtered again.
-    fn update_metrics(&self, progress: &Progress, moved: &MovedCursor) {
+    fn update_metrics(&self, progress: &FilterProgress, moved: &MovedCursor) {
         let name = &moved.name;
 
         self.metrics
@@ -613,7 +618,9 @@ impl SourceWork {
 
     /// Returns the sequence that each subscription has reached.
     fn positions(&self) -> impl Iterator<Item = i64> {
-        self.subscriptions.iter().map(|progress| progress.reached)
+        self.subscriptions
+            .iter()
+            .map(|progress| progress.new_cursor)
     }
 
     /// Returns the different positions of the subscriptions with a backlog, in ascending order.
@@ -647,7 +654,7 @@ fn compile_filter(json: &str) -> Option<Filter> {
     Filter::try_from(&setting).ok()
 }
 
-fn count_broken_bodies(page: &Page) -> u64 {
+fn count_broken_bodies(page: &EventPage) -> u64 {
     page.events
         .iter()
         .filter(|event| event.document.has_broken_body())
@@ -656,7 +663,7 @@ fn count_broken_bodies(page: &Page) -> u64 {
 
 /// Returns how many subscriptions from the start of the list fit into one statement, but at least
 /// one.
-fn chunk_length(subscriptions: &[&Progress]) -> usize {
+fn chunk_length(subscriptions: &[&FilterProgress]) -> usize {
     let mut deliveries = 0;
     for (index, progress) in subscriptions.iter().enumerate() {
         deliveries += progress.matching.len();

@@ -1,7 +1,7 @@
 //! Caches the pages of events that the filter task has read most recently, so that each event is
 //! read and parsed only once for all subscriptions.
 
-use crate::store::Page;
+use crate::store::EventPage;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -15,15 +15,15 @@ const OVERHEAD_BYTES: usize = 1 << 10;
 
 /// Pages of all sources. The oldest are dropped first.
 #[derive(Debug, Default)]
-pub struct Pages {
+pub struct PageCache {
     /// Each page with the name of its source, oldest first.
-    pages: VecDeque<(String, Arc<Page>)>,
+    pages: VecDeque<(String, Arc<EventPage>)>,
     bytes: usize,
 }
 
-impl Pages {
+impl PageCache {
     /// Returns a cached page that covers the next sequence after `sequence`.
-    pub fn find_page_after(&self, source: &str, sequence: i64) -> Option<Arc<Page>> {
+    pub fn find_page_after(&self, source: &str, sequence: i64) -> Option<Arc<EventPage>> {
         self.pages
             .iter()
             .rev()
@@ -32,7 +32,7 @@ impl Pages {
     }
 
     /// Adds a page, and drops the oldest ones beyond the limits.
-    pub fn add(&mut self, source: &str, page: Arc<Page>) {
+    pub fn add(&mut self, source: &str, page: Arc<EventPage>) {
         self.bytes += size(&page);
         self.pages.push_back((source.to_owned(), page));
 
@@ -45,7 +45,7 @@ impl Pages {
     }
 }
 
-fn size(page: &Page) -> usize {
+fn size(page: &EventPage) -> usize {
     page.events
         .iter()
         .map(|event| event.bytes + OVERHEAD_BYTES)
@@ -55,30 +55,30 @@ fn size(page: &Page) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::Candidate;
-    use hooks_filter::{Document, Index};
+    use crate::store::CandidateEvent;
+    use hooks_filter::{Document, DocumentIndex};
     use time::OffsetDateTime;
 
-    fn page(after: i64, last: i64, bytes: usize) -> Arc<Page> {
+    fn page(after: i64, last: i64, bytes: usize) -> Arc<EventPage> {
         let document = Document::json("1").expect("JSON");
-        let event = Candidate {
+        let event = CandidateEvent {
             sequence: last,
             received_at: OffsetDateTime::UNIX_EPOCH,
             document,
             bytes,
         };
 
-        Arc::new(Page {
+        Arc::new(EventPage {
             after,
             last,
             events: vec![event],
-            index: Index::default(),
+            index: DocumentIndex::default(),
         })
     }
 
     #[test]
     fn page_is_found_by_any_position_before_its_end() {
-        let mut pages = Pages::default();
+        let mut pages = PageCache::default();
         pages.add("a", page(0, 10, 1));
         pages.add("a", page(10, 11, 1));
 
@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn old_pages_make_room_for_new_ones() {
-        let mut pages = Pages::default();
+        let mut pages = PageCache::default();
         for last in 1..=1_000 {
             pages.add("a", page(last - 1, last, 1));
         }

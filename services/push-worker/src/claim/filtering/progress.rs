@@ -1,7 +1,7 @@
 //! Applies the filter of one subscription to pages of events, and collects the matches until they
 //! are written to the database.
 
-use crate::store::{CursorMove, FilteredSubscription, MatchingEvent, Page};
+use crate::store::{CursorMove, EventPage, FilteredSubscription, MatchingEvent};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::Filter;
 use hooks_push_api::KeyRule;
@@ -11,7 +11,7 @@ use uuid::Uuid;
 /// A subscription's compiled filter and key rule, which decide which events get a delivery, and
 /// with which ordering key. A `filter_id` identifies one version of these rules.
 #[derive(Debug)]
-pub struct Rules {
+pub struct FilterRules {
     pub filter: Option<Filter>,
     pub key: Option<KeyRule>,
 }
@@ -19,14 +19,14 @@ pub struct Rules {
 /// How far beyond its stored cursor a subscription's filter has been applied, and which events
 /// matched.
 #[derive(Debug)]
-pub struct Progress {
+pub struct FilterProgress {
     pub id: SubscriptionId,
     pub filter_id: Uuid,
-    rules: Arc<Rules>,
+    rules: Arc<FilterRules>,
     /// The cursor in the database.
-    pub began: i64,
+    pub old_cursor: i64,
     /// The sequence up to which the filter was applied.
-    pub reached: i64,
+    pub new_cursor: i64,
     pub matching: Vec<MatchingEvent>,
     /// For each matching event, how many events the filter had excluded in all before that match.
     excluded_before: Vec<u64>,
@@ -34,14 +34,14 @@ pub struct Progress {
     excluded: u64,
 }
 
-impl Progress {
-    pub fn new(subscription: FilteredSubscription, rules: Arc<Rules>) -> Self {
+impl FilterProgress {
+    pub fn new(subscription: FilteredSubscription, rules: Arc<FilterRules>) -> Self {
         Self {
             id: subscription.id,
             filter_id: subscription.filter_id,
             rules,
-            began: subscription.cursor,
-            reached: subscription.cursor,
+            old_cursor: subscription.cursor,
+            new_cursor: subscription.cursor,
             matching: Vec::new(),
             excluded_before: Vec::new(),
             excluded: 0,
@@ -50,14 +50,14 @@ impl Progress {
 
     /// Whether the subscription still has the filter and the cursor with which this progress began.
     pub fn is_valid_for(&self, subscription: &FilteredSubscription) -> bool {
-        self.filter_id == subscription.filter_id && self.began == subscription.cursor
+        self.filter_id == subscription.filter_id && self.old_cursor == subscription.cursor
     }
 
     /// Applies the filter to the events that are new to the subscription.
-    pub fn apply(&mut self, page: &Page) {
-        let Rules { filter, key } = &*self.rules;
+    pub fn apply(&mut self, page: &EventPage) {
+        let FilterRules { filter, key } = &*self.rules;
         let events = &page.events;
-        let mut first_uncounted = events.partition_point(|event| event.sequence <= self.reached);
+        let mut first_uncounted = events.partition_point(|event| event.sequence <= self.new_cursor);
 
         // The page's index rules out events that cannot match.
         let documents = events.iter().map(|event| &event.document);
@@ -93,7 +93,7 @@ impl Progress {
         }
 
         self.excluded += (events.len() - first_uncounted) as u64;
-        self.reached = page.last;
+        self.new_cursor = page.last;
     }
 
     /// Counts the excluded events up to `cursor`, which is where the write has left the cursor.
@@ -129,9 +129,9 @@ impl Progress {
         CursorMove {
             subscription: &self.id,
             filter_id: self.filter_id,
-            began: self.began,
-            reached: self.reached,
-            is_newest: self.reached >= newest,
+            old_cursor: self.old_cursor,
+            new_cursor: self.new_cursor,
+            is_caught_up: self.new_cursor >= newest,
             matching: &self.matching,
         }
     }

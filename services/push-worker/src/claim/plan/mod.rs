@@ -15,7 +15,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::store::{Ceilings, LockedSubscription, Plan, SearchLimits};
+use crate::store::{Ceilings, ClaimPlan, LockedSubscription, SearchLimits};
 use hooks_push_api::WindowReason;
 use std::time::Duration;
 
@@ -78,14 +78,14 @@ pub struct Quota {
 
 /// Plans the claim for one subscription. Unless the subscription is ordered, the ceilings `due` and
 /// `new_events` add up to at most its [`room`].
-pub fn plan(subscription: &LockedSubscription, quota: Quota) -> Plan<'_> {
+pub fn plan(subscription: &LockedSubscription, quota: Quota) -> ClaimPlan<'_> {
     let ceilings = if subscription.ordered {
         ordered_ceilings(subscription, quota)
     } else {
         unordered_ceilings(subscription, quota)
     };
 
-    Plan {
+    ClaimPlan {
         subscription,
         ceilings,
         free_window: free_window(subscription, quota),
@@ -273,7 +273,7 @@ pub fn should_try_newest(subscription: &LockedSubscription, quota: Quota) -> boo
 
 /// How much a claim has taken from one subscription.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Taken {
+pub struct AmountTaken {
     pub deliveries: usize,
     /// Whether any of these deliveries is a retry, or was taken over after a lost claim.
     pub has_retry: bool,
@@ -292,7 +292,11 @@ pub enum Revisit {
 
 /// Says when to look at a subscription again after a claim. If the list has several entries, the
 /// first to occur applies. It is empty if the claiming loop need not schedule anything.
-pub fn revisits(subscription: &LockedSubscription, quota: Quota, taken: Taken) -> Vec<Revisit> {
+pub fn revisits(
+    subscription: &LockedSubscription,
+    quota: Quota,
+    taken: AmountTaken,
+) -> Vec<Revisit> {
     let has_new_events = subscription.new_events > taken.cursor_steps;
     if !has_new_events && !may_have_due(subscription) {
         return Vec::new();
@@ -314,7 +318,7 @@ pub fn revisits(subscription: &LockedSubscription, quota: Quota, taken: Taken) -
 fn revisit_delay(
     subscription: &LockedSubscription,
     quota: Quota,
-    taken: Taken,
+    taken: AmountTaken,
 ) -> Option<Duration> {
     let has_claimed = taken.deliveries > 0;
 

@@ -384,7 +384,7 @@ fn revisit_follows_what_has_stopped_the_claim() {
         ("no turn has passed", &[keyed], 0, 0, result()),
     ];
     for (name, changes, deliveries, cursor_steps, expected) in cases {
-        let taken = Taken {
+        let taken = AmountTaken {
             deliveries: *deliveries,
             has_retry: false,
             cursor_steps: *cursor_steps,
@@ -458,7 +458,7 @@ fn no_plan_exceeds_its_room_or_stalls_or_spins() {
         assert!(ceilings.retries <= ceilings.due, "{subscription:?}");
 
         let [retries, first_attempts, new_events] = taken(&subscription, QUOTA);
-        let taken = Taken {
+        let taken = AmountTaken {
             deliveries: retries + first_attempts + new_events,
             has_retry: retries > 0,
             cursor_steps: new_events as i64,

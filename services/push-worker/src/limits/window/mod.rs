@@ -8,7 +8,7 @@ mod rule;
 #[cfg(test)]
 mod tests;
 
-pub use rule::Sample;
+pub use rule::RequestSample;
 
 use crate::store;
 use crate::work::list::WorkList;
@@ -16,7 +16,7 @@ use crate::work::window::{Window, WindowChange};
 use hooks_core::db::{Pool, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
 use parking_lot::Mutex;
-use rule::Controller;
+use rule::WindowController;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -29,18 +29,18 @@ pub struct Windows(Arc<WindowTable>);
 
 #[derive(Debug, Default)]
 struct WindowTable {
-    entries: Mutex<HashMap<SubscriptionId, SharedEntry>>,
-    unsaved: Mutex<Vec<(SubscriptionId, SharedEntry)>>,
+    entries: Mutex<HashMap<SubscriptionId, SharedWindowEntry>>,
+    unsaved: Mutex<Vec<(SubscriptionId, SharedWindowEntry)>>,
     /// Wakes the task that saves windows.
     changed: Notify,
 }
 
-type SharedEntry = Arc<Mutex<Entry>>;
+type SharedWindowEntry = Arc<Mutex<WindowEntry>>;
 
 /// The window of one subscription.
 #[derive(Debug)]
-struct Entry {
-    controller: Controller,
+struct WindowEntry {
+    controller: WindowController,
     /// The window in the database, as far as this worker knows. None if it must be read again.
     stored: Option<StoredWindow>,
     /// Whether the window is queued in `WindowTable::unsaved`, or is being written.
@@ -57,7 +57,7 @@ struct StoredWindow {
 #[derive(Debug)]
 struct UnsavedWindow {
     change: WindowChange,
-    entry: SharedEntry,
+    entry: SharedWindowEntry,
 }
 
 /// A request whose result a round is waiting for. If this is dropped without a result, the round no
@@ -66,13 +66,13 @@ struct UnsavedWindow {
 pub struct PendingSample {
     windows: Windows,
     subscription: SubscriptionId,
-    entry: SharedEntry,
+    entry: SharedWindowEntry,
     round: u64,
-    sample: Option<Sample>,
+    sample: Option<RequestSample>,
 }
 
 impl UnsavedWindow {
-    fn new(subscription: SubscriptionId, handle: &SharedEntry) -> Self {
+    fn new(subscription: SubscriptionId, handle: &SharedWindowEntry) -> Self {
         let entry = handle.lock();
         let window = entry.controller.window();
         let stored = entry.stored.unwrap_or_default();
@@ -134,11 +134,11 @@ impl Windows {
     }
 
     /// Returns the entry of a subscription, and creates it if there is none.
-    fn entry(&self, subscription: &SubscriptionId) -> SharedEntry {
+    fn entry(&self, subscription: &SubscriptionId) -> SharedWindowEntry {
         let mut entries = self.0.entries.lock();
         let handle = entries.entry(subscription.clone()).or_insert_with(|| {
-            Arc::new(Mutex::new(Entry {
-                controller: Controller::default(),
+            Arc::new(Mutex::new(WindowEntry {
+                controller: WindowController::default(),
                 stored: None,
                 is_saving: false,
             }))
@@ -176,7 +176,12 @@ impl Windows {
     }
 
     /// Queues a window for saving if it differs from the stored one.
-    fn note_change(&self, subscription: &SubscriptionId, handle: &SharedEntry, entry: &mut Entry) {
+    fn note_change(
+        &self,
+        subscription: &SubscriptionId,
+        handle: &SharedWindowEntry,
+        entry: &mut WindowEntry,
+    ) {
         let Some(stored) = entry.stored else {
             return;
         };
@@ -226,7 +231,7 @@ impl Windows {
 
 impl PendingSample {
     /// Adds the request's result to its round. `drop` does the work when this method returns.
-    pub fn finish(mut self, sample: Sample) {
+    pub fn finish(mut self, sample: RequestSample) {
         self.sample = Some(sample);
     }
 }

@@ -61,7 +61,7 @@ const MAX_RETRY_AFTER: Duration = Duration::from_secs(300);
 
 /// What the rule needs to know about a finished request.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Sample {
+pub struct RequestSample {
     /// None if there was no response.
     pub status: Option<u16>,
     /// The time from sending the request to its response.
@@ -100,7 +100,7 @@ struct QuickestSuccess {
 
 /// Adapts a window to the results of one worker's rounds.
 #[derive(Debug)]
-pub struct Controller {
+pub struct WindowController {
     window: Window,
     max_in_flight: usize,
     /// The subscription's timeout, as of its newest request.
@@ -116,7 +116,7 @@ pub struct Controller {
     judged_round: u64,
 }
 
-impl Default for Controller {
+impl Default for WindowController {
     fn default() -> Self {
         Self {
             window: Window::default(),
@@ -131,7 +131,7 @@ impl Default for Controller {
     }
 }
 
-impl Controller {
+impl WindowController {
     pub fn window(&self) -> Window {
         self.window
     }
@@ -207,7 +207,7 @@ impl Controller {
 
     /// Adds the result of a request to round `number`, and adapts the window if necessary. If
     /// `sample` is None, the round completes without this request.
-    pub fn finish(&mut self, number: u64, sample: Option<Sample>, now: Instant) {
+    pub fn finish(&mut self, number: u64, sample: Option<RequestSample>, now: Instant) {
         if let Some(sample) = sample {
             self.update_quickest(sample, now);
         }
@@ -249,7 +249,7 @@ impl Controller {
         self.timeout.as_secs_f64() * LONG_TIMEOUT_SHARE
     }
 
-    fn update_quickest(&mut self, sample: Sample, now: Instant) {
+    fn update_quickest(&mut self, sample: RequestSample, now: Instant) {
         let seconds = sample.response_time.as_secs_f64();
 
         // Skip responses so quick that even `START_SIZE` of them in a row would not be long.
@@ -320,7 +320,7 @@ impl Controller {
     }
 
     /// Pauses the whole subscription if the response asks for that.
-    fn honour_retry_after(&mut self, sample: Sample, now: Instant) {
+    fn honour_retry_after(&mut self, sample: RequestSample, now: Instant) {
         let Some(wait) = sample.retry_after else {
             return;
         };
@@ -496,7 +496,7 @@ impl Controller {
 
 impl Round {
     /// Counts a result at a window of `size`. Returns a reason if the window must be halved now.
-    fn add(&mut self, sample: Sample, size: usize) -> Option<WindowReason> {
+    fn add(&mut self, sample: RequestSample, size: usize) -> Option<WindowReason> {
         self.results += 1;
         if sample.has_timed_out {
             self.timeouts += 1;

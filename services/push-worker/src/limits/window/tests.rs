@@ -1,7 +1,7 @@
 //! Runs the rule against model receivers, with simulated time, an endless backlog and the first
 //! retries of the default schedule.
 
-use super::rule::Controller;
+use super::rule::WindowController;
 use super::*;
 use crate::work::window::START_SIZE;
 use hooks_push_api::WindowReason;
@@ -163,7 +163,7 @@ struct Statistics {
 /// Workers that share one window. All times are in microseconds, counted from `epoch`.
 struct Simulation {
     receiver: Receiver,
-    workers: Vec<Controller>,
+    workers: Vec<WindowController>,
     random: StdRng,
     epoch: Instant,
     now: u64,
@@ -266,7 +266,7 @@ impl Simulation {
             self.open_retries -= 1;
         }
 
-        let sample = Sample {
+        let sample = RequestSample {
             status: request.status,
             response_time: Duration::from_micros(request.response_time),
             retry_after: None,
@@ -513,10 +513,10 @@ fn one_quick_event_does_not_keep_a_slow_parallel_receiver_at_a_small_window() {
 #[test]
 fn retries_that_all_time_out_shrink_the_window_but_not_to_one() {
     let mut controller = at_size(START_SIZE);
-    let retry = Sample {
+    let retry = RequestSample {
         is_retry: true,
         has_timed_out: true,
-        ..Sample::default()
+        ..RequestSample::default()
     };
 
     for _ in 0..100 {
@@ -540,23 +540,23 @@ fn window_of(size: usize) -> Window {
     }
 }
 
-fn at_size(size: usize) -> Controller {
-    let mut controller = Controller::default();
+fn at_size(size: usize) -> WindowController {
+    let mut controller = WindowController::default();
     controller.adopt(window_of(size), MAX_IN_FLIGHT);
     controller
 }
 
-fn sample(status: Option<u16>, retry_after: Option<u64>) -> Sample {
-    Sample {
+fn sample(status: Option<u16>, retry_after: Option<u64>) -> RequestSample {
+    RequestSample {
         status,
         retry_after: retry_after.map(Duration::from_secs),
-        ..Sample::default()
+        ..RequestSample::default()
     }
 }
 
 /// Starts and finishes one request. Returns the seconds for which the subscription is then paused.
 fn response(
-    controller: &mut Controller,
+    controller: &mut WindowController,
     status: Option<u16>,
     retry_after: Option<u64>,
     now: Instant,

@@ -71,7 +71,7 @@ struct Worker {
 
 struct FilteredPage {
     subscription: FilteredSubscription,
-    reached: i64,
+    new_cursor: i64,
     matching: Vec<MatchingEvent>,
 }
 
@@ -204,7 +204,7 @@ impl Play<'_> {
 
     async fn read(&mut self, worker: usize) {
         let db = &self.driver.filtering;
-        let found = store::filtered(db, PROTOCOL_VERSION, &[], &[]).await;
+        let found = store::list_filtered_subscriptions(db, PROTOCOL_VERSION, &[], &[]).await;
         let Some(subscription) = found.expect("subscriptions").pop() else {
             return;
         };
@@ -228,7 +228,7 @@ impl Play<'_> {
 
         self.workers[worker].page = Some(FilteredPage {
             matching: matching.collect(),
-            reached: page.last,
+            new_cursor: page.last,
             subscription,
         });
     }
@@ -241,9 +241,9 @@ impl Play<'_> {
         let cursor_move = CursorMove {
             subscription: &subscription_id(),
             filter_id: page.subscription.filter_id,
-            began: page.subscription.cursor,
-            reached: page.reached,
-            is_newest: false,
+            old_cursor: page.subscription.cursor,
+            new_cursor: page.new_cursor,
+            is_caught_up: false,
             matching: &page.matching,
         };
         let log_version = page.subscription.log_version;

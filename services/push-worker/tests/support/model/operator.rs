@@ -4,12 +4,12 @@ use super::story::{Action, Customer, Order, PERIOD};
 use crate::support::again;
 use crate::support::rig::{Rig, SOURCE, settings_context, tester};
 use hooks_core::Secret;
-use hooks_core::db::{Connection, ConnectionOptions, Target, connect, transaction};
+use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, connect, transaction};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_filter::{Document, EventParts};
 use hooks_inspector_api::bulk_replay::BulkReplay;
 use hooks_inspector_api::events::ReplayTargets;
-use hooks_inspector_domain::push::batch_replay::{Candidate, find_recipients, replay_batch};
+use hooks_inspector_domain::push::batch_replay::{ReplayCandidate, find_recipients, replay_batch};
 use hooks_inspector_domain::push::deliveries::{self, BulkFilter};
 use hooks_inspector_domain::push::store::deliveries::CancelScope;
 use hooks_inspector_domain::push::{OperatorError, subscriptions};
@@ -70,7 +70,7 @@ impl Operator {
     pub async fn new(rig: &Rig) -> Self {
         let url = rig.db.url_for("inspector");
         let proxy = Proxy::to_database(&url).await;
-        let target = Target::parse(&Secret::from(proxy.url(&url))).expect("a URL");
+        let target = DatabaseTarget::parse(&Secret::from(proxy.url(&url))).expect("a URL");
         let db = connect(&target, &ConnectionOptions::service("test")).await;
 
         let gate = Gate::closed();
@@ -159,7 +159,7 @@ impl Operator {
                 headers: &[],
                 body: body_of(event.customer).into(),
             });
-            let candidate = Candidate {
+            let candidate = ReplayCandidate {
                 sequence: event.sequence,
                 received_at: event.received_at,
                 is_match: true,

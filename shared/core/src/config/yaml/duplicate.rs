@@ -86,7 +86,7 @@ impl<'de> Visitor<'de> for &mut Walk {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
         let mut seen = HashMap::new();
-        while let Some(key) = map.next_key_seed(Key(self))? {
+        while let Some(key) = map.next_key_seed(KeyVisitor(self))? {
             self.path.push(format!(".{key}"));
             if let Some(first) = seen.insert(key, self.key_count) {
                 self.duplicate = Some(DuplicateKeys {
@@ -140,9 +140,9 @@ impl<'de> Visitor<'de> for &mut Walk {
 }
 
 /// Reads and counts a key.
-struct Key<'a>(&'a mut Walk);
+struct KeyVisitor<'a>(&'a mut Walk);
 
-impl<'de> DeserializeSeed<'de> for Key<'_> {
+impl<'de> DeserializeSeed<'de> for KeyVisitor<'_> {
     type Value = String;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<String, D::Error> {
@@ -150,7 +150,7 @@ impl<'de> DeserializeSeed<'de> for Key<'_> {
     }
 }
 
-impl Visitor<'_> for Key<'_> {
+impl Visitor<'_> for KeyVisitor<'_> {
     type Value = String;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -9,7 +9,7 @@ use crate::keys::mac::{Hash, MacKey};
 use crate::keys::spec::KeySpec;
 use crate::message::{Message, SigningChanges, signing_key};
 use crate::request::RequestView;
-use crate::request::edit::{self, Edit};
+use crate::request::edit::{self, BodyEdit};
 use crate::request::json::Json;
 use crate::schemes::check::{Check, CompileContext, Coverage};
 use crate::verdict::Rejection;
@@ -85,7 +85,7 @@ impl Adyen {
         let mut items = Vec::new();
         for_each_item(&message.view(), |item| items.push(item));
 
-        let mut edits: Vec<Edit<'_>> = Vec::new();
+        let mut edits: Vec<BodyEdit<'_>> = Vec::new();
         for item in items {
             let old = field(item, SIGNATURE)?.as_written();
             let digest = Encoding::Base64.encode(&key.digest(signed_text(item).as_bytes()));
@@ -150,7 +150,7 @@ impl Check for Adyen {
         Ok(None)
     }
 
-    fn signs_any_of(&self, open: &OpenTexts, view: &RequestView<'_>) -> bool {
+    fn covers_open_text(&self, open: &OpenTexts, view: &RequestView<'_>) -> bool {
         let mut is_open = false;
         for_each_item(view, |item| {
             is_open |= open.contains(|sink| sink(signed_text(item).as_bytes()))

@@ -134,7 +134,7 @@ impl Check for Braintree {
         Some(self.challenge.clone())
     }
 
-    fn signs_any_of(&self, open: &OpenTexts, view: &RequestView<'_>) -> bool {
+    fn covers_open_text(&self, open: &OpenTexts, view: &RequestView<'_>) -> bool {
         let Ok(Some(payload)) = view.form_value(PAYLOAD) else {
             return false;
         };

@@ -8,7 +8,7 @@ use crate::keys::mac::{Hash, MacKey};
 use crate::keys::spec::KeySpec;
 use crate::message::{Message, SigningChanges, signing_key};
 use crate::request::RequestView;
-use crate::request::address::{self, Address};
+use crate::request::address::{self, PublicUrl};
 use crate::schemes::check::{Check, CompileContext, Coverage, SignsUrl};
 use crate::schemes::renewable::{self, NotRenewable, RenewedSignature};
 use crate::schemes::timestamp::TimeUnit;
@@ -30,9 +30,9 @@ const SECRET_LENGTH: usize = 64;
 const MAX_HEADERS: usize = 100;
 
 /// The characters that JavaScript's `encodeURIComponent` escapes.
-const COMPONENT: &AsciiSet = &all_but(b"-_.!~*'()");
+const URI_COMPONENT_ESCAPES: &AsciiSet = &all_but(b"-_.!~*'()");
 /// The characters that `encodeURI` escapes.
-const WHOLE: &AsciiSet = &all_but(b"-_.!~*'();/?:@&=+$,#");
+const URI_ESCAPES: &AsciiSet = &all_but(b"-_.!~*'();/?:@&=+$,#");
 
 /// All characters except letters, digits and these.
 const fn all_but(plain: &[u8]) -> AsciiSet {
@@ -49,7 +49,7 @@ const fn all_but(plain: &[u8]) -> AsciiSet {
 struct Contentful {
     keys: Vec<MacKey>,
     secrets_are_newest_first: bool,
-    address: Address,
+    address: PublicUrl,
 }
 
 pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
@@ -71,10 +71,13 @@ fn escape_path(path: &str) -> String {
     let mut parts = path.split('?');
     let name = parts.next().unwrap_or_default();
     let whole = match parts.next().filter(|query| !query.is_empty()) {
-        Some(query) => format!("{name}?{}", utf8_percent_encode(query, COMPONENT)),
+        Some(query) => format!(
+            "{name}?{}",
+            utf8_percent_encode(query, URI_COMPONENT_ESCAPES)
+        ),
         None => name.to_owned(),
     };
-    utf8_percent_encode(&whole, WHOLE).to_string()
+    utf8_percent_encode(&whole, URI_ESCAPES).to_string()
 }
 
 /// The signed header lines, sorted by name. Always includes the timestamp and the list of signed

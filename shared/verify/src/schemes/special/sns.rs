@@ -73,12 +73,12 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
 }
 
 /// An SNS message, with its `Type`.
-struct Message<'v> {
+struct SnsMessage<'v> {
     body: Json<'v>,
     kind: Cow<'v, str>,
 }
 
-impl<'v> Message<'v> {
+impl<'v> SnsMessage<'v> {
     fn parse(view: &'v RequestView<'_>) -> Option<Self> {
         view.expect_short_body().ok()?;
         let body = view.json()?;
@@ -122,17 +122,17 @@ impl<'v> Message<'v> {
 }
 
 impl Sns {
-    fn has_topic(&self, message: &Message<'_>) -> bool {
+    fn has_topic(&self, message: &SnsMessage<'_>) -> bool {
         self.topics
             .iter()
             .any(|allowed| Some(allowed.as_str()) == message.text("TopicArn").as_deref())
     }
 
     /// Parses the message, and checks that it has the fields that verification needs.
-    fn message<'v>(&self, view: &'v RequestView<'_>) -> Result<Message<'v>, Rejection> {
+    fn message<'v>(&self, view: &'v RequestView<'_>) -> Result<SnsMessage<'v>, Rejection> {
         view.expect_short_body()?;
         let message =
-            Message::parse(view).ok_or_else(|| Rejection::missing("Type of the message"))?;
+            SnsMessage::parse(view).ok_or_else(|| Rejection::missing("Type of the message"))?;
 
         for name in ["Signature", "SignatureVersion", "Timestamp"] {
             if message.text(name).unwrap_or_default().is_empty() {
@@ -149,7 +149,7 @@ impl Sns {
 
 impl Check for Sns {
     fn is_present(&self, view: &RequestView<'_>) -> Result<bool, Rejection> {
-        Ok(Message::parse(view).is_some_and(|message| message.text("Signature").is_some()))
+        Ok(SnsMessage::parse(view).is_some_and(|message| message.text("Signature").is_some()))
     }
 
     fn credential_name(&self) -> String {
@@ -229,7 +229,7 @@ impl Check for Sns {
     }
 
     fn respond(&self, view: &RequestView<'_>) -> Option<Verdict> {
-        let message = Message::parse(view)?;
+        let message = SnsMessage::parse(view)?;
         if message.kind != "SubscriptionConfirmation" {
             return None;
         }
@@ -254,7 +254,7 @@ impl Check for Sns {
     }
 
     fn content(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
-        Some(Sha256::digest(Message::parse(view)?.signed_text()).into())
+        Some(Sha256::digest(SnsMessage::parse(view)?.signed_text()).into())
     }
 
     fn coverage(&self) -> Coverage {

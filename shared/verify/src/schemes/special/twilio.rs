@@ -6,8 +6,8 @@ use crate::keys::encoding::Encoding;
 use crate::keys::mac::{Hash, MacKey};
 use crate::keys::spec::KeySpec;
 use crate::message::{Message, SigningChanges, signing_key};
-use crate::request::address::Address;
-use crate::request::form::{self, Pair};
+use crate::request::address::PublicUrl;
+use crate::request::form::{self, FormPair};
 use crate::request::{Request, RequestView};
 use crate::schemes::check::{Check, CompileContext, Coverage};
 use crate::verdict::Rejection;
@@ -28,7 +28,7 @@ struct Twilio {
     /// The configured `shared_keys`, by the id that the [`SETTINGS`] header names. If there are
     /// none, `tokens` are used instead.
     shared_keys: BTreeMap<String, Secret>,
-    address: Address,
+    address: PublicUrl,
 }
 
 pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
@@ -110,7 +110,7 @@ fn parameters(view: &RequestView<'_>) -> Option<Vec<u8>> {
         return Some(Vec::new());
     }
 
-    let distinct: BTreeSet<Pair> = form::pairs(view.form()).into_iter().collect();
+    let distinct: BTreeSet<FormPair> = form::pairs(view.form()).into_iter().collect();
     let joined: Vec<u8> = distinct
         .into_iter()
         .flat_map(|(name, value)| [name, value].concat())

@@ -342,7 +342,7 @@ fn credential_section(preset: &Preset, credential: &SourceCredential) -> [String
     if credential.expires {
         let text = format!(
             "A subscription removes the provider's credential, {credential}. **{}.**",
-            SourceCredential::INSTEAD
+            SourceCredential::EXPIRY_ADVICE
         );
         return [
             "## Change your handler".to_owned(),

@@ -5,8 +5,8 @@ mod target;
 use super::hints::search_hints;
 use super::plan;
 use crate::args::Global;
-use crate::args::search::{SearchArgs, Selection};
-use crate::args::when::{Bounds, Period};
+use crate::args::search::{EventSelection, SearchArgs};
+use crate::args::when::{Period, PeriodBounds};
 use crate::client::Endpoint;
 use crate::client::export::{ExportPages, only_event};
 use crate::error::CommandError;
@@ -52,7 +52,7 @@ pub struct ExportArgs {
 
 impl ExportArgs {
     /// Whether the same command would work with `--continue`.
-    fn can_continue(&self, selection: &Selection) -> bool {
+    fn can_continue(&self, selection: &EventSelection) -> bool {
         self.output.is_some() && selection.source.is_some() && selection.containing.is_none()
     }
 }
@@ -92,7 +92,7 @@ pub(crate) async fn run(global: &Global, args: ExportArgs) -> Result<()> {
     result.map_err(|error| selection.explain(error))
 }
 
-fn open_target(args: &ExportArgs, selection: &Selection) -> Result<ExportTarget> {
+fn open_target(args: &ExportArgs, selection: &EventSelection) -> Result<ExportTarget> {
     // clap accepts `--continue` only together with `--output`.
     let Some(path) = &args.output else {
         warn_of_redirection();
@@ -126,14 +126,14 @@ impl Export {
         &mut self,
         global: &Global,
         args: &ExportArgs,
-        selection: &Selection,
+        selection: &EventSelection,
     ) -> Result<()> {
         if let Some(plan) = plan::scan(global, selection, args.period).await? {
             self.start_writing(args);
             return self.write_scanned(&plan).await;
         }
 
-        let Bounds { from, until } = args.period.bounds()?;
+        let PeriodBounds { from, until } = args.period.bounds()?;
         let after = self.target.last_sequence();
         // Ignore `--since` when continuing a file. `--since 2h` means a later time in every run, so
         // it could leave a gap after the file's last event.
@@ -236,10 +236,10 @@ impl Export {
         Ok(())
     }
 
-    async fn summarize(&self, global: &Global, selection: &Selection) {
+    async fn summarize(&self, global: &Global, selection: &EventSelection) {
         done(&format!("Exported {}", self.amount()));
         if self.events == 0 {
-            let Selection { source, text, .. } = selection;
+            let EventSelection { source, text, .. } = selection;
             for hint in search_hints(global, source.as_deref(), text.as_deref()).await {
                 note(&hint);
             }

@@ -10,7 +10,7 @@ use crate::error::CommandError;
 use crate::output::raw;
 use crate::platform::files;
 use anyhow::{Context as _, Result};
-use hooks_subscribe_api::export::{Endings, EventPosition, LINE_START, reopen};
+use hooks_subscribe_api::export::{EventPosition, LINE_START, LineEndings, reopen};
 use std::fs::{File, TryLockError};
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ pub struct ExportTarget {
     /// then, so that a run that fails earlier leaves the file unchanged.
     truncate_to: Option<u64>,
     last_sequence: Option<i64>,
-    endings: Endings,
+    endings: LineEndings,
 }
 
 impl ExportTarget {
@@ -35,7 +35,7 @@ impl ExportTarget {
             file: None,
             truncate_to: None,
             last_sequence: None,
-            endings: Endings::default(),
+            endings: LineEndings::default(),
         }
     }
 
@@ -76,7 +76,7 @@ impl ExportTarget {
                 file: Some(output),
                 truncate_to: Some(0),
                 last_sequence: None,
-                endings: Endings::default(),
+                endings: LineEndings::default(),
             }),
             FileContent::Lines {
                 open_bytes,
@@ -85,7 +85,7 @@ impl ExportTarget {
                 file: Some(output),
                 truncate_to: Some(open_bytes),
                 last_sequence: Some(last_sequence),
-                endings: Endings::after_open_line(),
+                endings: LineEndings::after_open_line(),
             }),
             FileContent::Other => {
                 let problem = format!(

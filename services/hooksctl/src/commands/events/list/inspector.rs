@@ -3,8 +3,8 @@
 use super::ListArgs;
 use super::rows::Remainder;
 use crate::args::Global;
-use crate::args::search::Selection;
-use crate::args::when::Bounds;
+use crate::args::search::EventSelection;
+use crate::args::when::PeriodBounds;
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _};
 use anyhow::Result;
@@ -22,9 +22,9 @@ pub(crate) async fn search(
     global: &Global,
     inspector: &Inspector,
     args: &ListArgs,
-    selection: &Selection,
+    selection: &EventSelection,
 ) -> Result<(Vec<EventSummary>, Remainder)> {
-    let Bounds { from, until } = args.period.bounds()?;
+    let PeriodBounds { from, until } = args.period.bounds()?;
     let mut query = SearchQuery {
         source: selection.source.clone(),
         q: selection.text.clone(),

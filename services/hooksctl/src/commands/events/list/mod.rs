@@ -8,7 +8,7 @@ mod subscribe;
 use super::hints::search_hints;
 use super::plan;
 use crate::args::Global;
-use crate::args::search::{SearchArgs, Selection};
+use crate::args::search::{EventSelection, SearchArgs};
 use crate::args::state::one_of;
 use crate::args::when::Period;
 use crate::error::CommandError;
@@ -18,7 +18,7 @@ use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::events::EventState;
-use rows::{COLUMNS, ListedEvent, PAGE_COLUMNS, Remainder, cells, page_cells};
+use rows::{COLUMNS, INSPECTOR_COLUMNS, ListedEvent, Remainder, cells, inspector_cells};
 
 fn event_number(text: &str) -> Result<i64, String> {
     text.parse().map_err(|_| match text {
@@ -205,9 +205,9 @@ struct ListOutcome {
 async fn print_events(
     global: &Global,
     args: &ListArgs,
-    selection: &Selection,
+    selection: &EventSelection,
 ) -> Result<ListOutcome> {
-    if global.may_name_other_relays() {
+    if global.may_mix_relays() {
         return print_from_subscribe(global, args, selection, "add --inspector URL").await;
     }
 
@@ -229,7 +229,7 @@ async fn print_events(
             .collect();
         List::new(global.json, &COLUMNS).print(&rows, cells)?;
     } else {
-        List::new(global.json, &PAGE_COLUMNS).print(&events, page_cells)?;
+        List::new(global.json, &INSPECTOR_COLUMNS).print(&events, inspector_cells)?;
     }
 
     Ok(ListOutcome {
@@ -243,7 +243,7 @@ async fn print_events(
 async fn print_from_subscribe(
     global: &Global,
     args: &ListArgs,
-    selection: &Selection,
+    selection: &EventSelection,
     remedy: &str,
 ) -> Result<ListOutcome> {
     if args.has_delivery_condition() {
@@ -265,7 +265,7 @@ async fn print_from_subscribe(
     })
 }
 
-fn empty_message(args: &ListArgs, selection: &Selection) -> String {
+fn empty_message(args: &ListArgs, selection: &EventSelection) -> String {
     let source = selection.source.as_deref();
     let no_events = match source {
         Some(source) => format!("No events of {source}"),
@@ -300,7 +300,7 @@ fn empty_message(args: &ListArgs, selection: &Selection) -> String {
 }
 
 /// The command that finds the search's first value anywhere, even in JSON inside a string.
-fn list_containing(selection: &Selection) -> Hint {
+fn list_containing(selection: &EventSelection) -> Hint {
     let text = match selection.search.values().first() {
         Some(value) => quoted(&printable(value)),
         None => "TEXT".to_owned(),

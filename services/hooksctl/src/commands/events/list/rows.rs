@@ -27,14 +27,14 @@ pub enum Remainder {
 
 /// The columns for events from the inspector, as in the console's list. Events from subscribe use
 /// [`COLUMNS`], because only the inspector knows summaries and deliveries.
-pub const PAGE_COLUMNS: [Column; 4] = [
-    Column::left("Event").keeping(12),
+pub const INSPECTOR_COLUMNS: [Column; 4] = [
+    Column::left("Event").never_cut_below(12),
     Column::left("Summary").at_most(64),
     Column::left("Result").at_most(48),
-    Column::left("Received").keeping(16),
+    Column::left("Received").never_cut_below(16),
 ];
 
-pub fn page_cells(event: &events::EventSummary) -> Vec<String> {
+pub fn inspector_cells(event: &events::EventSummary) -> Vec<String> {
     let paint = Paint::stdout();
     vec![
         paint.paint(

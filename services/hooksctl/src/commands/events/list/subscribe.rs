@@ -2,8 +2,8 @@
 
 use super::ListArgs;
 use super::rows::{ListedEvent, Remainder};
-use crate::args::search::Selection;
-use crate::args::when::Bounds;
+use crate::args::search::EventSelection;
+use crate::args::when::PeriodBounds;
 use crate::client::Endpoint;
 use crate::output::note;
 use anyhow::Result;
@@ -16,7 +16,7 @@ const MAX_FILTERED_PAGES: u32 = 20;
 pub(crate) async fn list_selection(
     endpoint: &Endpoint,
     args: &ListArgs,
-    selection: &Selection,
+    selection: &EventSelection,
     on_page: impl FnMut(Vec<ListedEvent>) -> Result<()>,
 ) -> Result<Remainder> {
     let search = selection.text.as_deref();
@@ -63,7 +63,7 @@ async fn list_source(
     search: Option<&str>,
     mut on_page: impl FnMut(Vec<ListedEvent>) -> Result<()>,
 ) -> Result<Remainder> {
-    let Bounds { from, until } = args.period.bounds()?;
+    let PeriodBounds { from, until } = args.period.bounds()?;
     let query = ListQuery {
         after: args.after,
         before: args.before,

@@ -1,9 +1,9 @@
 //! Sends an event again when the user types `r`. That happens only between requests, so the target
 //! still gets only one request at a time.
 
-use super::{EventOutcome, LOOKUP_TIMEOUT, Run};
-use crate::client::stream::{Message, Queue, StreamItem};
-use crate::commands::forward::keyboard::{FOREGROUND_POLL_INTERVAL, Input};
+use super::{EventOutcome, ForwardRun, LOOKUP_TIMEOUT};
+use crate::client::stream::{Message, StreamItem, StreamQueue};
+use crate::commands::forward::keyboard::{FOREGROUND_POLL_INTERVAL, TypedCommand};
 use crate::commands::forward::unaccepted::UnacceptedEvent;
 use crate::error::{Exit, ExitExt as _, first_line, is_erased};
 use crate::forwarding::suggestion::FreshSignature;
@@ -14,9 +14,12 @@ use anyhow::{Result, bail};
 use bytes::Bytes;
 use tokio::time::{Instant, timeout, timeout_at};
 
-impl Run {
+impl ForwardRun {
     /// Waits for the next item of the stream, and meanwhile sends what the user asks for.
-    pub(super) async fn next_item(&mut self, queue: &mut Queue) -> Result<Option<StreamItem>> {
+    pub(super) async fn next_item(
+        &mut self,
+        queue: &mut StreamQueue,
+    ) -> Result<Option<StreamItem>> {
         loop {
             // Check for input first, so that a long queue of events doesn't keep the user waiting.
             let input = tokio::select! {
@@ -54,29 +57,29 @@ impl Run {
     }
 
     /// Returns the sequence of the event that the user asks for, or prints why it can't be sent.
-    fn chosen_event(&self, input: Input, last_failure: Option<i64>) -> Option<i64> {
+    fn chosen_event(&self, input: TypedCommand, last_failure: Option<i64>) -> Option<i64> {
         let reason = match input {
-            Input::LastFailure if last_failure.is_some() => return last_failure,
-            Input::LastFailure => {
+            TypedCommand::LastFailure if last_failure.is_some() => return last_failure,
+            TypedCommand::LastFailure => {
                 "there is no event to send again; to name one, type r and its number".to_owned()
             }
-            Input::Event {
+            TypedCommand::Event {
                 source: Some(other),
                 ..
             } if other != self.source => {
                 format!("this command forwards only the events of {}", self.source)
             }
-            Input::Event { sequence, .. } => {
+            TypedCommand::Event { sequence, .. } => {
                 if self.is_finished(sequence) || last_failure == Some(sequence) {
                     return Some(sequence);
                 }
                 format!("{}/{sequence} has not been forwarded yet", self.source)
             }
-            Input::Unknown => {
+            TypedCommand::Unknown => {
                 "type r to send the last failed event again, or r 3 for event number 3".to_owned()
             }
         };
-        self.report.message(Mark::Neutral, &reason);
+        self.printer.message(Mark::Neutral, &reason);
         None
     }
 
@@ -94,7 +97,7 @@ impl Run {
             is_command_deferred: self.keyboard.is_available(),
         };
         if !event.is_command_deferred {
-            event.suggest(&self.report);
+            event.suggest(&self.printer);
         }
 
         let was_given_up = self.progress.unaccepted.remove(event.sequence);
@@ -105,17 +108,17 @@ impl Run {
         if let Some(forgotten) = self.progress.unaccepted.push(event)
             && forgotten.is_command_deferred
         {
-            forgotten.suggest(&self.report);
+            forgotten.suggest(&self.printer);
         }
     }
 
     /// Waits for input, and regularly redraws the status line. That line offers `r` only in the
     /// foreground, and the command is not notified when the shell's `fg` moves it there.
-    async fn next_input(&mut self) -> Input {
+    async fn next_input(&mut self) -> TypedCommand {
         loop {
             self.draw_status();
 
-            let typed = self.keyboard.next_input(&self.report.screen);
+            let typed = self.keyboard.next_input(&self.printer.screen);
             if let Ok(input) = timeout(FOREGROUND_POLL_INTERVAL, typed).await {
                 return input;
             }
@@ -129,7 +132,7 @@ impl Run {
             self.progress.counts(),
             self.source
         );
-        self.report.screen.status(status);
+        self.printer.screen.status(status);
 
         let (message, body, attempt) = match self.fetch_and_send(sequence).await {
             Ok(sent) => sent,
@@ -174,7 +177,7 @@ impl Run {
     fn not_sent_again(&mut self, sequence: i64, error: &anyhow::Error) {
         let reason = printable(&first_line(error));
         let text = format!("{}/{sequence} was not sent again: {reason}", self.source);
-        self.report.message(Mark::Bad, &text);
+        self.printer.message(Mark::Bad, &text);
 
         // Forget an event that retention has deleted, so that `r` moves on to the previous failure.
         if error.is_exit(Exit::NotFound) {
@@ -196,7 +199,7 @@ impl Run {
         let is_expired = attempt.expired.is_some() && attempt.status().is_some();
         let is_refused = signature.is_some() && matches!(attempt.status(), Some(401 | 403));
         if is_expired || is_refused {
-            self.report
+            self.printer
                 .suggest(&Ranges::from(sequence..=sequence), signature);
         }
     }

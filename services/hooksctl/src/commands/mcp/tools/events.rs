@@ -6,7 +6,7 @@ use crate::client::Endpoint;
 use crate::commands::events::search_hints;
 use crate::commands::mcp::arguments::{EventArgument, Limit, Search, Sequence, Source};
 use crate::commands::mcp::cursor::EventReader;
-use crate::commands::mcp::summary::{Summary, short};
+use crate::commands::mcp::summary::{McpEventSummary, short};
 use crate::commands::mcp::{Context, MAX_WAITS, body};
 use crate::error::{Exit, is_erased};
 use anyhow::{Result, anyhow, ensure};
@@ -94,7 +94,7 @@ impl Tool for ListEvents {
             let page = pages.next().await?.unwrap_or_default();
             events.extend(
                 page.iter()
-                    .map(|event| Summary::from_list_entry(&self.source, event)),
+                    .map(|event| McpEventSummary::from_list_entry(&self.source, event)),
             );
             query.before = pages.next_query().and_then(|next: ListQuery| next.before);
 
@@ -203,7 +203,7 @@ async fn fetch(
     } = tokio::task::spawn_blocking(move || selection.apply(&format, &body)).await??;
 
     let content_type = header(&message.headers, "content-type").map(String::from_utf8_lossy);
-    let mut event = serde_json::to_value(Summary::from_message(&message))?;
+    let mut event = serde_json::to_value(McpEventSummary::from_message(&message))?;
     event["decoded"] = json!(is_decoded);
     event["encoding"] = json!(excerpt.encoding);
     event["next_offset"] = json!(excerpt.next_offset);

@@ -5,9 +5,9 @@ mod reader;
 
 use super::Args;
 use crate::args::Global;
-use crate::args::when::Bounds;
+use crate::args::when::PeriodBounds;
 use crate::error::{CommandError, Exit};
-use crate::forwarding::{SendOutcome, Sender};
+use crate::forwarding::{RetryingSender, SendOutcome};
 use crate::output::{counted, line, note, printable};
 use anyhow::{Context as _, Result};
 use hooks_filter::{Document, EventParts};
@@ -27,7 +27,7 @@ pub(crate) async fn run(global: &Global, args: &Args, path: &Path, to: &str) -> 
         period: args.period.bounds()?,
         sender: args.sending.standalone_sender(global, to, signing).await?,
         warnings: Warnings::default(),
-        counts: Counts::default(),
+        counts: EventCounts::default(),
     };
     let mut reader = ExportReader::open(path)?;
     args.period.print();
@@ -68,10 +68,10 @@ fn print_plan(global: &Global, count: i64) -> Result<()> {
 /// A replay of a file that is in progress.
 struct FileReplay<'a> {
     args: &'a Args,
-    period: Bounds,
-    sender: Sender,
+    period: PeriodBounds,
+    sender: RetryingSender,
     warnings: Warnings,
-    counts: Counts,
+    counts: EventCounts,
 }
 
 impl FileReplay<'_> {
@@ -95,7 +95,7 @@ impl FileReplay<'_> {
     /// Whether the event matches the period, `--provider-id` and `--where`.
     fn is_selected(&self, event: &FileEvent) -> bool {
         let message = &event.message;
-        let Bounds { from, until } = self.period;
+        let PeriodBounds { from, until } = self.period;
         let is_early = from.is_some_and(|from| message.received_at.0 < from.0);
         let is_late = until.is_some_and(|until| message.received_at.0 >= until.0);
         let wanted_id = self.args.provider_id.as_ref();
@@ -136,7 +136,7 @@ impl FileReplay<'_> {
 
 /// How many of the file's events were read and selected, and how sending them ended.
 #[derive(Default)]
-struct Counts {
+struct EventCounts {
     read: i64,
     selected: i64,
     delivered: i64,
@@ -144,7 +144,7 @@ struct Counts {
     not_accepted: i64,
 }
 
-impl Counts {
+impl EventCounts {
     fn summary(&self) -> String {
         let mut summary = format!("{} delivered", self.delivered);
         if self.cancelled > 0 {

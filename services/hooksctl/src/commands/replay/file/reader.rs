@@ -92,7 +92,7 @@ impl ExportReader {
 
             let text = line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&line);
             if !text.trim_ascii().is_empty() {
-                return Line::parse(text)?.into_event().map(Some);
+                return ExportedLine::parse(text)?.into_event().map(Some);
             }
         }
     }
@@ -101,7 +101,7 @@ impl ExportReader {
 /// The members of an exported line that a replay uses. `body_sha256` and `last` are not checked,
 /// because users may edit the file.
 #[derive(Deserialize)]
-struct Line<'a> {
+struct ExportedLine<'a> {
     source: String,
     sequence: i64,
     event_id: String,
@@ -119,7 +119,7 @@ struct Line<'a> {
     body_base64: Option<String>,
 }
 
-impl<'a> Line<'a> {
+impl<'a> ExportedLine<'a> {
     fn parse(line: &'a [u8]) -> Result<Self> {
         serde_json::from_slice(line.trim_ascii_end()).map_err(|error| {
             let column = error.column();

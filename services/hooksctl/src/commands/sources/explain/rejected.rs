@@ -1,7 +1,7 @@
 //! Explains a rejected request that ingest has stored, through the inspector.
 
 use crate::args::Global;
-use crate::client::definition::{Definition, Origin};
+use crate::client::definition::{Definition, DefinitionOrigin};
 use crate::client::{Inspector, RejectedLookup};
 use crate::error::{CommandError, Exit};
 use crate::output::fields::{facts, json_line, optional, time};
@@ -104,10 +104,10 @@ fn ack_advice(source: &str, definition: &Definition) -> Option<String> {
 
     let fact = "The source responds with 202. If its sender takes that for a failure";
     let advice = match &definition.origin {
-        Origin::File(_) => {
+        DefinitionOrigin::File(_) => {
             format!("{fact}:\n  set `ack: {{status: 200}}` for the source in hooks.yaml")
         }
-        Origin::Database | Origin::Inspector => {
+        DefinitionOrigin::Database | DefinitionOrigin::Inspector => {
             let update = hooksctl!("sources update {source} --set 'ack={{status: 200}}'");
             with_commands(&format!("{fact}:"), &[("respond with 200", &update)])
         }
@@ -145,9 +145,9 @@ fn verify_again(
 
     let basis = match (&definition.origin, &secret) {
         (_, Some(_)) => "this secret".to_owned(),
-        (Origin::File(path), None) => format!("the current {}", path.display()),
-        (Origin::Database, None) => "the current secret".to_owned(),
-        (Origin::Inspector, None) => {
+        (DefinitionOrigin::File(path), None) => format!("the current {}", path.display()),
+        (DefinitionOrigin::Database, None) => "the current secret".to_owned(),
+        (DefinitionOrigin::Inspector, None) => {
             return Some("To try a secret on it, add --secret-file FILE.".to_owned());
         }
     };

@@ -2,7 +2,7 @@
 //! network.
 
 use super::*;
-use crate::process::TURN;
+use crate::process::SPAWN_LOCK;
 use flate2::{Compression, write::GzEncoder};
 use hooks_testkit::{TIMEOUT, until};
 use sha2::{Digest, Sha256};
@@ -64,7 +64,7 @@ struct Machine {
 
 impl Machine {
     async fn new() -> Self {
-        let turn = TURN.lock().await;
+        let turn = SPAWN_LOCK.lock().await;
         let folder = tempfile::tempdir().expect("a folder");
         let downloads = Downloads(folder.path().join("cache/postgresql"));
         Self {

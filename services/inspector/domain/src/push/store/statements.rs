@@ -91,7 +91,7 @@ hooks_core::statements! {
     pub(crate) HOLD = include_str!("hold.sql");
 
     /// Ends this action's [`HOLD`]. The subscription stays held if another action also holds it.
-    pub(crate) RELEASE =
+    pub(crate) END_HOLD =
         "update hooks_relay.subscription_cursors
          set held_by = array_remove(held_by, $action_id::uuid),
              held_until = case when cardinality(held_by) > 1 then held_until end

@@ -15,7 +15,7 @@ const ALL: &str = "";
 
 /// Whose attempts to read.
 #[derive(Debug, Clone, Copy)]
-pub enum Subject<'a> {
+pub enum TotalsScope<'a> {
     /// All attempts.
     Relay,
     /// The attempts for events of these sources.
@@ -31,7 +31,7 @@ pub enum Subject<'a> {
 
 /// The attempts that ended in one period.
 #[derive(Debug, FromRow)]
-pub struct Total {
+pub struct AttemptTotal {
     /// The beginning of the period.
     pub starts_at: OffsetDateTime,
     /// Number of successful attempts.
@@ -55,17 +55,17 @@ pub struct Total {
 /// If a statement fails.
 pub async fn read(
     db: &Connection,
-    subject: Subject<'_>,
+    subject: TotalsScope<'_>,
     range: Range<OffsetDateTime>,
     length: Duration,
-) -> Result<Vec<Total>, StoreError> {
+) -> Result<Vec<AttemptTotal>, StoreError> {
     let (sources, subscription_id) = match subject {
-        Subject::Relay => (vec![ALL], ALL),
-        Subject::Sources(sources) => {
+        TotalsScope::Relay => (vec![ALL], ALL),
+        TotalsScope::Sources(sources) => {
             let names = sources.iter().map(String::as_str);
             (names.filter(|name| *name != ALL).collect(), ALL)
         }
-        Subject::Subscription { id, source } => (vec![source], id.as_str()),
+        TotalsScope::Subscription { id, source } => (vec![source], id.as_str()),
     };
 
     let minutes = length.whole_minutes();

@@ -6,17 +6,17 @@ mod row;
 mod toolbar;
 
 pub(super) use paging::{read_failures, read_waiting};
-pub(super) use row::OwnRow;
+pub(super) use row::OpenRow;
 
 use super::causes::Causes;
-use super::count::Undelivered;
+use super::count::NewestUndelivered;
 use super::empty;
 use super::page::{ListPage, PAGE_ROWS};
-use super::tabs::Summary;
-use super::view::View;
+use super::tabs::ListSummary;
+use super::view::ListView;
 use crate::console::deliveries::retried::{RETRIED, path_with_outcome};
 use crate::event_log::store::events::ListPosition;
-use crate::events::undelivered::Entries;
+use crate::events::undelivered::UndeliveredEntries;
 use crate::ui::icons::icon;
 use crate::ui::list_address::{Param, Tab};
 use hooks_inspector_api::push::Delivery;
@@ -27,18 +27,18 @@ use toolbar::Toolbar;
 /// One page of deliveries.
 pub(super) struct DeliveryList {
     pub page: ListPage,
-    entries: Entries,
+    entries: UndeliveredEntries,
     /// The deliveries of the entries. Events of a backlog have none yet.
     deliveries: Vec<Delivery>,
 }
 
 /// Renders the form with the rows.
 pub(super) fn render(
-    view: &View<'_>,
+    view: &ListView<'_>,
     list: &DeliveryList,
-    newest: &Undelivered,
+    newest: &NewestUndelivered,
     causes: &Causes,
-    summary: &Summary,
+    summary: &ListSummary,
     open: Option<&ListPosition>,
 ) -> Markup {
     let DeliveryList {
@@ -85,7 +85,7 @@ pub(super) fn render(
 }
 
 /// Retries are part of the backlog too, so the tab Waiting says where to find them.
-fn link_to_retries(view: &View<'_>, newest: &Undelivered) -> Markup {
+fn link_to_retries(view: &ListView<'_>, newest: &NewestUndelivered) -> Markup {
     let has_retries = newest.failed.items.iter().any(|entry| entry.is_retrying);
 
     html! { @if has_retries { p.hint.advice {
@@ -95,7 +95,7 @@ fn link_to_retries(view: &View<'_>, newest: &Undelivered) -> Markup {
 }
 
 /// `counts.js` shows this link when the list changes while its rows must stay in place.
-fn refresh_link(view: &View<'_>) -> Markup {
+fn refresh_link(view: &ListView<'_>) -> Markup {
     let list = view.requested.without(&[Param::Recipient]);
     let path = path_with_outcome(&list, view.context.query.get(RETRIED));
     html! {

@@ -5,14 +5,14 @@
 
 use super::DeliveryList;
 use crate::console::list::causes::Causes;
-use crate::console::list::count::Undelivered;
+use crate::console::list::count::NewestUndelivered;
 use crate::console::list::empty;
 use crate::console::list::page::{ListPage, PAGE_ROWS};
-use crate::console::list::view::View;
+use crate::console::list::view::ListView;
 use crate::event_log::titles::Titles;
 use crate::events::EventFilter;
 use crate::events::api::{cursor_key, parse_cursor_key};
-use crate::events::undelivered::{Entries, FailedCursor, Part};
+use crate::events::undelivered::{FailedCursor, FailuresPart, UndeliveredEntries};
 use crate::http::error::Error;
 use crate::http::paging;
 use crate::push::store::deliveries::by_ids;
@@ -21,13 +21,13 @@ use hooks_core::db::Connection;
 
 /// Reads the requested page of the tab Failures.
 pub(in crate::console::list) async fn read_failures(
-    view: &View<'_>,
+    view: &ListView<'_>,
     db: &Connection,
-    newest: &Undelivered,
+    newest: &NewestUndelivered,
     causes: &Causes,
 ) -> Result<DeliveryList, Error> {
     let cursor = FailedCursor::parse(view.requested.get(Param::Cursor))?;
-    let (mut entries, mut next_part) = if cursor.part == Part::default() {
+    let (mut entries, mut next_part) = if cursor.part == FailuresPart::default() {
         (newest.failed.clone(), newest.next_part.clone())
     } else {
         view.scope(&view.filter).failed(db, &cursor.part).await?
@@ -56,9 +56,9 @@ pub(in crate::console::list) async fn read_failures(
 
 /// Reads the requested page of the tab Waiting.
 pub(in crate::console::list) async fn read_waiting(
-    view: &View<'_>,
+    view: &ListView<'_>,
     db: &Connection,
-    newest: &Undelivered,
+    newest: &NewestUndelivered,
 ) -> Result<DeliveryList, Error> {
     let below = parse_cursor_key(paging::decode(view.requested.get(Param::Cursor))?)?;
     let filter = EventFilter {
@@ -87,9 +87,9 @@ pub(in crate::console::list) async fn read_waiting(
 
 /// Reads the deliveries and event titles that the rows of these entries show.
 async fn read_rows(
-    view: &View<'_>,
+    view: &ListView<'_>,
     db: &Connection,
-    entries: Entries,
+    entries: UndeliveredEntries,
     next_cursor: Option<String>,
 ) -> Result<DeliveryList, Error> {
     let items = &entries.items;

@@ -2,15 +2,15 @@
 
 use crate::console::list::causes::Causes;
 use crate::console::list::count::Count;
-use crate::console::list::view::View;
-use crate::events::undelivered::{Entries, Entry};
+use crate::console::list::view::ListView;
+use crate::events::undelivered::{UndeliveredEntries, UndeliveredEntry};
 use crate::push::rights::may_change;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::push::Delivery;
 use hooks_push_api::SubscriptionState;
 
 /// Whether the delivery's row gets a checkbox.
-pub fn can_select(view: &View<'_>, delivery: &Delivery) -> bool {
+pub fn can_select(view: &ListView<'_>, delivery: &Delivery) -> bool {
     let is_undelivered = matches!(
         delivery.state,
         DeliveryState::Failed | DeliveryState::Pending
@@ -20,7 +20,7 @@ pub fn can_select(view: &View<'_>, delivery: &Delivery) -> bool {
 
 /// Whether to offer an action for all `count` deliveries of the tab. Bulk actions can't select by
 /// an event's content, so they are not offered during a search.
-pub fn can_act_on_all(view: &View<'_>, count: Count) -> bool {
+pub fn can_act_on_all(view: &ListView<'_>, count: Count) -> bool {
     view.context.caller.is_operator() && !view.has_search() && !count.is_zero()
 }
 
@@ -34,11 +34,16 @@ pub struct FailureActions {
 }
 
 impl FailureActions {
-    pub fn new(view: &View<'_>, causes: &Causes, entries: &Entries, count: Count) -> Self {
+    pub fn new(
+        view: &ListView<'_>,
+        causes: &Causes,
+        entries: &UndeliveredEntries,
+        count: Count,
+    ) -> Self {
         let is_allowed = can_act_on_all(view, count);
         let chosen_cause = causes.chosen().map(|chosen| &chosen.group.cause);
 
-        let is_skipped = |entry: &Entry| is_skipped_by_retry(view, entry);
+        let is_skipped = |entry: &UndeliveredEntry| is_skipped_by_retry(view, entry);
         let skips_all = count.is_exact() && entries.items.iter().all(is_skipped);
         let skips_none = count.is_exact() && !entries.items.iter().any(is_skipped);
         let is_retryable_cause = chosen_cause.is_none_or(|cause| cause.can_retry());
@@ -54,7 +59,7 @@ impl FailureActions {
 }
 
 /// A bulk retry skips deliveries that are already retrying while their subscription is not active.
-fn is_skipped_by_retry(view: &View<'_>, entry: &Entry) -> bool {
+fn is_skipped_by_retry(view: &ListView<'_>, entry: &UndeliveredEntry) -> bool {
     let mut subscriptions = view.chosen.iter().chain(&view.subscriptions);
     entry.is_retrying
         && subscriptions.any(|subscription| {

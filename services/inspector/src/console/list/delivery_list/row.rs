@@ -2,12 +2,12 @@
 
 use super::permissions::can_select;
 use crate::console::deliveries::delivery::is_shown_by_event;
-use crate::console::list::view::View;
+use crate::console::list::view::ListView;
 use crate::console::parts::outcome::short_response;
 use crate::console::parts::rows::{Row, RowResult, facts_of, row_id};
 use crate::event_log::store::events::ListPosition;
 use crate::event_log::titles::Titles;
-use crate::events::undelivered::Entry;
+use crate::events::undelivered::UndeliveredEntry;
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::push::store::deliveries::{by_ids, ids_by_event};
@@ -23,8 +23,8 @@ use time::OffsetDateTime;
 
 /// Renders the row of an entry. `open` is the event that is shown beside the list.
 pub fn render(
-    view: &View<'_>,
-    entry: &Entry,
+    view: &ListView<'_>,
+    entry: &UndeliveredEntry,
     deliveries: &[Delivery],
     titles: &Titles,
     open: Option<&ListPosition>,
@@ -60,7 +60,7 @@ pub fn render(
     let row = Row {
         id: delivery_row_id(event, subscription),
         event,
-        tick: delivery
+        checkbox: delivery
             .filter(|delivery| can_select(view, delivery))
             .map(|delivery| (delivery.id.to_string(), label.clone())),
         href,
@@ -86,13 +86,13 @@ fn delivery_row_id(event: &ListPosition, subscription: &Subscription) -> String 
 
 /// The row of the delivery that is open beside the list. It has only the result, which is all that
 /// a browser needs to update a list that it already shows.
-pub(in crate::console::list) struct OwnRow {
+pub(in crate::console::list) struct OpenRow {
     tab: Tab,
     subscription: Subscription,
     delivery: Delivery,
 }
 
-impl OwnRow {
+impl OpenRow {
     /// Reads the row on a connection of its own. Returns None if the event has no delivery yet.
     pub async fn read(
         context: &RequestContext,
@@ -123,7 +123,7 @@ impl OwnRow {
         let row = Row {
             id: delivery_row_id(event, &self.subscription),
             event,
-            tick: None,
+            checkbox: None,
             href: String::new(),
             tooltip: String::new(),
             is_open: false,

@@ -2,9 +2,9 @@
 
 use super::permissions::{FailureActions, can_act_on_all};
 use crate::console::list::causes::Causes;
-use crate::console::list::count::{Count, Undelivered};
+use crate::console::list::count::{Count, NewestUndelivered};
 use crate::console::list::event_list::select_all;
-use crate::console::list::view::View;
+use crate::console::list::view::ListView;
 use crate::ui::confirm;
 use crate::ui::icons::icon;
 use crate::ui::layout::csrf_token;
@@ -19,7 +19,7 @@ pub struct Toolbar {
 }
 
 impl Toolbar {
-    pub fn of_failures(view: &View<'_>, newest: &Undelivered, causes: &Causes) -> Self {
+    pub fn of_failures(view: &ListView<'_>, newest: &NewestUndelivered, causes: &Causes) -> Self {
         let entries = causes.narrow(&newest.failed);
         let count = newest.count_failed(&entries);
         let retrying = entries
@@ -53,7 +53,7 @@ impl Toolbar {
         Self { caption, buttons }
     }
 
-    pub fn of_waiting(view: &View<'_>, newest: &Undelivered) -> Self {
+    pub fn of_waiting(view: &ListView<'_>, newest: &NewestUndelivered) -> Self {
         let count = Count::of(&newest.untried);
         let is_lagging = view.scope(&view.filter).lagging().next().is_some();
 
@@ -71,7 +71,7 @@ impl Toolbar {
     }
 
     /// Renders the toolbar for both cases, with and without ticked rows. CSS shows one of them.
-    pub fn render(&self, view: &View<'_>, has_selectable: bool) -> Markup {
+    pub fn render(&self, view: &ListView<'_>, has_selectable: bool) -> Markup {
         html! { div.rows-head.bulk {
             @if has_selectable { (select_all("")) }
             span.cut.unless-ticked id="total" { (self.caption) }

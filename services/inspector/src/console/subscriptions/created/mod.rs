@@ -6,13 +6,13 @@ pub mod test_delivery;
 mod verification;
 
 use super::{alerts, new_subscription};
-use crate::console::parts::facts::Columns;
+use crate::console::parts::facts::FactColumns;
 use crate::console::parts::guide::test_command;
 use crate::event_log::preview_row::PreviewRow;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::push::api::subscriptions::{listed_url, try_new};
-use crate::push::filter::{DEFAULT_EVENTS, DryRun, try_filter};
+use crate::push::filter::{DEFAULT_EVENTS, FilterDryRun, try_filter};
 use crate::push::ordering::PREVIEW_TIME;
 use crate::ui::icons::icon;
 use crate::ui::layout::{csrf, saved_warnings};
@@ -27,14 +27,14 @@ use hooks_inspector_api::shell::{can_quote, quoted};
 use maud::{Markup, html};
 use serde_json::json;
 use tokio::time::timeout;
-use verification::Verification;
+use verification::VerificationAdvice;
 
 /// How many events the test offers. `subscription.css` has one selector for each, so change both
 /// together.
 const MAX_PICKS: usize = 3;
 
 /// An event that can be delivered as a test.
-struct Pick {
+struct TestCandidate {
     row: PreviewRow,
     /// The request that the handler would get, unless the event is too large.
     request: Option<ScriptResult>,
@@ -66,7 +66,7 @@ async fn page(
         try_new(context, subscription),
         find_picks(context, subscription, secret)
     );
-    let verification = Verification::of(context, subscription);
+    let verification = VerificationAdvice::of(context, subscription);
     let sends_stored_events = form.get("start").is_some_and(|start| start != "latest");
     let picks = if sends_stored_events { &[] } else { &picks[..] };
 
@@ -80,7 +80,7 @@ async fn page(
         (heading("Subscription created", lead))
         (saved_warnings(&warnings))
         @if let Some(dry_run) = &dry_run { (filter_warning(dry_run)) }
-        (verification.first(secret))
+        (verification.top_section(secret))
         @if !picks.is_empty() { (test(context, subscription, picks)) }
         @else if !sends_stored_events { (no_test(context, subscription, form)) }
         (verification.optional_secret(secret))
@@ -124,7 +124,7 @@ async fn find_picks(
     context: &RequestContext,
     subscription: &Subscription,
     secret: &Secret,
-) -> (Option<DryRun>, Vec<Pick>) {
+) -> (Option<FilterDryRun>, Vec<TestCandidate>) {
     let setting = subscription.settings.r#where.clone().unwrap_or(json!({}));
     let Ok(filter) = Filter::try_from(&setting) else {
         return (None, Vec::new());
@@ -136,10 +136,10 @@ async fn find_picks(
 
     let mut picks = Vec::new();
     let build_all = async {
-        for row in different_rows(&dry_run.rows) {
+        for row in rows_of_varied_types(&dry_run.rows) {
             let request = request::build(context, subscription, row.event.sequence, secret).await;
             if let Ok(request) = request {
-                picks.push(Pick { row, request });
+                picks.push(TestCandidate { row, request });
             }
         }
     };
@@ -148,7 +148,7 @@ async fn find_picks(
 }
 
 /// Picks up to [`MAX_PICKS`] of the newest rows, preferring different event types.
-fn different_rows(rows: &[PreviewRow]) -> Vec<PreviewRow> {
+fn rows_of_varied_types(rows: &[PreviewRow]) -> Vec<PreviewRow> {
     let is_first_of_its_type = |index: usize| {
         let name = &rows[index].title.name;
         !rows[..index]
@@ -162,7 +162,7 @@ fn different_rows(rows: &[PreviewRow]) -> Vec<PreviewRow> {
     order.into_iter().map(|index| rows[index].clone()).collect()
 }
 
-fn filter_warning(dry_run: &DryRun) -> Markup {
+fn filter_warning(dry_run: &FilterDryRun) -> Markup {
     let preview = &dry_run.preview;
     let matches_nothing = preview.checked > 0 && preview.matching == 0;
 
@@ -175,7 +175,7 @@ fn filter_warning(dry_run: &DryRun) -> Markup {
 }
 
 /// The form that replays an event as a test. Without JavaScript, its result opens in another tab.
-fn test(context: &RequestContext, subscription: &Subscription, picks: &[Pick]) -> Markup {
+fn test(context: &RequestContext, subscription: &Subscription, picks: &[TestCandidate]) -> Markup {
     html! { section.block.card {
         span.tile.large { (icon("send")) }
         div {
@@ -185,8 +185,8 @@ fn test(context: &RequestContext, subscription: &Subscription, picks: &[Pick]) -
                 (csrf(&context.caller))
                 fieldset.picks {
                     legend.sr { "Event to deliver" }
-                    @for (index, Pick { row, .. }) in picks.iter().enumerate() { label {
-                        @let Columns { about, amount } = Columns::of(&row.title.facts);
+                    @for (index, TestCandidate { row, .. }) in picks.iter().enumerate() { label {
+                        @let FactColumns { about, amount } = FactColumns::of(&row.title.facts);
                         input type="radio" name="sequence" value=(row.event.sequence) checked[index == 0];
                         b.cut { (row.title.name) } " "
                         span.quiet.cut {

@@ -31,7 +31,7 @@ pub(crate) async fn build(
     sequence: i64,
     secret: &Secret,
 ) -> Result<Option<ScriptResult>, Error> {
-    let _permit = body_memory::permit().await;
+    let _permit = body_memory::large_body_permit().await;
     let db = context.connection().await?;
     let stored = events::show(&db, &subscription.source, sequence, MAX_BODY_BYTES).await?;
     let (event, stored_bytes) = stored.ok_or(Error::NotFound("event"))?;

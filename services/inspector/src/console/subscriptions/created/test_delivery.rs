@@ -1,7 +1,7 @@
 //! The test of a new subscription, which is an ordinary replay of one event.
 
 use crate::console::deliveries::delivery::test_delivery_path;
-use crate::console::parts::outcome::{self, Card, has_failed};
+use crate::console::parts::outcome::{self, ResultCard, has_failed};
 use crate::console::parts::problem_view;
 use crate::events::bulk_replay::replay_one;
 use crate::http::error::Error;
@@ -132,7 +132,11 @@ fn result(
     }
 }
 
-fn failure(context: &RequestContext, subscription: &Subscription, detail: &DeliveryDetail) -> Card {
+fn failure(
+    context: &RequestContext,
+    subscription: &Subscription,
+    detail: &DeliveryDetail,
+) -> ResultCard {
     let card = outcome::card(detail);
     let settings = &subscription.settings;
 
@@ -152,7 +156,7 @@ fn failure(context: &RequestContext, subscription: &Subscription, detail: &Deliv
 
     let id = encode(&detail.delivery.id);
     let path = |action: &str| format!("/deliveries/{id}/{action}?back=test-delivery");
-    Card {
+    ResultCard {
         title: html! { "Your handler didn’t accept it" },
         text,
         buttons: html! {

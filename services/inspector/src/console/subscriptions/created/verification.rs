@@ -16,21 +16,21 @@ use maud::{Markup, html};
 /// The guide that has code for checking the relay's signature.
 const GUIDE: &str = "/help/guides/write-a-receiver";
 
-pub struct Verification<'a> {
+pub struct VerificationAdvice<'a> {
     subscription: &'a Subscription,
     /// Set if the handler can keep checking the provider's signature or token.
-    kept: Option<KeptCheck>,
+    kept: Option<ProviderCheck>,
     /// Caveats about signing and authentication that could make the handler reject requests.
     notes: Vec<String>,
 }
 
 /// The heading and text that tell users to keep checking the provider's signature or token.
-struct KeptCheck {
+struct ProviderCheck {
     title: String,
     text: String,
 }
 
-impl<'a> Verification<'a> {
+impl<'a> VerificationAdvice<'a> {
     pub fn of(context: &RequestContext, subscription: &'a Subscription) -> Self {
         let mut notes = notes(context, subscription);
         let kept = kept_signature(context, subscription, notes.is_empty())
@@ -50,11 +50,11 @@ impl<'a> Verification<'a> {
 
     /// The section at the top of the page. It says that the handler can keep its existing check, or
     /// else shows the relay's secret.
-    pub fn first(&self, secret: &Secret) -> Markup {
+    pub fn top_section(&self, secret: &Secret) -> Markup {
         let notes = html! { @for note in &self.notes { p.note.wait { (sentence(note)) } } };
 
         html! { @match &self.kept {
-            Some(KeptCheck { title, text }) => section.block.notice {
+            Some(ProviderCheck { title, text }) => section.block.notice {
                 span.tile.large.ok { (icon("shield")) }
                 div { h2 { (title) } p { (prose(text)) } (notes) }
             },
@@ -110,7 +110,7 @@ fn kept_signature(
     context: &RequestContext,
     subscription: &Subscription,
     has_no_caveats: bool,
-) -> Option<KeptCheck> {
+) -> Option<ProviderCheck> {
     let provider = signing_provider(context, subscription)?;
     let source = context.state.source(&subscription.source)?;
     let is_named = provider != "the provider";
@@ -140,10 +140,10 @@ fn kept_signature(
     } else {
         text += ".";
     }
-    Some(KeptCheck { title, text })
+    Some(ProviderCheck { title, text })
 }
 
-fn kept_token(context: &RequestContext, subscription: &Subscription) -> Option<KeptCheck> {
+fn kept_token(context: &RequestContext, subscription: &Subscription) -> Option<ProviderCheck> {
     let credential = credential::of_source(context, &subscription.source)?;
     let is_sent = subscription.settings.forward_credentials
         && credential::note(context, subscription).is_none();
@@ -151,7 +151,7 @@ fn kept_token(context: &RequestContext, subscription: &Subscription) -> Option<K
         return None;
     }
 
-    Some(KeptCheck {
+    Some(ProviderCheck {
         title: "Your handler keeps checking the provider’s token".to_owned(),
         text: format!(
             "Requests keep {credential}. If your handler already checks that, there’s nothing to change."

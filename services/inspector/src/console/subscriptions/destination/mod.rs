@@ -15,7 +15,7 @@ use crate::ui::fields::Field;
 use crate::ui::form_errors::{FormErrors, error_id};
 use hooks_push_api::encrypted::EncryptedSetting;
 use maud::{Markup, html};
-use values::{BASIC_AUTH, HEADERS, OAUTH2, Section, TLS, TRANSFORM};
+use values::{BASIC_AUTH, HEADERS, OAUTH2, SettingSection, TLS, TRANSFORM};
 
 const EXAMPLE_SCRIPT: &str = "\
 function handler(webhook) {
@@ -55,7 +55,7 @@ impl DestinationForm<'_> {
     }
 
     /// Renders a section. It is open if it has errors, or changes that are not saved.
-    fn section(&self, section: &Section, render_fields: fn(&Self) -> Markup) -> Markup {
+    fn section(&self, section: &SettingSection, render_fields: fn(&Self) -> Markup) -> Markup {
         let is_set = section.is_filled(&self.stored);
         let is_changed = section.differs(&self.entered, &self.stored);
         let setting = section.setting.as_str();

@@ -25,7 +25,7 @@ pub enum FieldKind {
 
 /// The fields of one setting.
 #[derive(Debug)]
-pub struct Section {
+pub struct SettingSection {
     pub setting: EncryptedSetting,
     pub title: &'static str,
     /// The name and kind of each field. A name is the path that validation errors use, such as
@@ -33,12 +33,12 @@ pub struct Section {
     pub fields: &'static [(&'static str, FieldKind)],
 }
 
-pub const HEADERS: Section = Section {
+pub const HEADERS: SettingSection = SettingSection {
     setting: EncryptedSetting::Headers,
     title: "Headers",
     fields: &[("headers", FieldKind::Headers)],
 };
-pub const BASIC_AUTH: Section = Section {
+pub const BASIC_AUTH: SettingSection = SettingSection {
     setting: EncryptedSetting::BasicAuth,
     title: "Basic authentication",
     fields: &[
@@ -46,7 +46,7 @@ pub const BASIC_AUTH: Section = Section {
         ("basic_auth.password", FieldKind::Secret),
     ],
 };
-pub const OAUTH2: Section = Section {
+pub const OAUTH2: SettingSection = SettingSection {
     setting: EncryptedSetting::OAuth2,
     title: "OAuth2",
     fields: &[
@@ -58,7 +58,7 @@ pub const OAUTH2: Section = Section {
         ("oauth2.client_auth", FieldKind::Text),
     ],
 };
-pub const TLS: Section = Section {
+pub const TLS: SettingSection = SettingSection {
     setting: EncryptedSetting::Tls,
     title: "TLS certificates",
     fields: &[
@@ -67,19 +67,19 @@ pub const TLS: Section = Section {
         ("tls.key", FieldKind::Secret),
     ],
 };
-pub const TRANSFORM: Section = Section {
+pub const TRANSFORM: SettingSection = SettingSection {
     setting: EncryptedSetting::Transform,
     title: "Transformation",
     fields: &[("transform", FieldKind::Text)],
 };
-pub const SECTIONS: [Section; 5] = [HEADERS, BASIC_AUTH, OAUTH2, TLS, TRANSFORM];
+pub const SECTIONS: [SettingSection; 5] = [HEADERS, BASIC_AUTH, OAUTH2, TLS, TRANSFORM];
 
 /// A field's text with LF line breaks. Browsers send every line break as CRLF.
 fn text(form: &Pairs, name: &str) -> String {
     form.raw(name).unwrap_or_default().replace("\r\n", "\n")
 }
 
-impl Section {
+impl SettingSection {
     /// The name of the checkbox that removes the setting.
     pub fn remove_field(&self) -> String {
         format!("remove.{}", self.setting)

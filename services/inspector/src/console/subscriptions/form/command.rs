@@ -1,6 +1,6 @@
 //! Shows the `hooksctl` command that does the same as the form. It never contains a credential.
 
-use super::entered::Entered;
+use super::entered::FormInput;
 use crate::console::subscriptions::{destination, retry_schedule};
 use crate::ui::fields::filter_text;
 use crate::ui::task::{command, section};
@@ -15,7 +15,7 @@ const LINE_LENGTH: usize = 60;
 
 /// Renders the command for these changes. Empty if there is nothing to run, or if a value can't be
 /// quoted for the shell.
-pub fn show(entered: &Entered<'_>, mut changes: Map<String, Value>) -> Markup {
+pub fn show(entered: &FormInput<'_>, mut changes: Map<String, Value>) -> Markup {
     if !can_quote_all(&changes) {
         return html! {};
     }
@@ -86,7 +86,7 @@ fn can_quote_value(value: &Value) -> bool {
 }
 
 /// The URL without the parts that can be a credential.
-fn masked_url(entered: &Entered<'_>) -> String {
+fn masked_url(entered: &FormInput<'_>) -> String {
     let settings = entered.settings();
     let url = destination::without_user(&settings.url);
 

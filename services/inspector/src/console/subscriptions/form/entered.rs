@@ -23,7 +23,7 @@ const KEPT_IF_EMPTY: [&str; 2] = ["url", "signing"];
 
 /// What the user has entered, together with the settings that the form started from.
 #[derive(Debug)]
-pub struct Entered<'a> {
+pub struct FormInput<'a> {
     pub source: &'a str,
     /// None if the subscription is new.
     pub subscription: Option<&'a Subscription>,
@@ -36,7 +36,7 @@ pub struct Entered<'a> {
     pub preset_key: Option<&'static OrderingSetup>,
 }
 
-impl<'a> Entered<'a> {
+impl<'a> FormInput<'a> {
     pub fn new(context: &RequestContext, source: &'a str, sent: &'a Pairs) -> Self {
         let mut defaults = SubscriptionSettings::default();
         if context.state.is_published(source) {

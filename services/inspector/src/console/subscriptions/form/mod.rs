@@ -7,8 +7,8 @@ mod options;
 mod preview;
 mod types;
 
-pub use entered::Entered;
-pub use preview::Preview;
+pub use entered::FormInput;
+pub use preview::FormPreview;
 
 use super::{destination, script_preview};
 use crate::console::parts::source_tile::source_tile;
@@ -23,7 +23,7 @@ use entered::PRESET_KEY;
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
-use options::Options;
+use options::AdvancedOptions;
 use serde_json::{Map, Value};
 
 /// The name of the checkbox that confirms a change despite its [`overtaking_warning`].
@@ -32,14 +32,14 @@ pub const ALLOW_OVERTAKING: &str = "allow_overtaking";
 /// The settings that a new subscription shows outside "More options".
 const MAIN_SETTINGS: [&str; 4] = ["url", "where", "ordering_key", "format"];
 
-pub struct Form<'a> {
+pub struct SubscriptionForm<'a> {
     pub context: &'a RequestContext,
-    pub entered: &'a Entered<'a>,
-    pub preview: &'a Preview,
+    pub entered: &'a FormInput<'a>,
+    pub preview: &'a FormPreview,
     pub errors: &'a FormErrors,
 }
 
-impl Form<'_> {
+impl SubscriptionForm<'_> {
     /// Renders the left column. It never repeats a secret that was typed.
     pub fn fields(&self) -> Markup {
         let Self {
@@ -48,7 +48,7 @@ impl Form<'_> {
             errors,
             ..
         } = *self;
-        let options = Options::new(context, entered, errors);
+        let options = AdvancedOptions::new(context, entered, errors);
         let filter = entered.filter();
         // If the filter has conditions, show them outside the collapsed "More options".
         let shows_conditions = !filter.conditions.is_empty();

@@ -1,6 +1,6 @@
 //! The fields of the form that most subscriptions leave alone.
 
-use super::entered::{Entered, RETRY};
+use super::entered::{FormInput, RETRY};
 use crate::console::subscriptions::{alerts, destination, retry_schedule};
 use crate::http::RequestContext;
 use crate::push::credential;
@@ -53,17 +53,17 @@ const REQUESTS: (&str, &[&str]) = (
     ],
 );
 
-pub struct Options<'a> {
+pub struct AdvancedOptions<'a> {
     context: &'a RequestContext,
-    entered: &'a Entered<'a>,
+    entered: &'a FormInput<'a>,
     settings: SubscriptionSettings,
     errors: &'a FormErrors,
 }
 
-impl<'a> Options<'a> {
+impl<'a> AdvancedOptions<'a> {
     pub fn new(
         context: &'a RequestContext,
-        entered: &'a Entered<'a>,
+        entered: &'a FormInput<'a>,
         errors: &'a FormErrors,
     ) -> Self {
         let settings = entered.settings();

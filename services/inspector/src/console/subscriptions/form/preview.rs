@@ -1,13 +1,13 @@
 //! The preview beside the subscription form, which tries the entered filter and ordering key on the
 //! source's newest events.
 
-use super::entered::Entered;
+use super::entered::FormInput;
 use crate::console::parts::preview_row::preview_row;
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::push::api::subscriptions::not_renewable;
-use crate::push::filter::{DEFAULT_EVENTS, DryRun, try_filter};
-use crate::push::ordering::{KeyFindings, PREVIEW_TIME, try_keys};
+use crate::push::filter::{DEFAULT_EVENTS, FilterDryRun, try_filter};
+use crate::push::ordering::{KeyDryRun, PREVIEW_TIME, try_keys};
 use crate::ui::fields::filter_text;
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::sentence;
@@ -27,19 +27,19 @@ const MIN_EVENTS_FOR_RATE: i64 = 20;
 /// How many of the conditions that exclude events are named.
 const MAX_EXCLUSIONS: usize = 3;
 
-pub struct Preview {
+pub struct FormPreview {
     settings: SubscriptionSettings,
     /// None if the events could not be read in time.
-    pub dry_run: Option<DryRun>,
+    pub dry_run: Option<FilterDryRun>,
     /// Why the filter is invalid. The dry run then runs without a filter, only to count event
     /// types.
     filter_error: Option<Error>,
-    keys: KeyFindings,
+    keys: KeyDryRun,
 }
 
-impl Preview {
+impl FormPreview {
     /// Never fails, because the form must also work while its events can't be read.
-    pub async fn read(context: &RequestContext, entered: &Entered<'_>) -> Self {
+    pub async fn read(context: &RequestContext, entered: &FormInput<'_>) -> Self {
         let settings = entered.settings();
         let compiled = entered
             .filter_change()
@@ -58,7 +58,7 @@ impl Preview {
                 .and_then(Result::ok);
         }
 
-        let mut keys = KeyFindings::default();
+        let mut keys = KeyDryRun::default();
         match settings.ordering_key.as_ref().map(|key| key.check()) {
             Some(Err(error)) => keys.warnings.push(error.within("ordering key").to_string()),
             _ if dry_run.is_none() || filter_error.is_some() => {}
@@ -73,7 +73,7 @@ impl Preview {
         }
     }
 
-    pub fn render(&self, context: &RequestContext, entered: &Entered<'_>) -> Markup {
+    pub fn render(&self, context: &RequestContext, entered: &FormInput<'_>) -> Markup {
         let card = html! { div.card { @match (&self.filter_error, &self.dry_run) {
             (Some(error), _) => div.empty { p { (sentence(&problem_of(error))) } },
             (None, None) => div.empty {
@@ -98,7 +98,12 @@ impl Preview {
         }
     }
 
-    fn matches(&self, context: &RequestContext, entered: &Entered<'_>, dry_run: &DryRun) -> Markup {
+    fn matches(
+        &self,
+        context: &RequestContext,
+        entered: &FormInput<'_>,
+        dry_run: &FilterDryRun,
+    ) -> Markup {
         let preview = &dry_run.preview;
         let newest = counted(preview.checked, "event");
         let share = preview.matching as f64 / preview.checked as f64 * 100.0;
@@ -180,7 +185,7 @@ fn exclusion(excluded: &ExcludedBy) -> Markup {
 }
 
 /// How often a matching event has arrived, such as `about 5 per minute`.
-fn rate(dry_run: &DryRun) -> Option<String> {
+fn rate(dry_run: &FilterDryRun) -> Option<String> {
     let elapsed = OffsetDateTime::now_utc() - dry_run.oldest_at?;
     if dry_run.preview.checked < MIN_EVENTS_FOR_RATE || elapsed < Duration::MINUTE {
         return None;

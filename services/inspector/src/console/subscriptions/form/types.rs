@@ -2,7 +2,7 @@
 //! prefix, such as `invoice.paid` and `invoice.sent`, form a *family* that can be ticked at once.
 
 use super::filter_choice::{FilterChoice, SOME_TYPES};
-use crate::push::filter::DryRun;
+use crate::push::filter::FilterDryRun;
 use crate::ui::fields::Field;
 use crate::ui::form_errors::FormErrors;
 use crate::ui::icons::icon;
@@ -18,16 +18,16 @@ const MAX_OFFERED: usize = 60;
 const SEPARATORS: [char; 3] = ['.', '/', ':'];
 
 /// A type, and how many of the newest events have it.
-type Counted<'a> = (&'a str, i64);
+type TypeCount<'a> = (&'a str, i64);
 
 /// One block of checkboxes: either a family, or some of the types that belong to no family.
-struct Group<'a> {
+struct TypeGroup<'a> {
     /// The pattern that matches the whole family, such as `invoice.*`, and its number of events.
     family: Option<(String, i64)>,
-    types: Vec<Counted<'a>>,
+    types: Vec<TypeCount<'a>>,
 }
 
-pub fn field(choice: &FilterChoice, dry_run: Option<&DryRun>, errors: &FormErrors) -> Markup {
+pub fn field(choice: &FilterChoice, dry_run: Option<&FilterDryRun>, errors: &FormErrors) -> Markup {
     let no_types = BTreeMap::new();
     let groups = groups(choice, dry_run.map_or(&no_types, |dry_run| &dry_run.types));
     let checked = dry_run.map_or(0, |dry_run| dry_run.preview.checked);
@@ -73,8 +73,8 @@ pub fn field(choice: &FilterChoice, dry_run: Option<&DryRun>, errors: &FormError
 }
 
 /// Sorts the seen and the ticked types into families, the most frequent first.
-fn groups<'a>(choice: &'a FilterChoice, counts: &'a BTreeMap<String, i64>) -> Vec<Group<'a>> {
-    let mut types: Vec<Counted<'a>> = counts
+fn groups<'a>(choice: &'a FilterChoice, counts: &'a BTreeMap<String, i64>) -> Vec<TypeGroup<'a>> {
+    let mut types: Vec<TypeCount<'a>> = counts
         .iter()
         .map(|(name, count)| (name.as_str(), *count))
         .filter(|(name, _)| can_be_named(name))
@@ -82,7 +82,7 @@ fn groups<'a>(choice: &'a FilterChoice, counts: &'a BTreeMap<String, i64>) -> Ve
     types.sort_by_key(|(_, count)| Reverse(*count));
     types.truncate(MAX_OFFERED);
 
-    let mut by_prefix: BTreeMap<&str, Vec<Counted<'a>>> = BTreeMap::new();
+    let mut by_prefix: BTreeMap<&str, Vec<TypeCount<'a>>> = BTreeMap::new();
     for (name, count) in types {
         let prefix = name.find(SEPARATORS).map_or("", |at| &name[..=at]);
         by_prefix.entry(prefix).or_default().push((name, count));
@@ -96,7 +96,7 @@ fn groups<'a>(choice: &'a FilterChoice, counts: &'a BTreeMap<String, i64>) -> Ve
         } else {
             let pattern = format!("{prefix}*");
             let count = count_matches(&pattern, counts);
-            groups.push(Group {
+            groups.push(TypeGroup {
                 family: Some((pattern, count)),
                 types,
             });
@@ -118,7 +118,7 @@ fn groups<'a>(choice: &'a FilterChoice, counts: &'a BTreeMap<String, i64>) -> Ve
     // else are split over a new row.
     let columns = 2 - groups.len() % 2;
     for column in others.chunks(others.len().div_ceil(columns).max(1)) {
-        groups.push(Group {
+        groups.push(TypeGroup {
             family: None,
             types: column.to_vec(),
         });
@@ -141,7 +141,7 @@ fn can_be_named(name: &str) -> bool {
     is_valid && !has_pattern && name.trim() == name
 }
 
-impl Group<'_> {
+impl TypeGroup<'_> {
     fn has(&self, name: &str) -> bool {
         let is_family = self
             .family

@@ -2,7 +2,7 @@
 //! certificates (ADR 60).
 
 use crate::jwt::JwtParts;
-use crate::keys::apple_chain::{APPLE_ROOT, Chain, ChainError, Root};
+use crate::keys::apple_chain::{APPLE_ROOT, CertificateChain, ChainError, TrustedRoot};
 use crate::keys::encoding::Encoding;
 use crate::request::RequestView;
 use crate::request::json::Json;
@@ -36,7 +36,7 @@ const OTHER_ROOT: &str = "The source's `certificate` replaces Apple's root, and 
 
 #[derive(Debug)]
 struct AppStore {
-    root: Root,
+    root: TrustedRoot,
     has_own_root: bool,
     app: App,
 }
@@ -46,7 +46,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     let app = App::read(fields);
 
     let own_root = fields.text("certificate");
-    let root = Root::from_pem(own_root.unwrap_or(APPLE_ROOT))
+    let root = TrustedRoot::from_pem(own_root.unwrap_or(APPLE_ROOT))
         .map_err(|error| fields.error("certificate", error))
         .ok()?;
     if own_root.is_some() {
@@ -64,7 +64,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
 }
 
 /// A compact token whose parts are decoded, but not verified.
-struct Token<'v> {
+struct AppStoreToken<'v> {
     text: Cow<'v, str>,
     /// How many bytes of the text the signature covers.
     signed_length: usize,
@@ -73,7 +73,7 @@ struct Token<'v> {
     signature: Vec<u8>,
 }
 
-impl<'v> Token<'v> {
+impl<'v> AppStoreToken<'v> {
     fn read(view: &'v RequestView<'_>) -> Result<Self, Rejection> {
         view.expect_short_body()?;
         let missing = || Rejection::missing(format!("the body's {TOKEN_MEMBER}"));
@@ -125,7 +125,7 @@ impl<'v> Token<'v> {
     /// The leaf and intermediate certificates from the token's header. `None` unless the header
     /// names ES256, has no `crit`, and has three certificates in `x5c`. The third is the root,
     /// which is ignored because a token's own root cannot be trusted.
-    fn chain(&self) -> Option<Chain> {
+    fn chain(&self) -> Option<CertificateChain> {
         let header = Json::parse(&self.header)?;
         if header.get("alg")?.text()? != "ES256" || header.get("crit").is_some() {
             return None;
@@ -144,7 +144,7 @@ impl<'v> Token<'v> {
                 .decode(text.as_bytes())
                 .map(CertificateDer::from)
         };
-        Some(Chain {
+        Some(CertificateChain {
             leaf: certificate("0")?,
             intermediate: certificate("1")?,
         })
@@ -200,7 +200,7 @@ impl Check for AppStore {
         view: &RequestView<'_>,
         now: OffsetDateTime,
     ) -> Result<Option<Duration>, Rejection> {
-        let token = Token::read(view)?;
+        let token = AppStoreToken::read(view)?;
         let chain = token
             .chain()
             .ok_or_else(|| forged("the token does not name ES256 and three certificates"))?;
@@ -226,7 +226,7 @@ impl Check for AppStore {
     }
 
     fn claim(&self, view: &RequestView<'_>, name: &str) -> Option<String> {
-        let token = Token::read(view).ok()?;
+        let token = AppStoreToken::read(view).ok()?;
         let text = token.claims()?.get(name)?.text()?;
         if text.is_empty() {
             return None;
@@ -239,7 +239,7 @@ impl Check for AppStore {
     }
 
     fn content(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
-        Some(Sha256::digest(Token::read(view).ok()?.signed_text()).into())
+        Some(Sha256::digest(AppStoreToken::read(view).ok()?.signed_text()).into())
     }
 
     fn coverage(&self) -> Coverage {
